@@ -15,7 +15,7 @@ import {
   runOrThrow,
   sleep,
 } from '../compat-tests/support/process.ts'
-import { node, packageIn } from './install.ts'
+import { commandIn, node } from './install.ts'
 import { load, type Shape, type Target } from './load.ts'
 
 export type Settings = Record<string, string>
@@ -132,12 +132,7 @@ async function loggerhead(folder: string, port: number, recipe: Recipe): Promise
     ...recipe.settings,
   }
   const set = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
-  const command = [
-    join(packageIn(dirname(folder)), 'bin/loggerhead.js'),
-    'start',
-    '--data',
-    join(folder, 'data'),
-  ]
+  const command = [commandIn(dirname(folder)), 'start', '--data', join(folder, 'data')]
   return [node, [...(recipe.nodeFlags ?? []), ...command, ...(recipe.flags ?? []), ...set]]
 }
 

@@ -3,7 +3,8 @@
  * of Loggerhead with three of Apache Kafka. Each topic has replication factor 3, and producers use acks=all.
  *
  * The two clusters run in turn, on the same cores and the same disk. All partitions have the same leader,
- * because the load generator talks to one broker. A figure is the median of its rounds.
+ * because the load generator talks to one broker. Loggerhead runs from its installed package. A figure is the
+ * median of its rounds.
  */
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -19,6 +20,7 @@ import { ElectLeaders } from '../src/protocol/messages/elect-leaders.ts'
 import type { Cluster, ClusterKind } from '../test/chaos/cluster.ts'
 import { createKafka } from '../test/chaos/kafka-cluster.ts'
 import { createLoggerhead } from '../test/chaos/loggerhead-cluster.ts'
+import { commandIn, installPackage } from './install.ts'
 import { buildLoad, load, type Shape } from './load.ts'
 import { measureTakeovers } from './takeover.ts'
 
@@ -90,14 +92,14 @@ async function cpuSeconds(cluster: Cluster): Promise<number> {
   return ticks / 100
 }
 
-/** Returns the memory of all nodes. Counts pages that they share, such as those of programs, once (PSS). */
+/** Returns the resident memory of all nodes. Pages that they share count for each of them. */
 async function residentMegabytes(cluster: Cluster): Promise<number> {
   let kilobytes = 0
   for (const { pid } of cluster.nodes) {
-    const rollup = await readFile(`/proc/${pid}/smaps_rollup`, 'utf8')
-    kilobytes += Number(/^Pss:\s+(\d+)/m.exec(rollup)![1])
+    const status = await readFile(`/proc/${pid}/status`, 'utf8')
+    kilobytes += Number(/^VmRSS:\s+(\d+)/m.exec(status)![1])
   }
-  return kilobytes / 1024
+  return (kilobytes * 1_024) / 1e6
 }
 
 async function measureLoads(cluster: Cluster, client: KafkaClient, figures: Figures): Promise<void> {
@@ -170,6 +172,13 @@ async function measureIdle(cluster: Cluster, client: KafkaClient, figures: Figur
   )
 }
 
+async function createCluster(kind: ClusterKind, folder: string): Promise<Cluster> {
+  if (kind === 'kafka') return createKafka(folder, nodes, { settings: {}, javaOptions })
+  await installPackage(folder)
+  const command = commandIn(folder)
+  return createLoggerhead({ folder, count: nodes, hasDisk: false, hasProxies: false, command })
+}
+
 /** Runs a new cluster for some measurements. */
 async function withCluster(
   kind: ClusterKind,
@@ -177,10 +186,7 @@ async function withCluster(
 ): Promise<void> {
   console.error(kind)
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-cluster-'))
-  const cluster =
-    kind === 'kafka'
-      ? await createKafka(folder, nodes, { settings: {}, javaOptions })
-      : await createLoggerhead({ folder, count: nodes, hasDisk: false, hasProxies: false })
+  const cluster = await createCluster(kind, folder)
   const client = open(cluster)
   try {
     await Promise.all(cluster.nodes.map(node => node.start()))

@@ -16,6 +16,7 @@ import { KafkaClient } from '../src/client/kafka-client.ts'
 import { CreateTopics } from '../src/protocol/messages/create-topics.ts'
 import { createLoggerhead } from '../test/chaos/loggerhead-cluster.ts'
 import { moveTo, waitForMoves } from '../test/chaos/replica-changes.ts'
+import { commandIn, installPackage } from './install.ts'
 import { buildLoad, load } from './load.ts'
 
 const { values } = parseArgs({
@@ -31,7 +32,9 @@ const small = { topic: 'clients', partitions: 8, bytes: 100, connections: 20, re
 
 await buildLoad()
 const folder = await mkdtemp(join(tmpdir(), 'loggerhead-fill-'))
-const cluster = await createLoggerhead({ folder, count: 3, hasDisk: false, hasProxies: false })
+await installPackage(folder)
+const command = commandIn(folder)
+const cluster = await createLoggerhead({ folder, count: 3, hasDisk: false, hasProxies: false, command })
 const client = new KafkaClient({
   bootstrap: cluster.nodes.map(({ port }) => ({ host: 'localhost', port })),
   world: { clock: new NodeClock({ keepsAlive: true }), network: new NodeNetwork(), random: new NodeRandom() },

@@ -11,6 +11,7 @@ export const repository = fileURLToPath(new URL('..', import.meta.url))
 export const node = join(repository, 'node_modules/.bin/node')
 
 export const packageIn = (folder: string) => join(folder, 'package')
+export const commandIn = (folder: string) => join(packageIn(folder), 'bin/loggerhead.js')
 
 /**
  * Builds and installs the package of a checkout. Type declarations are not built, so a checkout with type

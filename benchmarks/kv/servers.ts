@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { goProgram } from '../../compat-tests/support/go.ts'
 import { freePort, type Launched, lastLines, launch, run, until } from '../../compat-tests/support/process.ts'
-import { node, packageIn } from '../install.ts'
+import { commandIn, node } from '../install.ts'
 
 const etcdPrograms = fileURLToPath(new URL('../../compat-tests/etcd/go', import.meta.url))
 const loadPrograms = fileURLToPath(new URL('go', import.meta.url))
@@ -108,7 +108,7 @@ export async function startLoggerhead(parent: string, nodes: number): Promise<Kv
     'loggerhead.http.port': '0',
     'loggerhead.kv.listeners': `http://127.0.0.1:${port}`,
   }
-  const command = join(packageIn(dirname(folder)), 'bin/loggerhead.js')
+  const command = commandIn(dirname(folder))
   const flags = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
   if (nodes > 1) flags.push('--nodes', `${nodes}`, '--port', '0')
   const launched = launch(node, [command, 'start', '--data', join(folder, 'data'), ...flags], logFile)

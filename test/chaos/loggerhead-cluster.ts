@@ -13,7 +13,7 @@ import { type Cluster, ClusterNode, host, killAll } from './cluster.ts'
 import { sharedSettings } from './kafka-cluster.ts'
 import { PeerNetwork } from './peer-network.ts'
 
-const command = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
+const checkoutCommand = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
 const diskMegabytes = 512
 /** Growth of the store's log until it is shortened. It is small, so that this happens during faults. */
 const storeLogBytes = '262144'
@@ -29,6 +29,8 @@ export interface LoggerheadOptions {
   readonly settings?: Readonly<Record<string, string>>
   /** Environment variables of the nodes. */
   readonly env?: Readonly<Record<string, string>>
+  /** The path of the `loggerhead` command. By default, the nodes run the sources of this checkout. */
+  readonly command?: string
 }
 
 export async function createLoggerhead({
@@ -38,6 +40,7 @@ export async function createLoggerhead({
   hasProxies = true,
   settings: more = {},
   env,
+  command = checkoutCommand,
 }: LoggerheadOptions): Promise<Cluster> {
   const ids = Array.from({ length: count }, (_, index) => index + 1)
   const controllers = new Map<number, number>()
