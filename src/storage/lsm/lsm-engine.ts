@@ -5,7 +5,7 @@
  * Invariants:
  * - Readers see either all operations of a batch or none. `#sequence` increases only after the whole batch is
  *   in the active memtable.
- * - A batch is appended to the log before it is added to a memtable.
+ * - A batch is appended to the log before it is added to a memtable. Both get batches in the same order.
  */
 import { assert } from '../../base/assert.ts'
 import { operationBytes, requireSizes } from '../engine/operation-sizes.ts'
@@ -100,16 +100,18 @@ export class LsmEngine implements KeyValueEngine {
     const flushesSoon = this.#freesTables(batch)
     const encoded = this.#arena.encode(batch)
     const { lease, start, end } = encoded
-    try {
-      const append = async () => {
-        this.#requireWritable()
-        return this.#log.append([lease.buffer.subarray(start, end)], options)
-      }
-      const appended = this.#gate.isOpen ? append() : this.#gate.enter(append)
+    // The batch is applied in here, because the answer of the gate comes later. Meanwhile a batch that did
+    // not have to wait could overtake this one.
+    const append = async () => {
+      this.#requireWritable()
+      const appended = this.#log.append([lease.buffer.subarray(start, end)], options)
       const walSequence = await appended.catch(asEngineFailure)
       const { active } = this.#memtables
       this.#sequence = active.apply(encoded, this.#sequence)
       active.walEnd = walSequence + 1
+    }
+    try {
+      await (this.#gate.isOpen ? append() : this.#gate.enter(append))
     } finally {
       lease.release()
     }
