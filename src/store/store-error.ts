@@ -26,7 +26,7 @@ export type StoreErrorCode =
   | 'NEWER_VERSION'
   /** The disk is full. Nothing of the batch was written. Writes succeed again when there is space. */
   | 'DISK_FULL'
-  /** A write or a sync has failed. Writes succeed again when the store was closed and opened. */
+  /** A read, a write or a sync has failed. Writes succeed again when the store was closed and opened. */
   | 'FAILED'
 
 export class StoreError extends Error {

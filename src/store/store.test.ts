@@ -18,6 +18,14 @@ function open(disk: MemoryDisk, options: StoreOptions = {}): Promise<Store<strin
   return openStoreIn({ disk, clock: new ManualClock(), folder: FOLDER }, texts, options)
 }
 
+/** Writes a store whose files have many blocks or pages, and closes it. Returns the keys, in order. */
+async function fill(disk: MemoryDisk, options: StoreOptions): Promise<string[]> {
+  await using store = await open(disk, options)
+  const keys = Array.from({ length: 300 }, (_, i) => String(1_000 + i))
+  await store.write(keys.map(key => ({ type: 'put', key, value: 'x'.repeat(200) })))
+  return keys
+}
+
 /** Returns the code of the `StoreError` with which a promise rejects. */
 async function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(
@@ -210,6 +218,15 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
       await Promise.all(writes)
       expect(await store.get('counter')).toBe(`${round}.7`)
     }
+  })
+
+  test('reports a disk that cannot be read with a code of its own', async () => {
+    const disk = newDisk()
+    await fill(disk, { engine })
+    await using store = await open(disk)
+    const heal = disk.fail({ on: 'read', code: 'EIO', times: Number.POSITIVE_INFINITY })
+    expect(await codeOf(store.getMany(['1100']))).toBe('FAILED')
+    heal()
   })
 
   test('keeps the files of others, and everything if it is refused', async () => {

@@ -1,6 +1,7 @@
 /** Reads the entries of a store or of a snapshot, and translates them. */
 import { requireOptions, requireWhole } from '../base/arguments.ts'
 import { isPromise } from '../base/built-ins.ts'
+import { isSystemError } from '../base/disk.ts'
 import type { LockWatch } from '../base/lock-watch.ts'
 import { prefixRange } from '../storage/engine/prefix-range.ts'
 import {
@@ -62,8 +63,10 @@ export class StoreState {
 
   /** Returns the error that the caller gets in place of an error of the engine. */
   errorOf(error: unknown): unknown {
-    if (!this.isClosed) return storeErrorOf(error)
-    return new StoreError('CLOSED', 'the store was closed', { cause: error })
+    if (this.isClosed) return new StoreError('CLOSED', 'the store was closed', { cause: error })
+    const known = storeErrorOf(error)
+    if (known !== error || !isSystemError(error) || !/^E[A-Z]+$/.test(error.code)) return known
+    return new StoreError('FAILED', `${error.message}: look at the disk`, { cause: error })
   }
 }
 
