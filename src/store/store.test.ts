@@ -229,6 +229,27 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     heal()
   })
 
+  test('returns each result once if several calls take them at the same time', async () => {
+    const disk = newDisk()
+    const keys = await fill(disk, { engine })
+    await using store = await open(disk)
+    const results = store.keys()
+    const taken = await Promise.all([results.take(5), results.take(5), results.take(5)])
+    expect(taken).toEqual([keys.slice(0, 5), keys.slice(5, 10), keys.slice(10, 15)])
+  })
+
+  test('does not go on with a read that has failed', async () => {
+    const disk = newDisk()
+    await fill(disk, { engine })
+    await using store = await open(disk)
+    const results = store.keys()
+    const take = async () => results.take(1_000)
+    const heal = disk.fail({ on: 'read', code: 'EIO', times: Number.POSITIVE_INFINITY })
+    await expect(take()).rejects.toThrow('EIO')
+    heal()
+    await expect(take()).rejects.toThrow('EIO')
+  })
+
   test('keeps the files of others, and everything if it is refused', async () => {
     const disk = newDisk()
     const store = await open(disk, { engine })

@@ -155,6 +155,9 @@ export class Results<T> implements AsyncIterable<T> {
   readonly #scan: Scan
   readonly #decode: (entry: Entry) => T
   readonly #state: StoreState
+  /** Resolves when the last call of `take` has ended. Undefined if none waits. */
+  #taking: Promise<void> | undefined
+  #failure: { error: unknown } | undefined
 
   constructor(scan: Scan, decode: (entry: Entry) => T, state: StoreState) {
     this.#scan = scan
@@ -170,12 +173,33 @@ export class Results<T> implements AsyncIterable<T> {
   take(max: number): T[] | Promise<T[]> {
     this.#state.requireOpen()
     if (max !== Number.POSITIVE_INFINITY) requireWhole('the number to take', max, 1)
+    // A scan has one position, so a call waits for the one before it.
+    const taken = this.#taking ? this.#taking.then(() => this.#take(max)) : this.#take(max)
+    if (!isPromise(taken)) return taken
+    const end = () => {
+      if (this.#taking === taking) this.#taking = undefined
+    }
+    const taking: Promise<void> = taken.then(end, end)
+    this.#taking = taking
+    return taken
+  }
+
+  #take(max: number): T[] | Promise<T[]> {
+    this.#state.requireOpen()
+    if (this.#failure) throw this.#failure.error
     const taken = this.#scan.take(max)
     if (!isPromise(taken)) return this.#decodeAll(taken)
     return taken.then(
       entries => this.#decodeAll(entries),
-      error => Promise.reject(this.#state.errorOf(error)),
+      error => this.#fail(error),
     )
+  }
+
+  /** Ends the read for good. If it went on, the entries that the scan had collected would be missing. */
+  #fail(error: unknown): never {
+    this.#failure = { error: this.#state.errorOf(error) }
+    this.close()
+    throw this.#failure.error
   }
 
   /** Ends the read early. A loop does this itself. */
