@@ -143,7 +143,7 @@ export class View<K, V> {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options
     if (limit !== Number.POSITIVE_INFINITY) requireWhole('limit', limit)
     const range = rangeOf(options, this.#keys)
-    return new Results(this.#source.scan(range, { reverse, limit, keysOnly }), decode, this.#state)
+    return new Results(this.#source.scan(range, { reverse, limit, keysOnly }), limit, decode, this.#state)
   }
 }
 
@@ -155,12 +155,15 @@ export class Results<T> implements AsyncIterable<T> {
   readonly #scan: Scan
   readonly #decode: (entry: Entry) => T
   readonly #state: StoreState
+  /** Number of results until the limit is reached. */
+  #left: number
   /** Resolves when the last call of `take` has ended. Undefined if none waits. */
   #taking: Promise<void> | undefined
   #failure: { error: unknown } | undefined
 
-  constructor(scan: Scan, decode: (entry: Entry) => T, state: StoreState) {
+  constructor(scan: Scan, limit: number, decode: (entry: Entry) => T, state: StoreState) {
     this.#scan = scan
+    this.#left = limit
     this.#decode = decode
     this.#state = state
     state.open.add(this)
@@ -222,7 +225,8 @@ export class Results<T> implements AsyncIterable<T> {
   }
 
   #decodeAll(entries: readonly Entry[]): T[] {
-    if (entries.length === 0) this.close()
+    this.#left -= entries.length
+    if (entries.length === 0 || this.#left === 0) this.close()
     return entries.map(this.#decode)
   }
 }
