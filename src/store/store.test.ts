@@ -3,7 +3,7 @@ import { contentsOf } from '../../test/support/folder-contents.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
-import { text } from './encodings.ts'
+import { bytes, text } from './encodings.ts'
 import { openStoreIn, openStoreInMemory, type StoreOptions } from './open.ts'
 import type { Store } from './store.ts'
 
@@ -248,6 +248,23 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     await expect(take()).rejects.toThrow('EIO')
     heal()
     await expect(take()).rejects.toThrow('EIO')
+  })
+
+  test('stores what it was given, in order, after the process was paused', async () => {
+    const disk = newDisk()
+    const clock = new ManualClock()
+    const lock = disk.lock.bind(disk)
+    // The first check of the lock takes longer than the second one.
+    const checks = [() => clock.settle()]
+    disk.lock = async (...given) => ({ ...(await lock(...given)), renew: async () => checks.shift()?.() })
+    const place = { disk, clock, folder: FOLDER }
+    await using store = await openStoreIn(place, { keys: text, values: bytes }, { engine })
+    clock.freeze(2_000)
+    const value = Buffer.from('1')
+    const writes = [store.put('a', value), store.put('b', value), store.put('a', Buffer.from('2'))]
+    value.write('3')
+    await Promise.all(writes)
+    expect((await store.getMany(['a', 'b'])).map(String)).toEqual(['2', '1'])
   })
 
   test('keeps the files of others, and everything if it is refused', async () => {

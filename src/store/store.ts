@@ -10,6 +10,7 @@ import { refuse, requireOptions } from '../base/arguments.ts'
 import type { EngineStats, KeyValueEngine, Operation, Snapshot } from '../storage/engine.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 import { bufferOf, type Encodings, type Range, rangeNames, rangeOf, type StoreState, View } from './view.ts'
+import { WriteLine } from './write-line.ts'
 
 const SMALLEST_KEY = Buffer.alloc(0)
 /** Comes after all keys. A key that would come after it is refused. */
@@ -39,11 +40,13 @@ export interface StoreParts<K, V> extends Encodings<K, V> {
 
 export class Store<K, V> extends View<K, V> implements AsyncDisposable {
   readonly #parts: StoreParts<K, V>
+  readonly #line: WriteLine
   #closing: Promise<void> | undefined
 
   constructor(parts: StoreParts<K, V>) {
     super(parts.engine, parts, parts.state)
     this.#parts = parts
+    this.#line = new WriteLine(parts.engine, parts.state)
   }
 
   /** Stores a value under a key, and replaces the earlier one. */
@@ -64,16 +67,10 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
 
   /** Applies all operations in order, as one atomic batch. */
   async write(batch: readonly StoreOperation<K, V>[], options: WriteOptions = {}): Promise<void> {
-    const { engine, state, isDurable } = this.#parts
-    const settling = state.lock?.settle()
-    if (settling) await settling
+    const { state, isDurable } = this.#parts
     state.requireWritable()
     const operations = batch.map(operation => this.#encode(operation))
-    try {
-      await engine.write(operations, { durable: options.durable ?? isDurable })
-    } catch (error) {
-      throw state.errorOf(error)
-    }
+    await this.#line.write(operations, options.durable ?? isDurable)
   }
 
   /** Makes all earlier writes durable, also those that were not meant to be. */

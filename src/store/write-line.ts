@@ -1,0 +1,58 @@
+/**
+ * Passes the writes of a store to its engine. After the process was paused, or busy for a long time, they
+ * wait until the lock of the folder has been checked.
+ *
+ * Invariants:
+ * - The engine gets the writes in the order of the calls.
+ * - The caller may change its buffers as soon as the call returns.
+ */
+import type { KeyValueEngine, Operation } from '../storage/engine.ts'
+import type { StoreState } from './view.ts'
+
+export class WriteLine {
+  readonly #engine: KeyValueEngine
+  readonly #state: StoreState
+  /** The writes that wait for the check of the lock. Undefined if there is no such check. */
+  #held: (() => void)[] | undefined
+
+  constructor(engine: KeyValueEngine, state: StoreState) {
+    this.#engine = engine
+    this.#state = state
+  }
+
+  write(operations: readonly Operation[], durable: boolean): Promise<void> {
+    const held = this.#held ?? this.#holdIfUnchecked()
+    if (!held) return this.#pass(operations, durable)
+    const copies = operations.map(copyOf)
+    return new Promise(resolve => held.push(() => resolve(this.#pass(copies, durable))))
+  }
+
+  #holdIfUnchecked(): (() => void)[] | undefined {
+    const checking = this.#state.lock?.settle()
+    if (!checking) return undefined
+    const held: (() => void)[] = []
+    this.#held = held
+    void checking.then(() => {
+      this.#held = undefined
+      for (const pass of held) pass()
+    })
+    return held
+  }
+
+  async #pass(operations: readonly Operation[], durable: boolean): Promise<void> {
+    if (this.#state.refusal) throw this.#state.refusal
+    try {
+      await this.#engine.write(operations, { durable })
+    } catch (error) {
+      throw this.#state.errorOf(error)
+    }
+  }
+}
+
+function copyOf(operation: Operation): Operation {
+  if (operation.type === 'deleteRange')
+    return { ...operation, from: Buffer.from(operation.from), to: Buffer.from(operation.to) }
+  const key = Buffer.from(operation.key)
+  if (operation.type === 'delete') return { ...operation, key }
+  return { ...operation, key, value: Buffer.from(operation.value) }
+}
