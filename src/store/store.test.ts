@@ -267,6 +267,20 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     expect((await store.getMany(['a', 'b'])).map(String)).toEqual(['2', '1'])
   })
 
+  test.each(['sync', 'close'] as const)('has the writes that still waited before %s', async method => {
+    const disk = newDisk()
+    const clock = new ManualClock()
+    const lock = disk.lock.bind(disk)
+    disk.lock = async (...given) => ({ ...(await lock(...given)), renew: () => clock.settle() })
+    const store = await openStoreIn({ disk, clock, folder: FOLDER }, texts, { engine, durable: false })
+    clock.freeze(2_000)
+    const written = codeOf(store.put('a', '1'))
+    await store[method]()
+    expect(await written).toBe('none')
+    await using again = await open(disk.crash())
+    expect(await again.get('a')).toBe('1')
+  })
+
   test('keeps the files of others, and everything if it is refused', async () => {
     const disk = newDisk()
     const store = await open(disk, { engine })

@@ -77,6 +77,8 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
   async sync(): Promise<void> {
     const { engine, state } = this.#parts
     state.requireWritable()
+    await this.#line.settle()
+    if (this.#closing) return this.#closing // it syncs as well
     try {
       await engine.sync()
     } catch (error) {
@@ -113,11 +115,10 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
   async #close(): Promise<void> {
     const { engine, state, end } = this.#parts
     for (const one of [...state.open]) one.close()
-    const isWritable = state.refusal === undefined
-    state.refusal = undefined
     state.isClosed = true
+    await this.#line.settle()
     try {
-      if (isWritable) await engine.sync()
+      if (!state.refusal) await engine.sync()
     } catch (error) {
       throw storeErrorOf(error)
     } finally {

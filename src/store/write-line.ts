@@ -12,6 +12,7 @@ import type { StoreState } from './view.ts'
 export class WriteLine {
   readonly #engine: KeyValueEngine
   readonly #state: StoreState
+  readonly #unfinished = new Set<Promise<void>>()
   /** The writes that wait for the check of the lock. Undefined if there is no such check. */
   #held: (() => void)[] | undefined
 
@@ -21,6 +22,19 @@ export class WriteLine {
   }
 
   write(operations: readonly Operation[], durable: boolean): Promise<void> {
+    const written = this.#begin(operations, durable)
+    const end = () => this.#unfinished.delete(written)
+    this.#unfinished.add(written)
+    written.then(end, end)
+    return written
+  }
+
+  /** Resolves when all earlier writes have ended. Until then, they may not even be in the engine's log. */
+  async settle(): Promise<void> {
+    await Promise.allSettled(this.#unfinished)
+  }
+
+  #begin(operations: readonly Operation[], durable: boolean): Promise<void> {
     const held = this.#held ?? this.#holdIfUnchecked()
     if (!held) return this.#pass(operations, durable)
     const copies = operations.map(copyOf)
