@@ -63,6 +63,7 @@ class FolderLock implements DirectoryLock {
    */
   readonly #databases: DatabaseSync[]
   readonly #options: LockOptions
+  readonly #folderId: string
   #fileId: string
   #isLost = false
   /** Whether `.lock-holder` has the name of this holder. */
@@ -73,6 +74,7 @@ class FolderLock implements DirectoryLock {
     this.#file = join(path, '.lock')
     this.#holder = `${holder}, process ${process.pid} on ${hostname()}, since ${new Date().toISOString()}\n`
     this.#options = options
+    this.#folderId = fileIdOf(statSync(path, { bigint: true }))
     this.#databases = [takeLock(path, this.#file, options)]
     this.#fileId = fileIdOf(statSync(this.#file, { bigint: true }))
     this.#noteHolder(this.#holder)
@@ -85,6 +87,7 @@ class FolderLock implements DirectoryLock {
     })
     if (!held.has(this) || (found && fileIdOf(found) === this.#fileId)) return
     if (this.#databases.length > RENEWALS_MAX) return
+    this.#requireSameFolder()
     try {
       const { isShared = false } = this.#options
       this.#databases.push(takeLock(this.#path, this.#file, { isShared }))
@@ -95,6 +98,17 @@ class FolderLock implements DirectoryLock {
       throw error
     }
     this.#noteHolder(this.#holder)
+  }
+
+  /**
+   * Throws if another folder has taken the place of the locked one, in which the holder's open files are.
+   * A new inode number alone does not show this, because some file systems change them by themselves.
+   */
+  #requireSameFolder(): void {
+    if (fileIdOf(statSync(this.#path, { bigint: true })) === this.#folderId) return
+    if (!this.#isNoted || readHolder(this.#path) === this.#holder.trim()) return
+    this.#isLost = true
+    throw Object.assign(new Error(`${this.#path} was replaced by another folder`), { code: 'ENOENT' })
   }
 
   /**

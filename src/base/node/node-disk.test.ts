@@ -1,7 +1,7 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -159,6 +159,20 @@ describe('the lock of a data folder', () => {
     await lock.renew()
     await lock.release()
     await (await disk.lock(own, 'broker 8')).release()
+  })
+
+  test('is lost if an empty folder has taken the place of the locked one', async () => {
+    const parent = await temporaryFolder()
+    onTestFinished(() => rm(parent, { recursive: true }))
+    const own = join(parent, 'data')
+    await mkdir(own)
+    const disk = new NodeDisk()
+    const lock = await disk.lock(own, 'broker 7')
+    await rename(own, join(parent, 'moved'))
+    await mkdir(own)
+    await expect(lock.renew()).rejects.toThrow('replaced by another folder')
+    await lock.release()
+    expect(await disk.list(own)).toEqual([])
   })
 
   test('is lost if another broker has locked the new file', async () => {
