@@ -1,7 +1,7 @@
 /** Opens embedded stores in real folders: those of earlier versions, and those that other processes use. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { json, number, openStore, text, tuple } from '../src/store.ts'
@@ -111,4 +111,17 @@ test('a folder of another program is refused, and not changed', async () => {
   for (const name of ['CURRENT', 'MANIFEST-000001', 'notes.tmp']) writeFileSync(join(folder, name), name)
   await expect(openStore(folder)).rejects.toThrow(/files of LevelDB .*needs an empty folder/)
   expect(readdirSync(folder)).toEqual(['CURRENT', 'MANIFEST-000001', 'notes.tmp'])
+})
+
+test('a store that has lost its folder leaves the next store in this place alone', async () => {
+  const folder = join(await temporaryFolder(), 'store')
+  const [old, next] = [await openStore(folder), await openStore(`${folder}.next`)]
+  await old.put('a', 'old')
+  await next.put('b', 'new')
+  await next.close()
+  renameSync(folder, `${folder}.old`)
+  renameSync(`${folder}.next`, folder)
+  await old.close()
+  await using store = await openStore(folder)
+  expect(await Array.fromAsync(store.entries())).toEqual([['b', 'new']])
 })

@@ -40,7 +40,7 @@ export class LockWatch {
    * have taken the lock meanwhile.
    */
   settle(): Promise<void> | undefined {
-    return this.#clock.mono() - this.#checkedAt > OVERDUE_MS ? this.#check() : undefined
+    return this.#clock.mono() - this.#checkedAt > OVERDUE_MS ? this.check() : undefined
   }
 
   stop(): void {
@@ -48,7 +48,8 @@ export class LockWatch {
     this.#timer?.cancel()
   }
 
-  async #check(): Promise<void> {
+  /** Checks the lock now. */
+  async check(): Promise<void> {
     const began = this.#clock.mono()
     await this.#lock.renew().catch(error => {
       // Errors such as a full disk or too many open files do not mean that the lock is lost. The next check
@@ -63,7 +64,7 @@ export class LockWatch {
     if (this.#isStopped) return
     this.#timer = this.#clock.after(
       PERIOD_MS,
-      () => void this.#check().then(() => this.#schedule()),
+      () => void this.check().then(() => this.#schedule()),
       'lock-watch',
     )
   }

@@ -4,10 +4,12 @@
  * Invariants:
  * - A folder with files of another program is refused, and not changed.
  * - Before any file of a store is read, its folder is locked.
+ * - A store that has lost its lock changes no file.
  */
 import { refuse, requireWhole } from '../base/arguments.ts'
 import type { Clock } from '../base/clock.ts'
 import { type Disk, hasCode, isSystemError, makeDurableDirectory } from '../base/disk.ts'
+import { GuardedDisk } from '../base/guarded-disk.ts'
 import { LockWatch } from '../base/lock-watch.ts'
 import { OverlayDisk } from '../base/overlay-disk.ts'
 import { TREE_FILE } from '../storage/btree/page-file.ts'
@@ -110,7 +112,9 @@ export async function openStoreIn<K, V>(
       state.refusal ??= new StoreError('UNLOCKABLE', text)
     })
     ends.push(() => state.lock!.stop())
-    const engine = await openEngine(kind, place, options, false)
+    // The engine also writes by itself, in the background and when it is closed.
+    const guarded = new GuardedDisk(disk, () => state.requireUnrefused())
+    const engine = await openEngine(kind, { ...place, disk: guarded }, options, false)
     return new Store({ ...encodings, engine, state, isDurable, end })
   } catch (error) {
     await end()

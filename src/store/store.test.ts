@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { contentsOf } from '../../test/support/folder-contents.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
-import { replaceFile } from '../base/disk.ts'
+import { LockedError, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { bytes, text } from './encodings.ts'
 import { openStoreIn, openStoreInMemory, type StoreOptions } from './open.ts'
@@ -279,6 +279,18 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     expect(await written).toBe('none')
     await using again = await open(disk.crash())
     expect(await again.get('a')).toBe('1')
+  })
+
+  test('is not changed by a store that has lost its lock', async () => {
+    const disk = newDisk()
+    const lock = disk.lock.bind(disk)
+    const renew = () => Promise.reject(new LockedError(FOLDER, 'another process'))
+    disk.lock = async (...given) => ({ ...(await lock(...given)), renew })
+    const store = await open(disk, { engine })
+    await store.put('a', '1')
+    const before = await contentsOf(disk, FOLDER)
+    await store.close()
+    expect(await contentsOf(disk, FOLDER)).toEqual(before)
   })
 
   test('keeps the files of others, and everything if it is refused', async () => {

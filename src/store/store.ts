@@ -117,6 +117,7 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
     for (const one of [...state.open]) one.close()
     state.isClosed = true
     await this.#line.settle()
+    await state.lock?.check() // closing writes files, and the folder may belong to another store by now
     try {
       if (!state.refusal) await engine.sync()
     } catch (error) {

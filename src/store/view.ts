@@ -58,6 +58,10 @@ export class StoreState {
 
   requireWritable(): void {
     this.requireOpen()
+    this.requireUnrefused()
+  }
+
+  requireUnrefused(): void {
     if (this.refusal) throw this.refusal
   }
 

@@ -54,7 +54,7 @@ export class WriteLine {
   }
 
   async #pass(operations: readonly Operation[], durable: boolean): Promise<void> {
-    if (this.#state.refusal) throw this.#state.refusal
+    this.#state.requireUnrefused()
     try {
       await this.#engine.write(operations, { durable })
     } catch (error) {
