@@ -118,6 +118,7 @@ export async function openStoreIn<K, V>(
     return new Store({ ...encodings, engine, state, isDurable, end })
   } catch (error) {
     await end()
+    if (error instanceof StoreError) throw error
     const known = storeErrorOf(error)
     if (known === error && isSystemError(error))
       throw new StoreError('NO_ACCESS', `${place.folder} cannot be opened: ${error.message}`, {

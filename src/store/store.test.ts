@@ -323,3 +323,11 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     expect(await codeOf(open(disk))).toBe('DAMAGED')
   })
 })
+
+test('a folder that is refused has the code of its reason', async () => {
+  const disk = newDisk()
+  expect(await codeOf(open(disk, { createIfMissing: false }))).toBe('MISSING')
+  await (await open(disk, { engine: 'lsm' })).close()
+  expect(await codeOf(open(disk, { errorIfExists: true }))).toBe('EXISTS')
+  expect(await codeOf(open(disk, { engine: 'btree' }))).toBe('OTHER_FILES')
+})
