@@ -2,11 +2,17 @@ import { expect, test } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../test/support/memory-region.ts'
 import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
 import { Queue } from '../../base/queue.ts'
-import { completeMessage, type EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import {
+  completeMessage,
+  type DecodedMessage,
+  type EncodableMessage,
+} from '../../protocol/protobuf/protobuf-message.ts'
 import { Gate } from '../access/gate.ts'
 import type { MessageStream } from './method.ts'
 import { WatchCreateRequest, WatchRequest, type WatchResponse } from './watch-messages.ts'
 import { watchMethods } from './watch-methods.ts'
+
+type Create = DecodedMessage<typeof WatchCreateRequest>
 
 const key = (text: string) => Buffer.from(text)
 
@@ -49,9 +55,10 @@ async function openWatches() {
     signal: end.signal,
   }
   const served = method.stream(stream as unknown as MessageStream)
-  const watch = (name: string) => {
-    const create = completeMessage(WatchCreateRequest, { key: key(name) })
-    requests.push(completeMessage(WatchRequest, { create }))
+  /** Creates a watch. The same request can cancel another one. */
+  const watch = (name: string, wanted: Partial<Create> = {}, cancel?: { watchId: number }) => {
+    const create = completeMessage(WatchCreateRequest, { key: key(name), ...wanted })
+    requests.push(completeMessage(WatchRequest, { create, cancel }))
   }
   /** Returns the next response. */
   const next = async () => {
@@ -75,6 +82,20 @@ test('a client cannot watch keys that it may not read, but others in the same st
   await store.put({ key: key('b') })
   await store.put({ key: key('a') })
   expect((await next()).events).toMatchObject([{ kv: { key: key('a') } }])
+  await close()
+})
+
+test('a watch is cancelled although the same request asks for a watch that is refused', async () => {
+  const { accounts, store, watch, next, close } = await openWatches()
+  watch('a')
+  expect(await next()).toMatchObject({ watchId: 0, created: true })
+  watch('b', {}, { watchId: 0 })
+  expect(await next()).toMatchObject({ watchId: -1, canceled: true })
+  accounts.decide({ revokeRole: { user: 'alice', role: 'r' } })
+  await store.put({ key: key('a'), value: key('secret') })
+  const last = await next()
+  expect(last.events).toBeUndefined()
+  expect(last).toMatchObject({ watchId: 0, canceled: true })
   await close()
 })
 

@@ -61,10 +61,14 @@ class WatchGuard {
   async *readRequests(): Stream['requests'] {
     for await (const request of this.#stream.requests) {
       const { create, cancel } = request
-      if (cancel) this.#watches.delete(cancel.watchId)
       const refusal = create && (await this.#admit(create))
-      if (refusal === undefined) yield request
-      else await this.#refuse(refusal)
+      if (refusal !== undefined) await this.#refuse(refusal)
+      yield refusal === undefined ? request : { ...request, create: undefined }
+      // Only now has the watch ended. A watch that is forgotten before would go on without any check.
+      if (cancel) {
+        this.#watches.delete(cancel.watchId)
+        this.#denied.delete(cancel.watchId)
+      }
     }
   }
 
