@@ -48,6 +48,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   readonly #requests = new Queue<Buffer>()
   #method: RpcMethod | undefined
   #hasAllRequests = false
+  /** Size of the largest request of a stream. A procedure that waits may still have it in memory. */
+  #keptBytes = 0
   /** Wakes the procedure that waits for the next request of a stream. */
   #wake: (() => void) | undefined
   /** Aborted when the client no longer waits. Only streams need it. */
@@ -151,7 +153,9 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       const request = this.#requests.shift()
       if (request) {
         this.#options.stream.use(PREFIX_BYTES + request.length)
-        this.#options.stream.hold(-MESSAGE_OVERHEAD)
+        const more = Math.max(0, request.length - this.#keptBytes)
+        this.#keptBytes += more
+        this.#options.stream.hold(more - MESSAGE_OVERHEAD)
         yield request
       } else if (this.#hasAllRequests) return
       else await new Promise<void>(resolve => (this.#wake = resolve))

@@ -24,9 +24,11 @@ export class GrpcError extends Error {
 /** A message begins with a byte that says whether it is compressed, and with its length. */
 export const PREFIX_BYTES = 5
 
+const NOTHING = Buffer.alloc(0)
+
 export class MessageReader {
   readonly #bytesMax: number
-  #held: Buffer = Buffer.alloc(0)
+  #held: Buffer = NOTHING
   #heldBytes = 0
 
   constructor(bytesMax: number) {
@@ -50,8 +52,10 @@ export class MessageReader {
       messages.push(Buffer.from(bytes.subarray(start, start + length)))
       at = start + length
     }
-    if (at === bytes.length) this.#heldBytes = 0
-    else if (bytes === received || at > 0) this.#hold(bytes.subarray(at))
+    if (at === bytes.length) {
+      this.#held = NOTHING
+      this.#heldBytes = 0
+    } else if (bytes === received || at > 0) this.#hold(bytes.subarray(at))
     return messages
   }
 

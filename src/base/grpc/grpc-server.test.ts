@@ -19,6 +19,14 @@ const methods = new Map<string, RpcMethod>([
   ['/test.Echo/Later', { unary: request => new Promise(resolve => later.push(() => resolve(request))) }],
   ['/test.Echo/Never', { unary: () => new Promise<Buffer>(() => {}) }],
   [
+    '/test.Echo/Listen',
+    {
+      stream: async ({ requests }) => {
+        for await (const _ of requests);
+      },
+    },
+  ],
+  [
     '/test.Echo/Stream',
     {
       stream: async ({ requests, send }) => {
@@ -209,6 +217,29 @@ describe('clients that take too much memory', () => {
     }
     expect(await attack(repeat(400))).toEqual({ isClosed: false, isServed: true })
     expect(await attack(repeat(1_200))).toEqual({ isClosed: true, isServed: true })
+  })
+
+  test('are disconnected if they leave large requests with streams that wait', async () => {
+    const [headers] = requestFrames(1, 'Listen')
+    const message = frameMessage(Buffer.alloc(1 << 20))
+    const clock = new ManualClock()
+    const client = new FrameClient(new GrpcServer(methods, clock, limits))
+    client.send(PREFACE)
+    const send = async (stream: number) => {
+      for (let at = 0; at < message.length; at += 16_000)
+        client.send(frameOf(FrameType.DATA, 0, stream, message.subarray(at, at + 16_000)))
+      await clock.advance(10)
+    }
+    // One stream can have any number of them.
+    client.send(headers!)
+    for (let i = 0; i < 20; i++) await send(1)
+    expect(client.isClosed).toBe(false)
+    for (let stream = 3; stream < 40 && !client.isClosed; stream += 2) {
+      headers!.writeUInt32BE(stream, 5)
+      client.send(headers!)
+      await send(stream)
+    }
+    expect(client.isClosed).toBe(true)
   })
 
   test('are disconnected if they do not finish their requests', async () => {
