@@ -7,7 +7,7 @@ import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from './
 import type { Version, View } from './view.ts'
 
 /** Maximum length of a key. An engine key can be twice as long, because zero bytes are escaped. */
-const KEY_BYTES_MAX = 32_000
+export const KEY_BYTES_MAX = 32_000
 
 /** Throws if a key is missing, or too long for the engine. */
 export function checkKeys({ key, rangeEnd }: { readonly key: Buffer; readonly rangeEnd: Buffer }): void {

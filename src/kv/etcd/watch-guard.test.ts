@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../test/support/memory-region.ts'
 import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
 import { Queue } from '../../base/queue.ts'
@@ -96,6 +96,18 @@ test('a watch is cancelled although the same request asks for a watch that is re
   const last = await next()
   expect(last.events).toBeUndefined()
   expect(last).toMatchObject({ watchId: 0, canceled: true })
+  await close()
+})
+
+test('a watch keeps nothing of its request but the key, whose length is limited', async () => {
+  const { accounts, store, watch, next, close } = await openWatches()
+  accounts.decide({ grantRole: { user: 'alice', role: 'root' } })
+  watch('a'.repeat(32_001))
+  expect(await next()).toMatchObject({ canceled: true, cancelReason: 'etcdserver: request is too large' })
+  const begin = vi.spyOn(store.watches, 'watch')
+  watch('', { key: Buffer.alloc(1 << 20, 'a').subarray(0, 1) })
+  expect(await next()).toMatchObject({ watchId: 0, created: true })
+  expect(begin.mock.calls[0]![0].span.from.buffer.byteLength).toBe(1)
   await close()
 })
 

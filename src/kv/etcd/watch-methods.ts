@@ -4,6 +4,7 @@
  * The client creates and cancels watches with messages on the stream. Each answer names its watch. A watch
  * that cannot be created is answered as created and cancelled, as etcd does.
  */
+import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Gate } from '../access/gate.ts'
@@ -11,6 +12,7 @@ import type { KvEvent } from '../draft.ts'
 import { KvError } from '../errors.ts'
 import { isIn, spanOf } from '../keys.ts'
 import { EventType } from '../messages.ts'
+import { KEY_BYTES_MAX } from '../range.ts'
 import type { Watch } from '../watches.ts'
 import { type EtcdMethods, type MessageStream, streaming } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
@@ -43,9 +45,24 @@ export interface WatchMethodsOptions {
 
 export function watchMethods(node: StoreNode, options: WatchMethodsOptions): EtcdMethods {
   const common = new CommonParts(node)
-  const serve = (stream: Stream) =>
-    new WatchStream(node, guardWatches(stream, options.gate, node), common, options).serve()
+  const serve = (stream: Stream) => {
+    const guarded = guardWatches({ ...stream, requests: copiesOf(stream.requests) }, options.gate, node)
+    return new WatchStream(node, guarded, common, options).serve()
+  }
   return { Watch: streaming(WatchRequest, WatchResponse, serve) }
+}
+
+/** Copies what a watch keeps of its request. A slice would keep the whole message in memory. */
+async function* copiesOf(requests: Stream['requests']): Stream['requests'] {
+  for await (const { create, ...rest } of requests) {
+    const copy = create && {
+      ...create,
+      key: ownCopyOf(create.key),
+      rangeEnd: ownCopyOf(create.rangeEnd),
+      filters: Object.values(WatchFilter).filter(filter => create.filters.includes(filter)),
+    }
+    yield { ...rest, create: copy }
+  }
 }
 
 /**
@@ -173,7 +190,8 @@ class WatchStream {
     this.#follow(watchId, create, running).catch(this.#over.reject)
   }
 
-  #refusalOf({ watchId, startRevision }: Create, hasKeys: boolean): string | undefined {
+  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create, hasKeys: boolean): string | undefined {
+    if (Math.max(key.length, rangeEnd.length) > KEY_BYTES_MAX) return new KvError('REQUEST_TOO_LARGE').message
     if (startRevision < 0) return new KvError('COMPACTED').message
     if (!hasKeys) return 'mvcc: watcher range is empty'
     if (watchId !== 0 && this.#running.has(watchId))
