@@ -89,6 +89,10 @@ test('fixed limits have the values of the source', () => {
       'src/base/node/web-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],
+    'body of an HTTP request for a stream, such as `/v3/watch`': [
+      'src/kv/http/gateway.ts',
+      'STREAM_BODY_BYTES_MAX = 128 << 10',
+    ],
     'writes of all HTTP transactions that are not committed yet': [
       'src/kv/http/transactions.ts',
       'WRITTEN_BYTES_MAX = 64 << 20',

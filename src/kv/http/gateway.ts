@@ -6,7 +6,7 @@
 import type { WebAnswer, WebRequest, WritePart } from '../../base/web.ts'
 import { messageFromJson, messageToJson } from '../../protocol/protobuf/json-message.ts'
 import { JsonError, JsonParser } from '../../protocol/protobuf/json-parser.ts'
-import { Status } from '../errors.ts'
+import { KvError, Status } from '../errors.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from '../etcd/method.ts'
 import { failureOf, httpStatusOf, json } from './answers.ts'
 import { callerOf } from './caller.ts'
@@ -80,6 +80,8 @@ const services: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 }
 /** The procedures with many answers. Others with a stream have one answer, for which the client may wait. */
 const streams: ReadonlySet<string> = new Set(['Watch', 'LeaseKeepAlive', 'Snapshot', 'Observe'])
+/** Maximum size of their bodies, which may stay in memory for days. The server does not count them. */
+const STREAM_BODY_BYTES_MAX = 128 << 10
 
 const routes: ReadonlyMap<string, { readonly service: string; readonly name: string }> = new Map(
   Object.entries(services).flatMap(([service, paths]) =>
@@ -101,14 +103,16 @@ export async function answerGateway(
   if (request.method !== 'POST')
     return json(501, { code: Status.UNIMPLEMENTED, message: 'Method Not Allowed' })
   try {
-    const parser = new JsonParser(textOf(request.body))
+    const hasManyAnswers = streams.has(route.name)
+    if (hasManyAnswers && request.body.length > STREAM_BODY_BYTES_MAX) throw new KvError('REQUEST_TOO_LARGE')
+    const text = textOf(request.body)
     const method = (await open())[route.service]?.[route.name]
     if (!method) {
       const message = `unknown method ${route.name} for service ${route.service}`
       return json(501, { code: Status.UNIMPLEMENTED, message })
     }
-    if ('stream' in method) return await answerStream(method, parser, request, streams.has(route.name))
-    const value = parser.next()
+    if ('stream' in method) return await answerStream(method, text, request, hasManyAnswers)
+    const value = new JsonParser(text).next()
     const message = messageFromJson(method.request, value === undefined ? new Map() : value)
     const response = await ('wait' in method
       ? method.wait(message, request.signal, request.header)
@@ -131,15 +135,14 @@ function textOf(body: Buffer): string {
 /** Carries out a procedure with a stream. The body of the request has all messages of the client. */
 async function answerStream(
   method: Streaming,
-  parser: JsonParser,
+  text: string,
   { header, signal }: WebRequest,
   hasManyAnswers: boolean,
 ): Promise<WebAnswer> {
-  const messages: ReturnType<typeof messageFromJson>[] = []
-  for (let one = parser.next(); one !== undefined; one = parser.next())
-    messages.push(messageFromJson(method.request, one))
+  // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
+  for (const _ of messagesOf(method, text));
   const serve = (send: MessageStream['send']) =>
-    method.stream({ headers: header, requests: allOf(messages), send, signal })
+    method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
   if (hasManyAnswers) return answerInLines(method, serve)
   let answer: Parameters<MessageStream['send']>[0] = {}
   await serve(async response => {
@@ -148,7 +151,12 @@ async function answerStream(
   return json(200, messageToJson(method.response, answer))
 }
 
-async function* allOf<T>(messages: readonly T[]): AsyncIterable<T> {
+function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof messageFromJson>> {
+  const parser = new JsonParser(text)
+  for (let one = parser.next(); one !== undefined; one = parser.next()) yield messageFromJson(request, one)
+}
+
+async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
   yield* messages
 }
 

@@ -454,6 +454,13 @@ test('the gateway ends a stream with its error, or answers with the error if not
   expect((await ask('POST /v3/lock/unlock', { body: '{}' })).status).toBe(501)
 })
 
+test('the gateway refuses a stream with a large body, which it would keep for as long as it lasts', async () => {
+  const { ask } = await openWeb()
+  const keepAlive = (bytes: number) => ask('POST /v3/lease/keepalive', { body: ' '.repeat(bytes) })
+  expect((await keepAlive(128 << 10)).status).toBe(200)
+  expect((await keepAlive((128 << 10) + 1)).body).toContain('request is too large')
+})
+
 test('the gateway answers hostile requests, and the store goes on', async () => {
   const { ask } = await openWeb()
   const nested = (levels: number) =>
