@@ -306,6 +306,17 @@ test.each([
   expect((await ask('GET /kv/v1/keys/written')).status).toBe(status === 200 ? 200 : 404)
 })
 
+test('a commit notices a change of a key, whatever its name is and whatever was listed', async () => {
+  const web = await openWeb()
+  const { ask } = web
+  const id = await begin(web)
+  const key = '61-62-' // the range from `a` to `b`, in hexadecimal digits
+  await ask(`GET /kv/v1/keys/${key}?transaction=${id}`)
+  await ask(`GET /kv/v1/keys?prefix=a&transaction=${id}`)
+  await ask(`PUT /kv/v1/keys/${key}`)
+  expect((await ask(`POST /kv/v1/transactions/${id}/commit`)).status).toBe(409)
+})
+
 test('a key that a transaction puts with a lease ends with the lease', async () => {
   const web = await openWeb()
   const { ask } = web

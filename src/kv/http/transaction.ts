@@ -130,19 +130,21 @@ export class Transaction {
 
   #expect(key: Buffer, modRevision: number): void {
     const compare = { key, target: CompareTarget.MOD, result: CompareResult.EQUAL, modRevision }
-    this.#note(key.toString('latin1'), compare)
+    this.#note(completeMessage(Compare, compare))
   }
 
   /** Keys that are new since the transaction began have a newer revision. */
   #expectNothingNew(range: Range): void {
     const modRevision = this.revision + 1
     const compare = { ...range, target: CompareTarget.MOD, result: CompareResult.LESS, modRevision }
-    this.#note(`${range.key.toString('hex')}-${range.rangeEnd.toString('hex')}-`, compare)
+    this.#note(completeMessage(Compare, compare))
   }
 
-  #note(name: string, compare: Partial<Compare>): void {
+  #note(compare: Compare): void {
+    const { key, rangeEnd } = compare
+    const name = `${key.length} ${key.toString('latin1')}${rangeEnd.toString('latin1')}`
     if (!this.#compares.has(name) && this.#compares.size >= this.#store.limits.max.operations)
       throw new KvError('TOO_MANY_OPERATIONS')
-    this.#compares.set(name, completeMessage(Compare, compare))
+    this.#compares.set(name, compare)
   }
 }
