@@ -93,9 +93,9 @@ test('fixed limits have the values of the source', () => {
       'src/kv/http/gateway.ts',
       'STREAM_BODY_BYTES_MAX = 128 << 10',
     ],
-    'writes of all HTTP transactions that are not committed yet': [
+    'writes of all open HTTP transactions, and the keys that they have read': [
       'src/kv/http/transactions.ts',
-      'WRITTEN_BYTES_MAX = 64 << 20',
+      'ALL_BYTES_MAX = 64 << 20',
     ],
     'commits of HTTP transactions whose answers are kept': [
       'src/kv/http/transactions.ts',

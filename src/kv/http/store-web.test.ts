@@ -434,6 +434,31 @@ test('a transaction cannot become too large', async () => {
   expect((await put('one-more', 1)).body).toContain('too many operations')
 })
 
+test('the keys that a transaction has read count as its size, too', async () => {
+  const web = await openWeb()
+  const id = await begin(web)
+  const list = (i: number) => web.ask(`GET /kv/v1/keys?transaction=${id}&prefix=${i}${'x'.repeat(15_000)}`)
+  for (let i = 0; i < 52; i++) expect((await list(i)).status).toBe(200)
+  expect((await list(52)).body).toContain('request is too large')
+  expect((await list(0)).status).toBe(200)
+})
+
+test('all transactions together keep a limited number of bytes, also if they read at the same time', async () => {
+  const web = await openWeb({ transactions: 100 })
+  const { ask, clock } = web
+  const body = Buffer.alloc(1_500_000)
+  for (let i = 0; i < 44; i++) await ask(`PUT /kv/v1/keys/a?transaction=${await begin(web)}`, { body })
+  // There is room for 36 keys of this length.
+  const get = async (id: string) =>
+    (await ask(`GET /kv/v1/keys/${'x'.repeat(30_000)}?transaction=${id}`)).status
+  const ids: string[] = []
+  for (let i = 0; i < 40; i++) ids.push(await begin(web))
+  const statuses = await Promise.all(ids.map(get))
+  expect(statuses.filter(status => status === 429)).toHaveLength(4)
+  await clock.advance(1_000)
+  expect(await get(await begin(web))).toBe(404)
+})
+
 test('the gateway ends a stream with its error, or answers with the error if nothing was sent', async () => {
   const Message = { id: id64(1, { name: 'ID' }), text: string(2) }
   const services = {

@@ -6,6 +6,7 @@
  *
  * Nothing is locked. Of two transactions that change what the other has read, the later one fails.
  */
+import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { ClientRights } from '../access/gate.ts'
@@ -44,15 +45,19 @@ export class Transaction {
   readonly #compares = new Map<string, Compare>()
   /** The new values by key, as a latin1 string. Undefined if the key is deleted. */
   readonly #writes = new Map<string, Written | undefined>()
-  #writtenBytes = 0
+  readonly #requireRoom: (bytes: number) => void
+  #bytes = 0
 
-  constructor(store: Store, revision: number) {
+  /** `requireRoom` throws if the transaction must not keep this many more bytes. */
+  constructor(store: Store, revision: number, requireRoom: (bytes: number) => void) {
     this.#store = store
     this.revision = revision
+    this.#requireRoom = requireRoom
   }
 
-  get writtenBytes(): number {
-    return this.#writtenBytes
+  /** Size of the writes, and of the keys that were read. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   async get(key: Buffer): Promise<Item | undefined> {
@@ -91,14 +96,12 @@ export class Transaction {
 
   /** Notes a new value, or with undefined that the key is deleted. */
   write(key: Buffer, written: Written | undefined): void {
-    const { requestBytes, operations } = this.#store.limits.max
+    const { operations } = this.#store.limits.max
     const name = key.toString('latin1')
     const old = this.#writes.has(name) ? name.length + (this.#writes.get(name)?.value.length ?? 0) : 0
-    const bytes = this.#writtenBytes + name.length + (written?.value.length ?? 0) - old
-    if (bytes > requestBytes) throw new KvError('REQUEST_TOO_LARGE')
     if (!this.#writes.has(name) && this.#writes.size >= operations) throw new KvError('TOO_MANY_OPERATIONS')
-    this.#writes.set(name, written)
-    this.#writtenBytes = bytes
+    this.#grow(name.length + (written?.value.length ?? 0) - old)
+    this.#writes.set(name, written && { ...written, value: ownCopyOf(written.value) })
   }
 
   /**
@@ -143,8 +146,16 @@ export class Transaction {
   #note(compare: Compare): void {
     const { key, rangeEnd } = compare
     const name = `${key.length} ${key.toString('latin1')}${rangeEnd.toString('latin1')}`
-    if (!this.#compares.has(name) && this.#compares.size >= this.#store.limits.max.operations)
-      throw new KvError('TOO_MANY_OPERATIONS')
-    this.#compares.set(name, compare)
+    if (this.#compares.has(name)) return
+    if (this.#compares.size >= this.#store.limits.max.operations) throw new KvError('TOO_MANY_OPERATIONS')
+    this.#grow(key.length + rangeEnd.length)
+    this.#compares.set(name, { ...compare, key: ownCopyOf(key), rangeEnd: ownCopyOf(rangeEnd) })
+  }
+
+  /** Counts bytes that the commit will have. Throws if there is no room for them. */
+  #grow(bytes: number): void {
+    if (this.#bytes + bytes > this.#store.limits.max.requestBytes) throw new KvError('REQUEST_TOO_LARGE')
+    if (bytes > 0) this.#requireRoom(bytes)
+    this.#bytes += bytes
   }
 }

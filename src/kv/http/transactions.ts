@@ -2,7 +2,7 @@
  * The transactions that clients have begun over HTTP.
  *
  * A client may go without a word, so a transaction ends when nobody has used it for a while. Their number and
- * the memory for their writes are limited. If clients log in, each of them gets at most half of both.
+ * their memory are limited. If clients log in, each of them gets at most half of both.
  *
  * The answer to a commit is kept for the same time, because the client may not have received it. With a
  * session, the store itself keeps the answer, and every broker can repeat it.
@@ -30,8 +30,8 @@ export interface TransactionsOptions {
   readonly idleMs: number
 }
 
-/** Maximum size of the writes of all transactions. */
-const WRITTEN_BYTES_MAX = 64 << 20
+/** Maximum size of the writes of all transactions, and of the keys that they have read. */
+const ALL_BYTES_MAX = 64 << 20
 /** Maximum number of commits whose answers are kept. */
 const ANSWERS_MAX = 10_000
 
@@ -78,18 +78,9 @@ export class Transactions {
     return method === 'POST' ? this.#commit(id, one) : refuse('POST')
   }
 
-  /**
-   * Returns a transaction for a request with a body. Throws if the body may have no room beside the writes of
-   * all transactions.
-   */
-  use(id: string, bodyBytes: number): Transaction {
-    const { transaction, user } = this.#require(id)
-    const bytesOf = (open: readonly Open[]) =>
-      open.reduce((sum, one) => sum + one.transaction.writtenBytes, bodyBytes)
-    const isGreedy = user !== undefined && bytesOf(this.#ofUser(user)) > WRITTEN_BYTES_MAX / 2
-    if (isGreedy || bytesOf([...this.#open.values()]) > WRITTEN_BYTES_MAX)
-      throw new KvError('TOO_MANY_REQUESTS')
-    return transaction
+  /** Returns the transaction of a request. */
+  use(id: string): Transaction {
+    return this.#require(id).transaction
   }
 
   close(): void {
@@ -110,6 +101,13 @@ export class Transactions {
     return open
   }
 
+  /** Throws if the transactions of a user, or those of all, have no room for more bytes. */
+  #requireRoom(user: string | undefined, bytes: number): void {
+    const bytesOf = (open: readonly Open[]) => open.reduce((sum, one) => sum + one.transaction.bytes, bytes)
+    const isGreedy = user !== undefined && bytesOf(this.#ofUser(user)) > ALL_BYTES_MAX / 2
+    if (isGreedy || bytesOf([...this.#open.values()]) > ALL_BYTES_MAX) throw new KvError('TOO_MANY_REQUESTS')
+  }
+
   /** Returns the transactions of a user. If clients do not log in, nobody has any. */
   #ofUser(user: string | undefined): Open[] {
     return user === undefined ? [] : [...this.#open.values()].filter(one => one.user === user)
@@ -122,7 +120,7 @@ export class Transactions {
     if (this.#open.size >= max || this.#ofUser(user).length >= Math.ceil(max / 2))
       limits.refuse('transactions', 'TOO_MANY_REQUESTS')
     const id = this.#options.random.bytes(16).toString('hex')
-    const transaction = new Transaction(store, store.revision)
+    const transaction = new Transaction(store, store.revision, bytes => this.#requireRoom(user, bytes))
     this.#open.set(id, { transaction, user, timer: this.#endLater(id) })
     return json(201, { id, revision: transaction.revision }, { location: `${TRANSACTIONS_PATH}/${id}` })
   }
