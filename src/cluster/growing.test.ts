@@ -89,6 +89,38 @@ test('a broker with an empty disk joins, although the settings have changed sinc
   await cluster.simulation.schedule.finish(change(), 3_600_000)
 })
 
+test('a new broker gets the id of its cluster through one that was new itself when they met', async () => {
+  const cluster = new SimulatedCluster(1)
+  const { network, schedule } = cluster.simulation
+  const grow = async () => {
+    const alone = await cluster.start(1, {
+      'controller.quorum.voters': '',
+      'controller.listener.names': '',
+      listeners: 'PLAINTEXT://broker-1:9092',
+    })
+    const { clusterId } = alone
+    await alone.close()
+    network.cut('broker-1', 'broker-3')
+    const [second, third] = [cluster.start(2), cluster.start(3)]
+    await cluster.pause(1_000)
+    await cluster.start(1)
+    const { cluster: node } = (await second).context
+    await cluster.until(() => node.metadata.quorum?.voters.length === 2)
+    // The third broker can only join when the second one is the controller.
+    while (node.controllerId !== 2) {
+      network.cut('broker-1', 'broker-2')
+      await cluster.pause(3_000)
+      network.heal('broker-1', 'broker-2')
+      await cluster.until(() => node.controllerId >= 0)
+    }
+    expect((await third).clusterId).toBe(clusterId)
+
+    network.heal()
+    await cluster.until(() => cluster.brokers.get(1)!.context.cluster.quorum!.isAlive(3))
+  }
+  await schedule.finish(grow(), 3_600_000)
+})
+
 test('one broker goes on after the majority was lost, and others join it', () =>
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2, 3]])

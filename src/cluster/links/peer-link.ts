@@ -89,6 +89,8 @@ export class PeerLink {
   #connection: Connection | undefined
   #isReady = false
   #processId: string | undefined
+  /** The id of the cluster on which both sides have agreed in the last handshake. */
+  #clusterId: string | undefined
   #failures = 0
   /** Whether the next attempt does without TLS, because the other broker did not understand it. */
   #isPlainNext = false
@@ -160,6 +162,14 @@ export class PeerLink {
     this.#connection?.destroy()
   }
 
+  /**
+   * Dials again if this broker has taken over another cluster id since the handshake. Otherwise, the other
+   * broker could join the cluster through this link, and would keep its provisional id for good.
+   */
+  followClusterId(): void {
+    if (this.#isReady && this.#clusterId !== this.#options.own.clusterId.value) this.reset()
+  }
+
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -221,6 +231,7 @@ export class PeerLink {
     this.#timer?.cancel()
     this.nodeId = welcome.nodeId
     this.#processId = welcome.processId
+    this.#clusterId = welcome.clusterId
     this.#isReady = true
     this.#failures = 0
     this.#options.onReady(this)

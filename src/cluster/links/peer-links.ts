@@ -251,7 +251,9 @@ export class PeerLinks {
     this.#meet(peer)
   }
 
+  /** Called after each handshake, in either direction. */
   #meet(peer: Peer): void {
+    for (const link of this.#links) link.followClusterId()
     if (this.#isClosed || !peer.link?.isReady || !peer.incoming) return
     peer.heardAt = this.#options.clock.mono()
     if (!peer.isAlive) this.#news.connected(peer.nodeId, peer.link.address)
