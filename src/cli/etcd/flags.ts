@@ -139,10 +139,11 @@ export function readFlags(
   env: Readonly<Record<string, string | undefined>>,
 ): GivenFlags {
   const found = new Map<string, { readonly text: string; readonly origin: string }>()
-  for (const { name } of flags) {
+  for (const { name, isSwitch } of flags) {
     const variable = `ETCD_${name.toUpperCase().replaceAll('-', '_')}`
     const text = given.get(name) ?? env[variable]
-    if (text) found.set(name, { text, origin: given.has(name) ? `--${name}` : variable })
+    const origin = given.has(name) ? `--${name}` : variable
+    if (text) found.set(name, { text: isSwitch ? switchOf(text, origin) : text, origin })
   }
   for (const [name, { text, origin }] of found) {
     const remedy = text === 'false' ? undefined : remedies.get(name)
@@ -154,4 +155,11 @@ export function readFlags(
     ignored: [...IGNORED, ...IGNORED_SWITCHES].flatMap(name => found.get(name)?.origin ?? []),
     originOf: name => found.get(name)?.origin ?? `--${name}`,
   }
+}
+
+/** Returns `true` or `false` for the spellings that etcd accepts. */
+function switchOf(text: string, origin: string): string {
+  if (/^(1|t|true)$/i.test(text)) return 'true'
+  if (/^(0|f|false)$/i.test(text)) return 'false'
+  throw new UsageError(`${origin} ${text}: must be true or false`)
 }

@@ -112,7 +112,7 @@ describe('a flag is refused with a remedy:', () => {
 
   test('a variable is named as it was given, and a switch may be off', () => {
     expect(() => configOf({}, { ETCD_DISCOVERY: 'x' })).toThrow('ETCD_DISCOVERY: discovery')
-    expect(() => configOf({ 'auto-tls': 'false' })).not.toThrow()
+    for (const text of ['false', 'False', '0']) expect(() => configOf({ 'auto-tls': text })).not.toThrow()
   })
 })
 

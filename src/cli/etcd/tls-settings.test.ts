@@ -87,6 +87,9 @@ describe('certificates that cannot be used are refused:', () => {
     [secure, '--listen-client-urls has https://: set --cert-file, too'],
     [{ ...secure, 'cert-file': server }, '--listen-client-urls has https://: set --key-file, too'],
     [{ ...secure, ...files, 'client-cert-auth': 'true' }, 'set --trusted-ca-file, too'],
+    [{ ...secure, ...files, 'client-cert-auth': 'True' }, 'set --trusted-ca-file, too'],
+    [{ ...secure, ...files, 'client-cert-auth': '1' }, 'set --trusted-ca-file, too'],
+    [{ ...secure, ...files, 'client-cert-auth': 'yes' }, '--client-cert-auth yes: must be true or false'],
     [{ ...secure, ...files, 'key-file': '/missing' }, '--key-file /missing: cannot be read (ENOENT)'],
     [
       { ...secure, 'cert-file': authority, 'key-file': authority },
