@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { certificatePath } from '../../../test/support/certificates.ts'
 import { runCommand } from '../../../test/support/command-line.ts'
@@ -50,6 +51,12 @@ test.each([false, true])(
   },
   90_000,
 )
+
+test('the example in docs/kv.md has a URL that is accepted', async () => {
+  const page = readFileSync(new URL('../../../docs/kv.md', import.meta.url), 'utf8')
+  const [, url] = /^loggerhead etcd --listen-client-urls (https:\S+)/m.exec(page)!
+  await expect(configOf({ ...files, 'listen-client-urls': url! })).resolves.toBeDefined()
+})
 
 test('members show each other the certificates of the flags', async () => {
   const peerFiles = { 'peer-cert-file': server, 'peer-key-file': server, 'peer-trusted-ca-file': authority }
