@@ -196,12 +196,17 @@ export class CorruptionError extends Error {
  * that `MemoryDisk` simulates count as well.
  */
 export function hasCode(error: unknown, code: string): boolean {
-  return isSystemError(error) && error.code === code
+  return isError(error) && (error as NodeJS.ErrnoException).code === code
 }
 
-/** Returns whether a value is an error with a `code`, which all errors of the operating system have. */
+/**
+ * Returns whether a value is an error of the operating system. Other errors have a `code` too, such as Node's
+ * ERR_OUT_OF_RANGE, but say nothing about the disk.
+ */
 export function isSystemError(error: unknown): error is NodeJS.ErrnoException & { code: string } {
-  return isError(error) && typeof (error as NodeJS.ErrnoException).code === 'string'
+  if (!isError(error)) return false
+  const { code, syscall } = error as NodeJS.ErrnoException
+  return typeof code === 'string' && (syscall !== undefined || /^E[A-Z]+$/.test(code))
 }
 
 export async function readWhole(disk: Disk, path: string): Promise<Buffer> {

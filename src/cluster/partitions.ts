@@ -482,6 +482,6 @@ export function identityOf({ topicId, partitions }: TopicImage, index: number): 
  * code, without a path.
  */
 function refusalOf(topic: string, error: unknown): unknown {
-  if (!isSystemError(error) || !/^E[A-Z]+$/.test(error.code)) return error
+  if (!isSystemError(error)) return error
   return new KafkaError('KAFKA_STORAGE_ERROR', `a partition of ${topic} cannot be opened: ${error.code}`)
 }

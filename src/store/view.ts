@@ -69,7 +69,7 @@ export class StoreState {
   errorOf(error: unknown): unknown {
     if (this.isClosed) return new StoreError('CLOSED', 'the store was closed', { cause: error })
     const known = storeErrorOf(error)
-    if (known !== error || !isSystemError(error) || !/^E[A-Z]+$/.test(error.code)) return known
+    if (known !== error || !isSystemError(error)) return known
     return new StoreError('FAILED', `${error.message}: look at the disk`, { cause: error })
   }
 }

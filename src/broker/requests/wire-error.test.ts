@@ -45,3 +45,11 @@ test('an unexpected error is logged with its stack, and clients get UNKNOWN_SERV
     events: ['unknown-error '],
   })
 })
+
+test('an error of Node that has a code is not blamed on the disk', () => {
+  const error = Object.assign(new RangeError('the offset is out of range'), { code: 'ERR_OUT_OF_RANGE' })
+  expect(answer(error)).toMatchObject({
+    errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
+    events: ['unknown-error '],
+  })
+})
