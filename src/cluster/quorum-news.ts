@@ -91,7 +91,7 @@ export class QuorumNews {
 
   #reportLeaders(node: number, partitions: number, leaderless: number): void {
     const { logger } = this.#options
-    const fields = { event: 'leaders-lost', node, partitions, leaderless }
+    const fields = { event: 'leaders-lost', peer: node, partitions, leaderless }
     const led = `node ${node} led ${partitions === 1 ? '1 partition' : `${partitions} partitions`}`
     if (leaderless === 0) logger.info(fields, `${led}; other nodes have taken over`)
     else logger.warn(fields, `${led}; ${leaderless} of them without a leader now`)

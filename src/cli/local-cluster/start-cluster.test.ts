@@ -102,6 +102,7 @@ test('runs three nodes, says once that all are ready, and starts a killed one ag
     text: 'node 2 has ended (SIGKILL); it starts again in 0.5 s',
   })
   expect(await command.find('node-ready')).toMatchObject({ node: 2, text: 'node 2 is ready again' })
+  expect(await command.find('peer-lost')).toMatchObject({ node: expect.toBeOneOf([1, 3]), peer: 2 })
 
   command.child.kill('SIGTERM')
   expect(await command.exit).toEqual([0, null])

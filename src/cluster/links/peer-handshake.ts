@@ -84,7 +84,7 @@ export class Handshake {
     if (refusal !== null) {
       this.#connection.end()
       if (hello.processId === own.processId) return
-      const fields = { event: 'peer-refused', node: hello.nodeId, reason: refusal }
+      const fields = { event: 'peer-refused', peer: hello.nodeId, reason: refusal }
       logger.limited(`peer ${hello.nodeId}`, fields, `node ${hello.nodeId} is refused: ${refusal}`)
       return
     }

@@ -40,7 +40,7 @@ export class PeerNews {
   connected(nodeId: number, address: Address): void {
     const told = this.#told.get(keyOf(address))
     this.#told.delete(keyOf(address))
-    const fields = { event: 'peer-connected', node: nodeId }
+    const fields = { event: 'peer-connected', peer: nodeId }
     if (told?.isLost) this.#logger.info(fields, `node ${nodeId} is back`)
     else if (told?.reason) this.#logger.info(fields, `node ${nodeId} is connected`)
     else this.#logger.debug(fields, `node ${nodeId} is connected`)
@@ -50,7 +50,7 @@ export class PeerNews {
   lost(nodeId: number, address: Address, reason: string): void {
     this.#toldOf(address).isLost = true
     if (this.#isSilent) return
-    this.#logger.warn({ event: 'peer-lost', node: nodeId, reason }, `lost node ${nodeId}: ${reason}`)
+    this.#logger.warn({ event: 'peer-lost', peer: nodeId, reason }, `lost node ${nodeId}: ${reason}`)
   }
 
   /**
@@ -64,7 +64,7 @@ export class PeerNews {
     told.reason = reason
     const { host, port } = address
     const name = nodeId === null ? `${host}:${port}` : `node ${nodeId} (${host}:${port})`
-    const fields = { event: 'peer-unreachable', node: nodeId, host, port, reason }
+    const fields = { event: 'peer-unreachable', peer: nodeId, host, port, reason }
     this.#logger.warn(fields, `${name} cannot be reached: ${reason}`)
   }
 
