@@ -21,8 +21,8 @@ function start() {
   const leaders = new Leaders()
   leaders.claim(claim(METADATA_LOG, 1))
   for (const group of partitions) leaders.claim(claim(group, 2))
-  const reach = () => ({ reached: 1, all: 3 })
-  const state = { hasJoined: false }
+  const state = { hasJoined: false, reached: 1 }
+  const reach = () => ({ reached: state.reached, all: 3 })
   const hasJoined = () => state.hasJoined
   const news = new QuorumNews({ nodeId: 1, leaders, clock, logger, reach, hasJoined })
   const lose = () => {
@@ -69,6 +69,14 @@ test('a missing controller is reported once, and the next one as well', async ()
     'warn no-controller: there is no controller: this node reaches 1 of 3 nodes, itself included, and a majority is needed',
     'info controller: node 3 is the controller',
   ])
+})
+
+test('if a majority can be reached but elects no controller, the log names the remedy', async () => {
+  const { clock, lines, leaders, state } = start()
+  state.reached = 3
+  leaders.forget(1)
+  await clock.advance(60_000)
+  expect(lines).toEqual([expect.stringMatching(/reaches 3 of 3 nodes, .* see loggerhead cluster recover/)])
 })
 
 test('a cluster that is not founded within seconds says what it waits for', async () => {

@@ -105,7 +105,11 @@ export class QuorumNews {
     if (this.#hasOutage) return
     this.#hasOutage = true
     const { reached, all } = this.#options.reach()
-    const text = `there is no controller: this node reaches ${reached} of ${all} nodes, itself included, and a majority is needed`
+    const obstacle =
+      reached * 2 > all
+        ? 'but they have not elected one. If most of them have lost their folders, see loggerhead cluster recover --help'
+        : 'and a majority is needed'
+    const text = `there is no controller: this node reaches ${reached} of ${all} nodes, itself included, ${obstacle}`
     this.#options.logger.warn({ event: 'no-controller', reached, all }, text)
     this.#awaitController()
   }

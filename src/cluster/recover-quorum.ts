@@ -40,6 +40,7 @@ export function recoverQuorum(
     const log = directory.findLog(METADATA_LOG)!
     const hardState = directory.hardStateOf(METADATA_LOG)
     const { version, members } = hardState.voters
+    if (members.length === 0) return undefined // the broker has waited in vain to be added to its cluster
     const state = { voters: members.map(nodeOf), newestTerm: log.term, endOffset: log.endOffset }
     if (!(await decide(state))) return state
     const own = metadataReplicaId(folder.identity.nodeId, folder.identity.directoryId)

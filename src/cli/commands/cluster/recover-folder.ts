@@ -39,7 +39,10 @@ export async function recoverFolder(root: string, terminal: Terminal, options: F
     if (await isLiveCopy(disk, root, identity))
       throw new InputError(`${root} was copied while its broker ran: run loggerhead repair ${root} first`)
     const state = await recoverQuorum({ disk, clock, root, identity }, decide)
-    if (!state) throw new InputError(`${root} has no metadata: name the first folder of log.dirs`)
+    if (!state)
+      throw new InputError(
+        `${root} has no metadata: name the first folder of log.dirs, of a broker that has kept its data`,
+      )
     const isAlone = state.voters.every(id => id === nodeId)
     if (!isChanged && !options.dry && !isAlone) return
     await printResult(terminal, options, { nodeId, ...state, recovered: isChanged }, () =>

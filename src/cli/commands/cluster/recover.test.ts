@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { afterEach, expect, test } from 'vitest'
 import { runCommand } from '../../../../test/support/command-line.ts'
 import { temporaryFolder } from '../../../../test/support/live-broker.ts'
@@ -63,6 +63,19 @@ test('cluster recover --data lets one broker continue a cluster whose others are
   const again = await start({ dataDir })
   await again.cli('cluster recover --yes')
   expect(again.cluster.leaderOf('orders', 0)).toBe(1)
+})
+
+test('cluster recover --data refuses the folder of a broker that has never joined its cluster', async () => {
+  const dataDir = await temporaryFolder()
+  const { cluster } = await start({ dataDir })
+  await cluster.stop(1)
+  rmSync(`${dataDir}/1`, { recursive: true })
+  cluster.cut(1)
+  await cluster.start(1)
+  await expect.poll(() => existsSync(`${dataDir}/1/loggerhead-checkpoint`), { timeout: 20_000 }).toBe(true)
+  await cluster.close()
+  const refused = await runCommand(['cluster', 'recover', '--data', `${dataDir}/1`, '--dry'])
+  expect(refused).toMatchObject({ code: 1, notes: [expect.stringContaining('has no metadata')] })
 })
 
 test('a cluster is restored from the backup of one broker, as docs/backup.md shows', {
