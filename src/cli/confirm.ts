@@ -21,7 +21,7 @@ export async function isConfirmed(
     if (/^\s*y(es)?\s*$/i.test(line)) return true
     break
   }
-  terminal.note('nothing was changed')
+  terminal.note(`nothing was changed${terminal.isTyped ? '' : '; add --yes to go on without a question'}`)
   terminal.exit(1)
   return false
 }

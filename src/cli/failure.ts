@@ -115,9 +115,9 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
   COORDINATOR_NOT_AVAILABLE: 'the brokers are still starting, or too few are running',
   LEADER_NOT_AVAILABLE: 'too few brokers of this partition are running; see loggerhead cluster health',
   NOT_CONTROLLER: 'too few brokers are running; see loggerhead cluster health',
-  TOPIC_AUTHORIZATION_FAILED: 'this user does not have permission',
-  GROUP_AUTHORIZATION_FAILED: 'this user does not have permission',
-  CLUSTER_AUTHORIZATION_FAILED: 'this user does not have permission',
+  TOPIC_AUTHORIZATION_FAILED: 'this user lacks a right to the topic; see loggerhead acl create --help',
+  GROUP_AUTHORIZATION_FAILED: 'this user lacks a right to the group; see loggerhead acl create --help',
+  CLUSTER_AUTHORIZATION_FAILED: 'this user lacks a right to the cluster; see loggerhead acl create --help',
 }
 
 /**

@@ -31,7 +31,7 @@ test('cluster balance raises the number of replicas, and empties a broker', asyn
   expect(shown.lines).toContainEqual(expect.stringMatching(/^orders-0 +\d +\d,\d,\d$/))
   const refused = await cli('cluster balance --replicas 3', 'n\n')
   expect(refused).toMatchObject({ code: 1, lines: [] })
-  expect(refused.notes.at(-1)).toBe('nothing was changed')
+  expect(refused.notes.at(-1)).toBe('nothing was changed; add --yes to go on without a question')
   expect(await places('orders')).toEqual(before)
 
   expect(await cli('cluster balance --replicas 3', 'y\n')).toMatchObject({
