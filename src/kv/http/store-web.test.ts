@@ -211,6 +211,13 @@ test('the lease of a key is named as the gateway or as etcdctl has named it', as
   expect((await ask('GET /kv/v1/keys/a')).status).toBe(404)
 })
 
+test('a request with a misspelt parameter is refused, and changes nothing', async () => {
+  const { ask } = await openWeb()
+  const refused = await ask('PUT /kv/v1/keys/a?transacton=1', { body: '1' })
+  expect(refused).toMatchObject({ status: 400, body: expect.stringContaining('transacton is no parameter') })
+  expect((await ask('GET /kv/v1/keys/a')).status).toBe(404)
+})
+
 test('headers choose how fresh a read is, and let a write be sent again', async () => {
   const { ask } = await openWeb()
   await ask('PUT /kv/v1/keys/a', { body: '1' })

@@ -9,12 +9,14 @@ import { ALL_RIGHTS, type Gate } from '../access/gate.ts'
 import { KvError, type KvErrorName } from '../errors.ts'
 import type { EtcdMethods } from '../etcd/method.ts'
 import type { StoreNode } from '../etcd/store-node.ts'
-import { failureOf, httpStatusOf, json, text } from './answers.ts'
+import { failureOf, httpStatusOf, json, RequestError, text } from './answers.ts'
 import { answerGateway } from './gateway.ts'
 import { answerHealth, answerProbe, answerVersion } from './health.ts'
 import { answerKeys, KEYS_PATH } from './keys.ts'
 import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './transactions.ts'
 
+/** The parameters of the paths that begin with `/kv/v1/`. */
+const PARAMETERS = 'after lease limit prefix redirect revision serializable transaction wait'.split(' ')
 /** The errors after which a client needs to log in. */
 const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_TOKEN', 'LOGIN_FAILED'])
 
@@ -66,6 +68,7 @@ export class StoreWeb {
 
   async #answerKeys(path: string, query: URLSearchParams, request: WebRequest): Promise<WebAnswer> {
     try {
+      requireKnownParameters(query)
       const { node, gate } = await this.#options.open()
       const rights = gate.isOpen ? ALL_RIGHTS : await gate.rightsOf(request.header)
       rights.requireLogin()
@@ -95,6 +98,13 @@ export class StoreWeb {
 function splitUrl(url: string): [path: string, query: URLSearchParams] {
   const end = url.indexOf('?')
   return end < 0 ? [url, new URLSearchParams()] : [url.slice(0, end), new URLSearchParams(url.slice(end))]
+}
+
+/** Throws if a parameter is unknown. A write with a misspelt `transaction` must not take effect at once. */
+function requireKnownParameters(query: URLSearchParams): void {
+  const unknown = [...query.keys()].find(name => !PARAMETERS.includes(name))
+  if (unknown !== undefined)
+    throw new RequestError(`${unknown.slice(0, 100)} is no parameter: use ${PARAMETERS.join(', ')}`)
 }
 
 /** Returns where the leader of the store is, unless it is this broker. */
