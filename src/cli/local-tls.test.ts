@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { loggedLines } from '../../test/support/logged-lines.ts'
 import type { Clock } from '../base/clock.ts'
 import { loadConfig } from '../broker/settings/load.ts'
-import { keepCertificates, tlsSettings } from './local-tls.ts'
+import { keepCertificates, logTrust, tlsSettings } from './local-tls.ts'
 
 const folder = { 'log.dirs': '/data' }
 
@@ -40,6 +40,14 @@ test('the brokers of a local cluster trust the same authority as the clients', (
     'listener.name.controller.ssl.truststore.location': '/data/tls/authority.pem',
   })
   expect(tlsSettings(plain)['listener.security.protocol.map']).toBe('PLAINTEXT:SSL,CONTROLLER:PLAINTEXT')
+})
+
+test('the log tells clients to log in if the listener demands it', () => {
+  const config = loadConfig({ overrides: { ...folder, listeners: 'SASL_PLAINTEXT://:9092' } })
+  const { logger, lines } = loggedLines()
+  logTrust({ host: 'localhost', port: 9092 }, config, { logger, isPretty: true, write() {} })
+  expect(lines[1]).toContain('security.protocol=sasl_ssl')
+  expect(lines.at(-1)).toContain('a user and a password')
 })
 
 test('a certificate of the user is not replaced', () => {

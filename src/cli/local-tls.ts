@@ -86,10 +86,12 @@ export function logTrust({ host, port }: Address, config: Config, { logger, isPr
     return
   }
   const broker = formatAddress({ host: isLoopback(host) ? 'localhost' : host, port })
+  const needsLogin = config.listeners[0]!.protocol.startsWith('SASL')
   const lines = [
     `${text}:`,
-    `  kcat -b ${broker} -X security.protocol=ssl -X ssl.ca.location=${authority} -L`,
+    `  kcat -b ${broker} -X security.protocol=${needsLogin ? 'sasl_ssl' : 'ssl'} -X ssl.ca.location=${authority} -L`,
     `  new Kafka({ brokers: ['${broker}'], ssl: { ca: readFileSync('${authority}', 'utf8') } })  // kafkajs`,
+    ...(needsLogin ? ['they also need a mechanism, a user and a password; see docs/logins.md'] : []),
   ]
   for (const line of lines) logger.info({ event: 'tls' }, line)
 }

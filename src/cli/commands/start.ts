@@ -55,7 +55,7 @@ export function register(program: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   withConfigOptions(command)
     .option('--nodes <count>', 'run a cluster of this many brokers: ports count up, folders are below --data')
-    .option('--tls', 'encrypt connections, with a certificate of an authority in the data folder')
+    .option('--tls', "encrypt the connections of Kafka's clients, with a certificate from the data folder")
     .option('--pretty', 'log plain lines (the default on a terminal)')
     .option('--json', 'log JSON lines (the default elsewhere)')
     .addOption(new Option('--supervised').hideHelp())
