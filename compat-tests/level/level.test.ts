@@ -16,13 +16,20 @@ const require = createRequire(import.meta.url)
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-level-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-test.each(['lsm', 'btree', 'memory'])('the suite of abstract-level passes with %s', async engine => {
-  const program = fileURLToPath(new URL('own-suite.ts', import.meta.url))
-  const { code, stdout } = await run(brokerNode(), [program, engine], { timeoutMs: 60_000 })
-  expect(stdout.split('\n').filter(line => line.startsWith('not ok'))).toEqual([])
-  expect(code).toBe(0)
-  expect(Number(/^# pass +(\d+)$/m.exec(stdout)![1])).toBeGreaterThan(4_000)
-})
+/** The suite creates hundreds of stores, and each of them syncs several files. */
+const timeout = 240_000
+
+test.each(['lsm', 'btree', 'memory'])(
+  'the suite of abstract-level passes with %s',
+  { timeout },
+  async engine => {
+    const program = fileURLToPath(new URL('own-suite.ts', import.meta.url))
+    const { code, stdout } = await run(brokerNode(), [program, engine], { timeoutMs: timeout })
+    expect(stdout.split('\n').filter(line => line.startsWith('not ok'))).toEqual([])
+    expect(code).toBe(0)
+    expect(Number(/^# pass +(\d+)$/m.exec(stdout)![1])).toBeGreaterThan(4_000)
+  },
+)
 
 interface Database {
   close(): Promise<void>
