@@ -3,36 +3,23 @@
  * worker is part of Apache Kafka's jars. The connectors are not part of these jars, so Maven downloads them
  * once to the user's cache folder.
  */
-import { existsSync } from 'node:fs'
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { classpath, ensureKafkaJars, javaArguments, kafkaVersion } from '../support/kafka-jars.ts'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
+import { ensureKafkaJars, javaArguments, kafkaVersion } from '../support/kafka-jars.ts'
 import { freePort, type Launched, lastLines, launch, runOrThrow, until } from '../support/process.ts'
 
-const connectors = join(dirname(dirname(dirname(classpath))), `connect-file-${kafkaVersion}`)
+const connectors = join(cacheFolder, `connect-file-${kafkaVersion}`)
 
-let ensured: Promise<void> | undefined
-
-/** Two workers may start at the same time. They share one download. */
-function ensureConnectors(): Promise<void> {
-  ensured ??= download()
-  return ensured
-}
-
-async function download(): Promise<void> {
+async function ensureConnectors(): Promise<void> {
   await ensureKafkaJars()
-  if (existsSync(connectors)) return
-  const partial = `${connectors}.${process.pid}`
-  await mkdir(partial, { recursive: true })
-  const artifact = `-Dartifact=org.apache.kafka:connect-file:${kafkaVersion}`
-  await runOrThrow('mvn', ['-q', '-B', 'dependency:copy', artifact, `-DoutputDirectory=${partial}`], {
-    cwd: partial,
-    timeoutMs: 300_000,
-  })
-  await rename(partial, connectors).catch(async error => {
-    // If the folder exists now, another suite has downloaded the connectors in the meantime.
-    if (!existsSync(connectors)) throw error
-    await rm(partial, { recursive: true })
+  await ensureCached(connectors, async partial => {
+    await mkdir(partial, { recursive: true })
+    const options = [
+      `-Dartifact=org.apache.kafka:connect-file:${kafkaVersion}`,
+      `-DoutputDirectory=${partial}`,
+    ]
+    await runOrThrow('mvn', ['-q', '-B', 'dependency:copy', ...options], { cwd: partial, timeoutMs: 300_000 })
   })
 }
 

@@ -5,13 +5,12 @@
  *
  * To compile them takes minutes. Therefore, they run only with `--long`.
  */
-import { existsSync } from 'node:fs'
-import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { cacheFolder } from '../support/cache-folder.ts'
+import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
 import { goMissing } from '../support/go.ts'
 import { run, runOrThrow } from '../support/process.ts'
 import { type EtcdProgram, membersOf, startMembers } from './members.ts'
@@ -48,15 +47,12 @@ async function compileTests(): Promise<string> {
   const folder = join(cacheFolder, `kubernetes-${version}`)
   const tests = join(folder, storage)
   const go = { cwd: '/', env: { ...process.env, GOTOOLCHAIN: 'auto', GOFLAGS: '-mod=mod' }, timeoutMs }
-  if (!existsSync(folder)) {
+  await ensureCached(folder, async partial => {
     const { Dir: source } = JSON.parse(await runOrThrow('go', ['mod', 'download', '-json', module], go))
-    const partial = `${folder}.${process.pid}`
-    await mkdir(cacheFolder, { recursive: true })
     await cp(source, partial, { recursive: true })
     // The files of a module are read-only.
     await runOrThrow('chmod', ['-R', 'u+w', partial])
-    await rename(partial, folder)
-  }
+  })
   const ours = fileURLToPath(new URL('kubernetes/test_server.go', import.meta.url))
   await writeFile(join(tests, 'testserver', 'test_server.go'), await readFile(ours))
   const compaction = join(tests, 'compact_test.go')

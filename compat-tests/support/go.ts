@@ -7,11 +7,11 @@
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, globSync, readFileSync } from 'node:fs'
-import { chmod, mkdir, rename } from 'node:fs/promises'
+import { globSync, readFileSync } from 'node:fs'
+import { chmod } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cacheFolder } from './cache-folder.ts'
+import { cacheFolder, ensureCached } from './cache-folder.ts'
 import { runOrThrow } from './process.ts'
 
 const clients = fileURLToPath(new URL('../go', import.meta.url))
@@ -22,40 +22,25 @@ export const goMissing = status === 0 ? undefined : 'go is missing'
 
 const timeoutMs = 300_000
 
-/** Programs that this process has built or is building, by folder and name. */
-const programs = new Map<string, Promise<string>>()
-
 /**
  * Builds a program if necessary, and returns its path. `folder` contains the source of the program and a
- * go.mod. Tests that need the same program at the same time wait for the same build.
+ * go.mod.
  */
-export function goProgram(name: string, folder = clients): Promise<string> {
-  const key = join(folder, name)
-  const known = programs.get(key)
-  if (known) return known
-  const building = build(name, folder)
-  programs.set(key, building)
-  return building
-}
-
-async function build(name: string, folder: string): Promise<string> {
+export async function goProgram(name: string, folder = clients): Promise<string> {
   const hash = createHash('sha256').update(version)
   for (const file of globSync('{go.mod,go.sum,*/*.go}', { cwd: folder }).toSorted())
     hash.update(file).update(readFileSync(join(folder, file)))
-  const output = join(cacheFolder, `go-${hash.digest('hex').slice(0, 16)}`)
-  const program = join(output, name)
-  if (existsSync(program)) return program
-  await mkdir(output, { recursive: true })
-  const partial = `${program}.${process.pid}`
-  const isOld = /^go1\.(?:[0-9]|1[0-9]|20)(?:\.|$)/.test(version.trim())
-  const go = isOld ? await newerGo(folder) : 'go'
-  const env = { ...process.env, GOTOOLCHAIN: isOld ? 'local' : 'auto', GOFLAGS: '' }
-  await runOrThrow(go, ['build', '-buildvcs=false', '-o', partial, `./${name}`], {
-    cwd: folder,
-    env,
-    timeoutMs,
+  const program = join(cacheFolder, `go-${hash.digest('hex').slice(0, 16)}`, name)
+  await ensureCached(program, async partial => {
+    const isOld = /^go1\.(?:[0-9]|1[0-9]|20)(?:\.|$)/.test(version.trim())
+    const go = isOld ? await newerGo(folder) : 'go'
+    const env = { ...process.env, GOTOOLCHAIN: isOld ? 'local' : 'auto', GOFLAGS: '' }
+    await runOrThrow(go, ['build', '-buildvcs=false', '-o', partial, `./${name}`], {
+      cwd: folder,
+      env,
+      timeoutMs,
+    })
   })
-  await rename(partial, program)
   return program
 }
 

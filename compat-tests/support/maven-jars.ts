@@ -1,11 +1,7 @@
-/**
- * Downloads jars with Maven into the user's cache folder, unless they are already there. A folder gets its
- * final name only after the download is complete, so that no test uses an incomplete one.
- */
-import { existsSync } from 'node:fs'
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
+/** Downloads jars with Maven into the user's cache folder, unless they are already there. */
+import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { cacheFolder } from './cache-folder.ts'
+import { cacheFolder, ensureCached } from './cache-folder.ts'
 import { runOrThrow } from './process.ts'
 
 export interface JarSet {
@@ -22,21 +18,17 @@ export const jarFolder = ({ name }: JarSet) => join(cacheFolder, name)
 /** Returns the class path for `java -cp`. */
 export const jarPath = (set: JarSet) => join(jarFolder(set), 'libs', '*')
 
-export async function ensureJars(set: JarSet): Promise<void> {
-  const folder = jarFolder(set)
-  if (existsSync(join(folder, 'libs'))) return
-  const partial = `${folder}.${process.pid}`
-  await mkdir(partial, { recursive: true })
-  for (const [name, text] of Object.entries({ ...set.files, 'pom.xml': pomOf(set) }))
-    await writeFile(join(partial, name), text)
-  const copy = [
-    'dependency:copy-dependencies',
-    '-DincludeScope=runtime',
-    `-DoutputDirectory=${join(partial, 'libs')}`,
-  ]
-  await runOrThrow('mvn', ['-q', '-B', ...copy], { cwd: partial, timeoutMs: 600_000 })
-  await rm(folder, { recursive: true, force: true })
-  await rename(partial, folder)
+export function ensureJars(set: JarSet): Promise<void> {
+  return ensureCached(jarFolder(set), async partial => {
+    await mkdir(partial, { recursive: true })
+    for (const [name, text] of Object.entries({ ...set.files, 'pom.xml': pomOf(set) }))
+      await writeFile(join(partial, name), text)
+    const options = ['-DincludeScope=runtime', `-DoutputDirectory=${join(partial, 'libs')}`]
+    await runOrThrow('mvn', ['-q', '-B', 'dependency:copy-dependencies', ...options], {
+      cwd: partial,
+      timeoutMs: 600_000,
+    })
+  })
 }
 
 function pomOf({ name, artifacts }: JarSet): string {

@@ -5,11 +5,10 @@
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
-import { mkdir, rename, rm } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cacheFolder } from './cache-folder.ts'
+import { cacheFolder, ensureCached } from './cache-folder.ts'
 import { runOrThrow } from './process.ts'
 
 const folder = fileURLToPath(new URL('../python', import.meta.url))
@@ -23,36 +22,17 @@ const { status, stdout } = spawnSync('python3', ['-c', probe], { encoding: 'utf8
 export const pythonMissing =
   status === 0 ? undefined : 'python3 is missing, older than 3.9, or without venv and ensurepip'
 
-/**
- * Creates the virtual environment if necessary, and returns the path of its Python. The environment gets its
- * final name only after all packages are installed, so that no test uses an incomplete one.
- */
+/** Creates the virtual environment if necessary, and returns the path of its Python. */
 export async function ensurePython(): Promise<string> {
   const pins = createHash('sha256').update(stdout).update(readFileSync(requirements)).digest('hex')
   const environment = join(cacheFolder, `python-${pins.slice(0, 16)}`)
-  const python = join(environment, 'bin', 'python')
-  if (existsSync(python)) return python
-  const partial = `${environment}.${process.pid}`
-  const timeoutMs = 300_000
-  await mkdir(cacheFolder, { recursive: true })
-  await runOrThrow('python3', ['-m', 'venv', partial], { timeoutMs })
-  const pip = [
-    '-m',
-    'pip',
-    'install',
-    '--quiet',
-    '--no-deps',
-    '--disable-pip-version-check',
-    '-r',
-    requirements,
-  ]
-  await runOrThrow(join(partial, 'bin', 'python'), pip, { timeoutMs })
-  // If the folder exists now, another suite has created the same environment in the meantime.
-  await rename(partial, environment).catch(async error => {
-    if (!existsSync(python)) throw error
-    await rm(partial, { recursive: true, force: true })
+  await ensureCached(environment, async partial => {
+    const timeoutMs = 300_000
+    const install = ['install', '--quiet', '--no-deps', '--disable-pip-version-check', '-r', requirements]
+    await runOrThrow('python3', ['-m', 'venv', partial], { timeoutMs })
+    await runOrThrow(join(partial, 'bin', 'python'), ['-m', 'pip', ...install], { timeoutMs })
   })
-  return python
+  return join(environment, 'bin', 'python')
 }
 
 export const pythonProgram = (name: string): string => join(folder, name)
