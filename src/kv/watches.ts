@@ -53,12 +53,15 @@ const PIECE_BYTES = 1 << 20
 const SMALL_PIECE_BYTES = 16 << 10
 /** Memory for a change besides its keys and values. */
 const CHANGE_OVERHEAD = 200
+/** Maximum size of the keys that all watchers together watch. */
+const SPAN_BYTES_MAX = 32 << 20
 
 export class Watches {
   readonly #region: Region
   readonly #limits: Limits
   readonly #watchers = new Set<Watcher>()
   readonly #memory: WatchMemory
+  #spanBytes = 0
 
   constructor(region: Region, limits: Limits) {
     this.#region = region
@@ -103,9 +106,9 @@ export class Watches {
     return this.#memory.bytes
   }
 
-  /** Returns the error for the next watcher if there are too many. */
+  /** Returns the error for the next watcher if there are too many, or if their keys are too long. */
   findRefusal(): KvError | undefined {
-    if (this.#watchers.size < this.#limits.max.watchers) return undefined
+    if (this.#watchers.size < this.#limits.max.watchers && this.#spanBytes < SPAN_BYTES_MAX) return undefined
     this.#limits.note('watchers')
     return new KvError('TOO_MANY_REQUESTS')
   }
@@ -119,6 +122,7 @@ export class Watches {
     if (refusal) throw refusal
     const watcher = new Watcher(this.#region, options, this.#memory)
     this.#watchers.add(watcher)
+    this.#spanBytes += watcher.spanBytes
     const end = () => this.#end(watcher)
     signal.addEventListener('abort', end, { once: true })
     const changes = this.#follow(watcher, signal, end)
@@ -144,7 +148,7 @@ export class Watches {
   }
 
   #end(watcher: Watcher): void {
-    this.#watchers.delete(watcher)
+    if (this.#watchers.delete(watcher)) this.#spanBytes -= watcher.spanBytes
     watcher.close()
   }
 }
@@ -221,6 +225,11 @@ class Watcher {
   whenReached(revision: number): Promise<void> {
     if (this.#reached >= revision) return Promise.resolve()
     return new Promise(resolve => this.#waiting.push({ revision, resolve }))
+  }
+
+  get spanBytes(): number {
+    const { from, to } = this.#options.span
+    return from.length + (to?.length ?? 0)
   }
 
   get isCurrent(): boolean {

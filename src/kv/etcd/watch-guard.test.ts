@@ -111,6 +111,17 @@ test('a watch keeps nothing of its request but the key, whose length is limited'
   await close()
 })
 
+test('all watches together have keys of a limited size, and a watch that ends makes room', async () => {
+  const { store, close } = await openWatches()
+  const options = { span: { from: Buffer.alloc(16 << 20) }, startRevision: 0, isWanted: () => true }
+  const ends = [new AbortController(), new AbortController()]
+  for (const { signal } of ends) store.watches.watch(options, signal)
+  expect(store.watches.findRefusal()).toMatchObject({ error: 'TOO_MANY_REQUESTS' })
+  ends[0]!.abort()
+  expect(store.watches.findRefusal()).toBeUndefined()
+  await close()
+})
+
 test.each([
   [
     'its client has lost the right to it',

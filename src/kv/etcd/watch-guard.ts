@@ -60,15 +60,10 @@ class WatchGuard {
 
   async *readRequests(): Stream['requests'] {
     for await (const request of this.#stream.requests) {
-      const { create, cancel } = request
+      const { create } = request
       const refusal = create && (await this.#admit(create))
       if (refusal !== undefined) await this.#refuse(refusal)
       yield refusal === undefined ? request : { ...request, create: undefined }
-      // Only now has the watch ended. A watch that is forgotten before would go on without any check.
-      if (cancel) {
-        this.#watches.delete(cancel.watchId)
-        this.#denied.delete(cancel.watchId)
-      }
     }
   }
 
@@ -76,9 +71,16 @@ class WatchGuard {
   async send(response: EncodableMessage<typeof WatchResponse>): Promise<void> {
     const { watchId = 0, created, canceled, events } = response
     if (created && !canceled && this.#newest) this.#watches.set(watchId, this.#newest)
+    if (canceled && !created) this.#forget(watchId)
     if (this.#gate.changes !== this.#changes) this.#checkAgain()
     if (this.#denied.size > 0 && events && this.#denied.has(watchId)) throw new KvError('PERMISSION_DENIED')
     return this.#stream.send(response)
+  }
+
+  /** Forgets a watch that has ended. One that is forgotten earlier would go on without any check. */
+  #forget(watchId: number): void {
+    this.#watches.delete(watchId)
+    this.#denied.delete(watchId)
   }
 
   /** Returns why a watch is not allowed. */

@@ -114,7 +114,7 @@ class CommonParts {
 interface Running {
   readonly watch: Watch
   readonly end: AbortController
-  wantsProgress: boolean
+  readonly wantsProgress: boolean
   /** Whether nothing was sent for this watch since the last progress notification was due. */
   isQuiet: boolean
 }
@@ -125,6 +125,8 @@ class WatchStream {
   readonly #common: CommonParts
   readonly #options: WatchMethodsOptions
   readonly #running = new Map<number, Running>()
+  /** The ids of watches that have failed. As in etcd, each remains taken until the client cancels it. */
+  readonly #failed = new Set<number>()
   readonly #over = Promise.withResolvers<void>()
   #isOver = false
   #nextId = 0
@@ -175,7 +177,7 @@ class WatchStream {
     }
     let { watchId } = create
     if (watchId === 0) {
-      while (this.#running.has(this.#nextId)) this.#nextId++
+      while (this.#isTaken(this.#nextId)) this.#nextId++
       watchId = this.#nextId++
     }
     const end = new AbortController()
@@ -190,14 +192,18 @@ class WatchStream {
     this.#follow(watchId, create, running).catch(this.#over.reject)
   }
 
+  #isTaken(watchId: number): boolean {
+    return this.#running.has(watchId) || this.#failed.has(watchId)
+  }
+
   #refusalOf({ key, rangeEnd, watchId, startRevision }: Create, hasKeys: boolean): string | undefined {
     if (Math.max(key.length, rangeEnd.length) > KEY_BYTES_MAX) return new KvError('REQUEST_TOO_LARGE').message
     if (startRevision < 0) return new KvError('COMPACTED').message
     if (!hasKeys) return 'mvcc: watcher range is empty'
-    if (watchId !== 0 && this.#running.has(watchId))
-      return 'mvcc: duplicate watch ID provided on the WatchStream'
+    if (watchId !== 0 && this.#isTaken(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
     const { limits, watches } = this.#node.store
-    if (this.#running.size < limits.max.streamWatchers) return watches.findRefusal()?.message
+    if (this.#running.size + this.#failed.size < limits.max.streamWatchers)
+      return watches.findRefusal()?.message
     limits.note('streamWatchers')
     return new KvError('TOO_MANY_REQUESTS').message
   }
@@ -214,8 +220,9 @@ class WatchStream {
     } catch (error) {
       // If the store has stopped, the stream ends. Then the client goes on with its watches in another one.
       if (!(error instanceof KvError) || error.error === 'STOPPED') throw error
-      // As in etcd, the id remains taken until the client cancels the watch.
-      running.wantsProgress = false
+      if (running.end.signal.aborted) return
+      this.#running.delete(watchId)
+      this.#failed.add(watchId)
       const { compactedRevision } = this.#node.store.region.machine
       const isCompacted = error.error === 'COMPACTED'
       const reason = isCompacted ? { compactRevision: compactedRevision } : { cancelReason: error.message }
@@ -224,10 +231,10 @@ class WatchStream {
   }
 
   async #cancel(watchId: number): Promise<void> {
-    const running = this.#running.get(watchId)
-    if (!running) return // etcd does not answer either
+    if (!this.#isTaken(watchId)) return // etcd does not answer either
+    this.#running.get(watchId)?.end.abort()
     this.#running.delete(watchId)
-    running.end.abort()
+    this.#failed.delete(watchId)
     await this.#send({ watchId, canceled: true })
   }
 
