@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { callFrames, FrameClient, PREFACE } from '../../../test/support/frame-client.ts'
+import { callFrames, callHeaders, FrameClient, PREFACE } from '../../../test/support/frame-client.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SeededRandom } from '../random.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod } from '../rpc.ts'
@@ -159,12 +159,33 @@ describe('a connection', () => {
     let stream = 1
     send(PREFACE)
     cancelMany()
+    await receive()
     expect(isPaused()).toBe(false)
     cancelMany()
+    await receive()
     expect(isPaused()).toBe(true)
     for (const answer of later.splice(0, 200)) answer()
     await receive()
     expect(isPaused()).toBe(false)
+  })
+
+  test('begins and cancels thousands of calls in several turns of the event loop', async () => {
+    let open = 0
+    const count: RpcMethod = {
+      stream: async ({ signal }) => {
+        open++
+        await new Promise(resolve => signal.addEventListener('abort', () => resolve(open--)))
+      },
+    }
+    const clock = new ManualClock()
+    const client = new FrameClient(new GrpcServer(new Map([['/test.Echo/Count', count]]), clock, limits))
+    const calls = Array.from({ length: 3_000 }, (_, i) => callHeaders(2 * i + 1, '/test.Echo/Count'))
+    client.send(PREFACE, ...calls)
+    expect(open).toBeLessThan(1_000)
+    await expect.poll(() => open).toBe(3_000)
+    client.close()
+    expect(open).toBeGreaterThan(2_000)
+    await expect.poll(() => open).toBe(0)
   })
 
   test('is closed when it has no calls for a while, and soon if it never had one', async () => {

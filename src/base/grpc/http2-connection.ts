@@ -9,7 +9,8 @@
  *   counts until its work has ended, so that cancelling does not help to get around the limit.
  * - A client that does not read its responses is not read either. Nor is one that cancels requests faster
  *   than their work ends: it would take the places of other clients in the store.
- * - After half a megabyte, or some thousand frames, the client waits for the next turn of the event loop.
+ * - After half a megabyte, 2,000 frames or 200 new requests, the client waits for the next turn of the event
+ *   loop. When it has gone, its requests are cancelled in slices, too.
  * - The window of a stream grows only when its bytes are used. The window of the connection grows when bytes
  *   arrive. Otherwise, unfinished requests could block each other.
  */
@@ -52,6 +53,8 @@ const CANCELLED_MAX = 500
 /** Work after which others are served. A frame counts as one, and so do `WORK_BYTES`. */
 const WORK_MAX = 2_000
 const WORK_BYTES = 256
+/** Work for beginning a request, or for cancelling it. */
+const REQUEST_WORK = 9
 /** Largest number of parts in which the headers of a request may arrive. */
 const HEADER_FRAMES_MAX = 16
 /** Time in milliseconds that the answer to a ping waits for a response, to be sent together with it. */
@@ -105,6 +108,8 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
   #cancelled = 0
   /** Work for the client since others were last served on purpose. */
   #work = 0
+  /** Received bytes that wait for the next turn of the event loop. */
+  #unread: Buffer | undefined
   #isPaused = false
   #isClosed = false
 
@@ -156,20 +161,30 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
 
   data(bytes: Buffer): void {
     if (this.#isClosed) return
-    this.#work += bytes.length / WORK_BYTES
+    if (this.#unread) {
+      this.#unread = Buffer.concat([this.#unread, bytes])
+      return
+    }
+    const workMax = this.#work + WORK_MAX
     try {
-      this.#reader.read(bytes)
+      const taken = this.#reader.read(bytes, () => this.#work <= workMax)
+      // The bytes are valid only during this call.
+      if (taken < bytes.length) this.#unread = Buffer.from(bytes.subarray(taken))
+      this.#work += taken / WORK_BYTES
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       this.end(error.code)
     }
-    if (this.#work > WORK_MAX) {
-      this.#clock.soon(() => {
-        this.#work = 0
-        this.#pauseOrResume()
-      })
-    }
+    if (this.#work > WORK_MAX) this.#clock.soon(() => this.#goOn())
     this.#pauseOrResume()
+  }
+
+  /** Reads on after other clients have had their turn. */
+  #goOn(): void {
+    const unread = this.#unread ?? NOTHING
+    this.#unread = undefined
+    this.#work = 0
+    this.data(unread)
   }
 
   #pauseOrResume(): void {
@@ -194,7 +209,12 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
     this.#limits.onHeld(-this.heldBytes)
     this.heldBytes = 0
     this.#isClosed = true
-    for (const stream of this.#streams.values()) this.#cancel(stream)
+    this.#cancelInSlices([...this.#streams.values()])
+  }
+
+  #cancelInSlices(streams: Http2Stream[]): void {
+    for (const stream of streams.splice(0, WORK_MAX / REQUEST_WORK)) this.#cancel(stream)
+    if (streams.length > 0) this.#clock.soon(() => this.#cancelInSlices(streams))
   }
 
   /** Closes the connection. Tells the client which requests were not begun. */
@@ -337,6 +357,7 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
       this.send(numberFrame(FrameType.RST_STREAM, id, Http2Error.REFUSED_STREAM))
       return
     }
+    this.#work += REQUEST_WORK
     const stream = new Http2Stream(id, this)
     this.#streams.set(id, stream)
     stream.events = this.#open(stream, headers)

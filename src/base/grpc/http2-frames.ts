@@ -68,9 +68,10 @@ export class FrameReader {
     this.#receive = receive
   }
 
-  read(received: Buffer): void {
+  /** Delivers frames while `mayGoOn` returns true. Returns the number of bytes that it has taken. */
+  read(received: Buffer, mayGoOn: () => boolean): number {
     let at = this.#readPreface(received)
-    while (at < received.length) {
+    while (at < received.length && mayGoOn()) {
       const end = this.#partial ? undefined : endOfFrame(received, at)
       if (end === undefined || end > received.length) {
         at = this.#collect(received, at)
@@ -79,6 +80,7 @@ export class FrameReader {
         at = end
       }
     }
+    return at
   }
 
   /** Returns the position after the preface. */
