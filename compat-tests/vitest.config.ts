@@ -12,6 +12,7 @@ const ofOneBroker = [
 ]
 /** Suites that only run with --long. */
 const longOnes = [
+  'cluster/{securing,upgrade}.test.ts',
   'etcd/kubernetes.test.ts',
   'security/{rights,rules,tools}.test.ts',
   'transactions/{epochs,streams-cluster}.test.ts',

@@ -138,72 +138,68 @@ loggerhead.cluster.secret=a long random text
 /** Settings that the last step removes. */
 const BETWEEN = /^(?:loggerhead\.cluster\.tls\.optional|allow\.everyone\.if\.no\.acl\.found)=.*\n/gm
 
-test.runIf(process.env.COMPAT_LONG)(
-  'a cluster gets TLS, logins and access rules while clients write and read',
-  {
-    timeout: 600_000,
-  },
-  async () => {
-    const cluster = await RollingCluster.create()
-    const [plain, secure] = [cluster.bootstrap('plain'), cluster.bootstrap('secure')]
-    const { authority } = localCertificatesIn(cluster.folder)
-    const command = (options: readonly string[], args: readonly string[], input?: string) =>
-      runOrThrow(brokerNode(), [program, ...args, ...options], {
-        timeoutMs: 120_000,
-        env: { ...process.env, LOGGERHEAD_PASSWORD: passwordOf(ADMIN) },
-        ...(input !== undefined && { input }),
-      })
-    const asBefore = ['-b', plain]
-    const asAdmin = ['-b', secure, '--tls-ca', authority, '--user', ADMIN]
-    const whenHealthy = (options: readonly string[]) => () =>
-      command(options, ['cluster', 'health', '-e', '--timeout', '60'])
-    const loginOf = (username: string): Partial<KafkaConfig> => ({
-      ssl: { ca: readFileSync(authority, 'utf8') },
-      sasl: { mechanism: 'scram-sha-256', username, password: passwordOf(username) },
+test('a cluster gets TLS, logins and access rules while clients write and read', {
+  timeout: 600_000,
+}, async () => {
+  const cluster = await RollingCluster.create()
+  const [plain, secure] = [cluster.bootstrap('plain'), cluster.bootstrap('secure')]
+  const { authority } = localCertificatesIn(cluster.folder)
+  const command = (options: readonly string[], args: readonly string[], input?: string) =>
+    runOrThrow(brokerNode(), [program, ...args, ...options], {
+      timeoutMs: 120_000,
+      env: { ...process.env, LOGGERHEAD_PASSWORD: passwordOf(ADMIN) },
+      ...(input !== undefined && { input }),
     })
-    try {
-      await renewLocalCertificates(cluster.folder, [], Date.now())
-      const [first = '', last = ''] = await settingsOnPage()
-      await cluster.start(BEFORE)
-      await whenHealthy(asBefore)()
-      await command(asBefore, ['topic', 'create', 'orders', '-p', '3'])
-      const read = new Set<string>()
-      const oldReader = await startReading(plain, 'orders', read)
-      const oldWriter = await startKafkajs(plain, 'orders', { clientId: 'old' })
+  const asBefore = ['-b', plain]
+  const asAdmin = ['-b', secure, '--tls-ca', authority, '--user', ADMIN]
+  const whenHealthy = (options: readonly string[]) => () =>
+    command(options, ['cluster', 'health', '-e', '--timeout', '60'])
+  const loginOf = (username: string): Partial<KafkaConfig> => ({
+    ssl: { ca: readFileSync(authority, 'utf8') },
+    sasl: { mechanism: 'scram-sha-256', username, password: passwordOf(username) },
+  })
+  try {
+    await renewLocalCertificates(cluster.folder, [], Date.now())
+    const [first = '', last = ''] = await settingsOnPage()
+    await cluster.start(BEFORE)
+    await whenHealthy(asBefore)()
+    await command(asBefore, ['topic', 'create', 'orders', '-p', '3'])
+    const read = new Set<string>()
+    const oldReader = await startReading(plain, 'orders', read)
+    const oldWriter = await startKafkajs(plain, 'orders', { clientId: 'old' })
 
-      await cluster.restart(BEFORE + first, whenHealthy(asBefore))
-      for (const user of [ADMIN, SERVICE])
-        await command(asBefore, ['user', 'create', user], `${passwordOf(user)}\n`)
+    await cluster.restart(BEFORE + first, whenHealthy(asBefore))
+    for (const user of [ADMIN, SERVICE])
+      await command(asBefore, ['user', 'create', user], `${passwordOf(user)}\n`)
 
-      const newWriter = await startKafkajs(secure, 'orders', { clientId: 'new', ...loginOf(SERVICE) })
-      const newReader = await startReading(secure, 'orders', read, loginOf(SERVICE))
-      const written = [await oldWriter.stop()]
-      await oldReader.stop()
-      const create = ['acl', 'create', '--allow-principal', SERVICE, '--operation']
-      await command(asAdmin, [...create, 'read,write', '--topic', 'orders'])
-      await command(asAdmin, [...create, 'read', '--group', 'billing'])
+    const newWriter = await startKafkajs(secure, 'orders', { clientId: 'new', ...loginOf(SERVICE) })
+    const newReader = await startReading(secure, 'orders', read, loginOf(SERVICE))
+    const written = [await oldWriter.stop()]
+    await oldReader.stop()
+    const create = ['acl', 'create', '--allow-principal', SERVICE, '--operation']
+    await command(asAdmin, [...create, 'read,write', '--topic', 'orders'])
+    await command(asAdmin, [...create, 'read', '--group', 'billing'])
 
-      await cluster.restart(first.replaceAll(BETWEEN, '') + last, whenHealthy(asAdmin))
-      written.push(await newWriter.stop())
-      const acknowledged = written.flatMap(one => one.acknowledged)
-      await until('the last records', () => acknowledged.every(value => read.has(value)))
-      await newReader.stop()
-      expect(written.map(({ errors }) => errors)).toEqual([[], []])
-      expect([oldReader.crashes, newReader.crashes]).toEqual([[], []])
-      expect(Math.min(...written.map(one => one.acknowledged.length))).toBeGreaterThan(20)
+    await cluster.restart(first.replaceAll(BETWEEN, '') + last, whenHealthy(asAdmin))
+    written.push(await newWriter.stop())
+    const acknowledged = written.flatMap(one => one.acknowledged)
+    await until('the last records', () => acknowledged.every(value => read.has(value)))
+    await newReader.stop()
+    expect(written.map(({ errors }) => errors)).toEqual([[], []])
+    expect([oldReader.crashes, newReader.crashes]).toEqual([[], []])
+    expect(Math.min(...written.map(one => one.acknowledged.length))).toBeGreaterThan(20)
 
-      await expect(command(asBefore, ['topic', 'list', '--timeout', '1'])).rejects.toThrow(/exit 1/)
-      const stranger = ['-b', secure, '--tls-ca', authority, '--user', SERVICE]
-      await expect(
-        runOrThrow(brokerNode(), [program, 'topic', 'create', 'others', ...stranger], {
-          env: { ...process.env, LOGGERHEAD_PASSWORD: passwordOf(SERVICE) },
-        }),
-      ).rejects.toThrow(/AUTHORIZATION_FAILED/)
-    } finally {
-      await cluster.remove()
-    }
-  },
-)
+    await expect(command(asBefore, ['topic', 'list', '--timeout', '1'])).rejects.toThrow(/exit 1/)
+    const stranger = ['-b', secure, '--tls-ca', authority, '--user', SERVICE]
+    await expect(
+      runOrThrow(brokerNode(), [program, 'topic', 'create', 'others', ...stranger], {
+        env: { ...process.env, LOGGERHEAD_PASSWORD: passwordOf(SERVICE) },
+      }),
+    ).rejects.toThrow(/AUTHORIZATION_FAILED/)
+  } finally {
+    await cluster.remove()
+  }
+})
 
 function passwordOf(user: string): string {
   return `the password of ${user}`

@@ -49,53 +49,51 @@ async function copyNextBuild(folder: string): Promise<void> {
   }
 }
 
-test.runIf(process.env.COMPAT_LONG)(
-  'brokers are upgraded while clients write, and one goes back, until the level is raised',
-  { timeout: 600_000 },
-  async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'loggerhead-upgrade-'))
-    const next = join(folder, 'next')
-    await copyNextBuild(next)
-    const linkOf = (nodeId: number) => join(folder, `build-${nodeId}`)
-    for (const nodeId of [1, 2, 3]) await symlink(repository, linkOf(nodeId))
-    const cluster = await startCluster('loggerhead', undefined, linkOf)
-    const restart = async (nodeId: number, build: string) => {
-      const node = cluster.node(nodeId)
-      if (node.isRunning) expect(await node.stop()).toBe(0)
-      await unlink(linkOf(nodeId))
-      await symlink(build, linkOf(nodeId))
-      await node.start()
-      await whenInSync(cluster, 'events')
-    }
-    const raise = () =>
-      until('the controller', async () => {
-        const featureUpdates = [{ feature: LEVEL_FEATURE, maxVersionLevel: NEXT_LEVEL }]
-        const { errorCode, errorMessage } = await ask(cluster.node(1), UpdateFeatures, 2, { featureUpdates })
-        return errorCode !== ErrorCode.NOT_CONTROLLER && { errorCode, errorMessage }
-      })
-    try {
-      await createTopic(cluster, 'events', { partitions: 3 })
-      const writing = await producers.kafkajs!(cluster.bootstrap, 'events')
-      for (const nodeId of [1, 2, 3]) await restart(nodeId, next)
-      await restart(2, repository)
-      await createTopic(cluster, 'created-by-two-builds')
-      expect(await raise()).toMatchObject({
-        errorCode: ErrorCode.INVALID_UPDATE_VERSION,
-        errorMessage: expect.stringContaining(`broker 2 (up to ${NEWEST_LEVEL})`),
-      })
-      await restart(2, next)
-      expect(await raise()).toMatchObject({ errorCode: ErrorCode.NONE })
-      await createTopic(cluster, 'with-the-new-record')
+test('brokers are upgraded while clients write, and one goes back, until the level is raised', {
+  timeout: 600_000,
+}, async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'loggerhead-upgrade-'))
+  const next = join(folder, 'next')
+  await copyNextBuild(next)
+  const linkOf = (nodeId: number) => join(folder, `build-${nodeId}`)
+  for (const nodeId of [1, 2, 3]) await symlink(repository, linkOf(nodeId))
+  const cluster = await startCluster('loggerhead', undefined, linkOf)
+  const restart = async (nodeId: number, build: string) => {
+    const node = cluster.node(nodeId)
+    if (node.isRunning) expect(await node.stop()).toBe(0)
+    await unlink(linkOf(nodeId))
+    await symlink(build, linkOf(nodeId))
+    await node.start()
+    await whenInSync(cluster, 'events')
+  }
+  const raise = () =>
+    until('the controller', async () => {
+      const featureUpdates = [{ feature: LEVEL_FEATURE, maxVersionLevel: NEXT_LEVEL }]
+      const { errorCode, errorMessage } = await ask(cluster.node(1), UpdateFeatures, 2, { featureUpdates })
+      return errorCode !== ErrorCode.NOT_CONTROLLER && { errorCode, errorMessage }
+    })
+  try {
+    await createTopic(cluster, 'events', { partitions: 3 })
+    const writing = await producers.kafkajs!(cluster.bootstrap, 'events')
+    for (const nodeId of [1, 2, 3]) await restart(nodeId, next)
+    await restart(2, repository)
+    await createTopic(cluster, 'created-by-two-builds')
+    expect(await raise()).toMatchObject({
+      errorCode: ErrorCode.INVALID_UPDATE_VERSION,
+      errorMessage: expect.stringContaining(`broker 2 (up to ${NEWEST_LEVEL})`),
+    })
+    await restart(2, next)
+    expect(await raise()).toMatchObject({ errorCode: ErrorCode.NONE })
+    await createTopic(cluster, 'with-the-new-record')
 
-      await expect(restart(3, repository)).rejects.toThrow(/start a newer version/i)
-      await restart(3, next)
-      const { acknowledged, errors } = await writing.stop()
-      expect(errors).toEqual([])
-      const read = new Set((await kcatRead(cluster.bootstrap, 'events')).map(({ payload }) => payload))
-      expect(acknowledged.filter(value => !read.has(value))).toEqual([])
-    } finally {
-      await cluster.remove()
-      await rm(folder, { recursive: true, force: true })
-    }
-  },
-)
+    await expect(restart(3, repository)).rejects.toThrow(/start a newer version/i)
+    await restart(3, next)
+    const { acknowledged, errors } = await writing.stop()
+    expect(errors).toEqual([])
+    const read = new Set((await kcatRead(cluster.bootstrap, 'events')).map(({ payload }) => payload))
+    expect(acknowledged.filter(value => !read.has(value))).toEqual([])
+  } finally {
+    await cluster.remove()
+    await rm(folder, { recursive: true, force: true })
+  }
+})
