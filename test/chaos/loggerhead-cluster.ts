@@ -30,7 +30,7 @@ export interface LoggerheadOptions {
   /** Environment variables of the nodes. */
   readonly env?: Readonly<Record<string, string>>
   /** The path of the `loggerhead` command. By default, the nodes run the sources of this checkout. */
-  readonly command?: string
+  readonly command?: string | undefined
 }
 
 export async function createLoggerhead({

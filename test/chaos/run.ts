@@ -2,7 +2,7 @@
  * Makes the nodes of a cluster fail under load, and checks that no client has seen anything wrong:
  *
  *     node test/chaos/run.ts [--kills N | --long] [--seed N] [--from N] [--to N] [--peer kafka]
- *         [--only WORDS] [--nodes N] [--keep]
+ *         [--only WORDS] [--nodes N] [--keep] [--command PATH]
  *
  * Three real processes serve idempotent producers, consumers and consumer groups, and clients of the
  * key-value store. Meanwhile nodes are killed, paused and cut off from each other, and their power fails.
@@ -14,7 +14,8 @@
  * The short form has 20 faults and takes about four minutes. The long form has 500 kills, 500 power cuts and
  * 250 other faults in 63 rounds, and takes two to three hours on two cores. It can be divided: with the same
  * seed, `--to 30` plays the first 30 rounds, and `--from 31` the others. With `--peer kafka`, the cluster
- * consists of Apache Kafka.
+ * consists of Apache Kafka. `--command` names the `bin/loggerhead.js` of an installed package. Its nodes
+ * start sooner than those that run the sources.
  *
  * If something is wrong, or with `--keep`, the folders of the nodes remain, and the faults are listed with
  * their times. The last line of the output is `N passed, N failed`.
@@ -45,6 +46,7 @@ const { values } = parseArgs({
     only: { type: 'string', default: '' },
     nodes: { type: 'string', default: '3' },
     keep: { type: 'boolean', default: false },
+    command: { type: 'string' },
   },
 })
 
@@ -95,7 +97,8 @@ function failed(error: unknown): false {
 async function createCluster(): Promise<Cluster> {
   const nodes = Number(values.nodes)
   if (kind === 'kafka') return createKafka(folder, nodes)
-  return createLoggerhead({ folder, count: nodes, hasDisk, settings: { ...accessRules, ...smallJournal } })
+  const settings = { ...accessRules, ...smallJournal }
+  return createLoggerhead({ folder, count: nodes, hasDisk, settings, command: values.command })
 }
 
 async function playRounds(cluster: Cluster): Promise<boolean> {
