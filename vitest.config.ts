@@ -20,7 +20,10 @@ const ISOLATED = [
 
 export default defineConfig({
   test: {
-    testTimeout: 30_000,
+    // These limits only end tests that hang. On a slow machine, the longest tests take 20 seconds.
+    testTimeout: 90_000,
+    hookTimeout: 90_000,
+    expect: { poll: { timeout: 15_000 } },
     pool: 'forks',
     // Some tests mostly wait, so there are more processes than cores.
     maxWorkers: Math.ceil(availableParallelism() * 1.5),

@@ -113,7 +113,9 @@ test('the commands for the key-value store work one after another', async () => 
     .filter(command => !command.startsWith('loggerhead start'))
   expect(script.length).toBeGreaterThan(5)
   const typed = script.join(' && ').replaceAll('localhost:2379', `localhost:${port}`)
-  const { output, code } = await run(`export ETCDCTL_ENDPOINTS=localhost:${port} && ${typed}`)
+  // The store starts with the first connection, which takes seconds on a busy machine.
+  const variables = `ETCDCTL_ENDPOINTS=localhost:${port} ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s`
+  const { output, code } = await run(`export ${variables} && ${typed}`)
   expect(code, output).toBe(0)
   await stop(child)
 })
