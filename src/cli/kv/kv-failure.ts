@@ -66,7 +66,7 @@ export function reasonOf(error: unknown): string {
   if (error instanceof RpcUnreachableError) {
     const { message, tlsError } = error
     if (tlsError) return `${message}: ${tlsAdvice[tlsError.problem]}`
-    return `${error.message}: start a broker with loggerhead start, or name another one with --endpoints`
+    return `${error.message}: start a broker with loggerhead start, name another one with --endpoints, or wait longer with --dial-timeout`
   }
   if (error instanceof RpcError) {
     if (error.code === DEADLINE_EXCEEDED) return 'context deadline exceeded'
