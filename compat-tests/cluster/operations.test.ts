@@ -22,7 +22,7 @@ import { kcatRead } from '../kcat/client.ts'
 import { brokerNode } from '../support/broker.ts'
 import { type Launched, launch, run, runOrThrow, until } from '../support/process.ts'
 import { runTool } from '../support/tool-machine.ts'
-import { producers } from './producers.ts'
+import { startKafkajs } from './producers.ts'
 
 const program = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
 
@@ -30,7 +30,7 @@ test('a single broker becomes a cluster, and another broker joins and leaves, wh
   timeout: 300_000,
 }, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-operations-'))
-  // Eight neighbouring ports, and those that are 10,000 higher, outside the range of `freePort`.
+  // The cluster needs eight neighbouring ports, and those that are 10,000 higher.
   const port = 12_000 + (process.pid % 900) * 8
   const ports = [`--port=${port}`, `--http-port=${port + 4}`, '--set=loggerhead.kv.listeners=']
   const bootstrap = [0, 1, 2].map(index => `localhost:${port + index}`).join()
@@ -56,7 +56,8 @@ test('a single broker becomes a cluster, and another broker joins and leaves, wh
   try {
     await start(1, '--data', 'data')
     await command('topic', 'create', 'orders', '-p', '3')
-    const writing = await producers.kafkajs!(bootstrap, 'orders')
+    // All brokers restart together. On a slow machine, that takes longer than kafkajs retries by default.
+    const writing = await startKafkajs(bootstrap, 'orders', { retry: { retries: 60, maxRetryTime: 1_000 } })
     await mkdir(join(folder, 'cluster'))
     await start(3, '--nodes', '3', '--data', 'cluster')
     await command('cluster', 'balance', '--replicas', '3', '--yes')
