@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// Starts the `loggerhead` command. In a checkout it runs the sources, in an installed package it runs `dist`.
-// This file uses only syntax that older versions of Node understand, so that they can still print which
-// version is needed.
+// Starts the `loggerhead` command. In an installed package it runs `dist`, in a checkout a build of the
+// current sources. This file uses only syntax that older versions of Node understand, so that they can still
+// print which version is needed.
 const wanted = [22, 22]
 const found = process.versions.node.split('.').map(Number)
 
@@ -25,7 +25,18 @@ function run() {
   // After `npm install -g .` in a clone of the repository, the command runs from this clone, and the
   // dependencies may not be installed yet.
   if (isCheckout && !existsSync(path.join(root, 'node_modules')) && !setUp(root)) return
-  const main = isCheckout ? source : path.join(root, 'dist', 'cli', 'main.js')
+  const mainIn = dist => path.join(dist, 'cli', 'main.js')
+  let main = mainIn(path.join(root, 'dist'))
+  if (isCheckout) {
+    try {
+      main = mainIn(require('../scripts/current-build.mjs').currentBuild())
+    } catch (error) {
+      console.error(
+        `loggerhead: runs the sources, which is slower, because the build failed: ${error.message}`,
+      )
+      main = source
+    }
+  }
   import(require('node:url').pathToFileURL(main).href).then(cli => cli.run(process.argv.slice(2)))
 }
 

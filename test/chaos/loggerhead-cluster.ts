@@ -29,7 +29,7 @@ export interface LoggerheadOptions {
   readonly settings?: Readonly<Record<string, string>>
   /** Environment variables of the nodes. */
   readonly env?: Readonly<Record<string, string>>
-  /** The path of the `loggerhead` command. By default, the nodes run the sources of this checkout. */
+  /** The path of the `loggerhead` command. By default, the nodes run the build of this checkout. */
   readonly command?: string | undefined
 }
 

@@ -1,0 +1,104 @@
+/**
+ * Provides a build of the sources in this checkout, and makes one if the sources have changed. The
+ * `loggerhead` command runs this build, so `npm start` and all tests that start a broker get the program that
+ * users install.
+ *
+ *     .build/FINGERPRINT/package.json, dist/    a package without type declarations
+ *     .build/FINGERPRINT/users/PID              a process that runs this build
+ *
+ * Invariants:
+ * - A build never changes, and gets its name only when it is complete. Several processes may build at once.
+ * - A build stays as long as a process runs it, because a broker loads some of its files only on demand.
+ */
+import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import fs from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const checkout = dirname(dirname(fileURLToPath(import.meta.url)))
+
+/** The files outside of `src` that determine a build. */
+const recipe = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts/bundle.mjs']
+
+/**
+ * Returns the folder `dist` of a build of the current sources. The folder remains until this process ends.
+ * Throws if the sources do not compile, or if this user may not write to the checkout.
+ */
+export function currentBuild(root = checkout) {
+  const builds = join(root, '.build')
+  const build = join(builds, fingerprint(root))
+  if (!fs.existsSync(build)) {
+    create(root, build)
+    removeUnused(builds, build)
+  }
+  hold(build)
+  return join(build, 'dist')
+}
+
+function hold(build) {
+  const user = join(build, 'users', String(process.pid))
+  try {
+    fs.writeFileSync(user, '')
+    process.once('exit', () => fs.rmSync(user, { force: true }))
+  } catch (error) {
+    // A user who may only read the checkout can still run its build.
+    if (error.code === 'ENOENT') throw error
+  }
+}
+
+/** Hashes the names, sizes and times of the sources. Reading their contents would delay every start. */
+function fingerprint(root) {
+  const lines = [...recipe.map(name => join(root, name)), ...sourcesIn(join(root, 'src'))].map(path => {
+    const { size, mtimeMs } = fs.statSync(path)
+    return `${path} ${size} ${mtimeMs}`
+  })
+  return createHash('sha256').update(lines.join('\n')).digest('hex').slice(0, 16)
+}
+
+function sourcesIn(folder) {
+  return fs.readdirSync(folder, { withFileTypes: true }).flatMap(entry => {
+    const path = `${folder}/${entry.name}`
+    if (entry.isDirectory()) return entry.name === 'testdata' ? [] : sourcesIn(path)
+    return /^[^.].*(?<!\.test|\.contract)\.ts$/.test(entry.name) ? [path] : []
+  })
+}
+
+function create(root, build) {
+  const partial = `${build}.${process.pid}`
+  fs.mkdirSync(join(partial, 'users'), { recursive: true })
+  try {
+    fs.copyFileSync(join(root, 'package.json'), join(partial, 'package.json'))
+    // The bundler has a process of its own. Otherwise the broker would keep the bundler's memory.
+    const bundler = [join(root, 'scripts', 'bundle.mjs'), join(partial, 'dist')]
+    const { status, stderr } = spawnSync(process.execPath, bundler, { encoding: 'utf8' })
+    if (status !== 0) throw new Error(stderr.trim() || 'the bundler was ended')
+    fs.renameSync(partial, build)
+  } catch (error) {
+    fs.rmSync(partial, { recursive: true, force: true })
+    // If the build exists now, another process was faster.
+    if (!fs.existsSync(build)) throw error
+  }
+}
+
+function removeUnused(builds, current) {
+  for (const name of fs.readdirSync(builds)) {
+    if (name === basename(current)) continue
+    const folder = join(builds, name)
+    const [, builder] = name.split('.')
+    try {
+      const users = builder ? [builder] : fs.readdirSync(join(folder, 'users'))
+      if (!users.some(isRunning)) fs.rmSync(folder, { recursive: true, force: true })
+    } catch {
+      // Another process is removing the folder, or it belongs to another user. An old build does no harm.
+    }
+  }
+}
+
+function isRunning(pid) {
+  try {
+    return process.kill(Number(pid), 0)
+  } catch (error) {
+    return error.code === 'EPERM'
+  }
+}
