@@ -1,40 +1,24 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
+import { currentBuild } from '../scripts/current-build.mjs'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
-/** Suites that talk to one broker, which would have to lead everything. */
-const ofOneBroker = [
-  'cli/**',
-  'exchange/**',
-  'kafka-tools/admin.test.ts',
-  'raw-frames/**',
-  'transactions/{epochs,raw-*,tools}.test.ts',
-]
-/** Suites that only run with --long. */
-const longOnes = [
-  'cluster/{securing,upgrade}.test.ts',
-  'etcd/kubernetes.test.ts',
-  'security/{rights,rules,tools}.test.ts',
-  'transactions/{epochs,streams-cluster}.test.ts',
-]
+const dist = currentBuild()
 
 export default defineConfig({
   resolve: {
     // The suites import the package by its name, as an application does.
     alias: [
-      { find: /^loggerhead$/, replacement: `${here}/../src/index.ts` },
-      { find: /^loggerhead\/vitest$/, replacement: `${here}/../src/vitest.ts` },
+      { find: /^loggerhead$/, replacement: `${dist}/index.js` },
+      { find: /^loggerhead\/vitest$/, replacement: `${dist}/vitest.js` },
     ],
   },
   test: {
     root: here,
     include: ['**/*.test.ts'],
-    exclude: [
-      '**/node_modules/**',
-      'docker/**',
-      ...(process.env.COMPAT_CLUSTER ? ofOneBroker : []),
-      ...(process.env.COMPAT_LONG ? [] : longOnes),
-    ],
+    exclude: ['**/node_modules/**', 'docker/**'],
+    // Node loads the build by itself, as it loads an installed package.
+    server: { deps: { external: [/\/\.build\//] } },
     globalSetup: [`${here}/support/global-setup.ts`],
     testTimeout: 60_000,
     hookTimeout: 120_000,

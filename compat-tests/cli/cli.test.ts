@@ -273,7 +273,7 @@ suite('cli', scenario => {
       return {
         controller: info.controller,
         // The numbers depend on the topics of other scenarios.
-        brokers: without(brokers, 'port', 'host', 'leads', 'replicas'),
+        brokers: without(brokers, 'port', 'host', 'leads', 'replicas', 'inSync'),
         isOurs: brokers[0]!.host === host && brokers[0]!.port === port,
         healthy: health.healthy,
         away: health.unreachable,

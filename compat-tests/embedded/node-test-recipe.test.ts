@@ -9,7 +9,7 @@ const path = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 test('node:test runs with a broker that is reset between tests, and ends by itself', async () => {
   const args = [
     '--import',
-    path('./source-of-package.mjs'),
+    path('./built-package.mjs'),
     '--test',
     '--test-reporter=tap',
     path('./node-test.ts'),

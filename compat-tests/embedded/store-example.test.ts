@@ -13,7 +13,7 @@ afterAll(() => rmSync(cwd, { recursive: true, force: true }))
 
 test('a program stores orders, and finds them again when it starts the next time', async () => {
   const expected = ["{ item: 'cup', total: 9 }", '2 cup', '1 tea', '3 1', ''].join('\n')
-  const args = ['--import', path('./source-of-package.mjs'), path('./store-orders.ts')]
+  const args = ['--import', path('./built-package.mjs'), path('./store-orders.ts')]
   for (let start = 0; start < 2; start++) {
     const { code, stdout, stderr } = await run(brokerNode(), args, { cwd, timeoutMs: 30_000 })
     expect(stderr).toBe('')

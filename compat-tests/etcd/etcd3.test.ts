@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto'
 import { ConstantBackoff, noop } from 'cockatiel'
 import { Etcd3, type IKeyValue, type Watcher } from 'etcd3'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { goMissing } from '../support/go.ts'
+import { afterAll, beforeAll, describe, test } from 'vitest'
+import { expectAnswerOf } from '../support/peer-answers.ts'
 import { until } from '../support/process.ts'
-import { type Kind, kinds, type Pair, startPair } from './pair.ts'
+import { type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 
-if (goMissing) console.error(`SKIPPED the comparison with etcd: ${goMissing}`)
+if (pairMissing) console.error(`SKIPPED the comparison with etcd: ${pairMissing}`)
 
 interface Scene {
   readonly client: Etcd3
@@ -277,7 +277,7 @@ function comparable(answer: unknown): unknown {
   return text === undefined ? 'undefined' : JSON.parse(text)
 }
 
-describe.skipIf(goMissing !== undefined)('the key-value store answers etcd3 for Node as etcd does:', () => {
+describe.skipIf(pairMissing !== undefined)('the key-value store answers etcd3 for Node as etcd does:', () => {
   let pair: Pair
   const clients = {} as Record<Kind, Etcd3>
 
@@ -300,15 +300,13 @@ describe.skipIf(goMissing !== undefined)('the key-value store answers etcd3 for 
     await pair?.stop()
   })
 
-  test.each(Object.entries(scripts))('%s', { timeout: 120_000 }, async (_, script) => {
+  test.each(Object.entries(scripts))('%s', { timeout: 120_000 }, async (title, script) => {
     const answersOf = async (kind: Kind) => {
       const answers: unknown[] = []
       const note = (answer: unknown) => void answers.push(comparable(answer))
       await script({ client: clients[kind], note, restart: () => pair.restart(kind) })
       return answers
     }
-    const [etcd, loggerhead] = await Promise.all(kinds.map(answersOf))
-    if (process.env.COMPAT_SHOW) console.log(JSON.stringify(etcd, null, 1))
-    expect(loggerhead).toEqual(etcd)
+    await expectAnswerOf('etcd', title, answersOf)
   })
 })

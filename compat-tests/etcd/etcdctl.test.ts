@@ -2,8 +2,9 @@
  * Sends the same commands to the key-value store and to etcd, with etcd's own client, and compares the
  * answers.
  */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, test } from 'vitest'
 import { goMissing, goProgram } from '../support/go.ts'
+import { expectAnswerOf } from '../support/peer-answers.ts'
 import { run, until } from '../support/process.ts'
 import { etcdTools, type Kind, kinds, type Pair, startPair } from './pair.ts'
 
@@ -44,10 +45,9 @@ describe.skipIf(goMissing !== undefined)('the key-value store answers etcdctl as
     )
   }
 
-  test.each(Object.entries(scripts))('%s', { timeout: 120_000 }, async (_, commands) => {
-    const [ours, theirs] = await Promise.all([answersOf('loggerhead', commands), answersOf('etcd', commands)])
-    expect(ours).toEqual(theirs)
-  })
+  test.each(Object.entries(scripts))('%s', { timeout: 120_000 }, (title, commands) =>
+    expectAnswerOf('etcd', title, kind => answersOf(kind, commands)),
+  )
 })
 
 type Command = string | { readonly args: string; readonly input: string }

@@ -1,59 +1,33 @@
 /**
  * Sends the same requests over HTTP to the key-value store and to etcd, and compares the answers.
  */
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
-import { goMissing, goProgram } from '../support/go.ts'
-import { freePort, type Launched, launch, until } from '../support/process.ts'
+import { answerOfPeer, expectAnswerOf } from '../support/peer-answers.ts'
+import { until } from '../support/process.ts'
+import { type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 
-const tools = fileURLToPath(new URL('go', import.meta.url))
+if (pairMissing) console.error(`SKIPPED the comparison with etcd: ${pairMissing}`)
 
-if (goMissing) console.error(`SKIPPED the comparison with etcd: ${goMissing}`)
-
-describe.skipIf(goMissing !== undefined)('the key-value store answers HTTP as etcd does', () => {
-  const urls = { etcd: '', loggerhead: '' }
-  let folder: string
-  let etcd: Launched
-  let broker: BrokerProcess
+describe.skipIf(pairMissing !== undefined)('the key-value store answers HTTP as etcd does', () => {
+  let pair: Pair
+  const urlOf = (kind: Kind) => `http://127.0.0.1:${pair.ports[kind]}`
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'loggerhead-etcd-'))
-    for (const kind of ['etcd', 'loggerhead'] as const) urls[kind] = `http://127.0.0.1:${await freePort()}`
-    const peer = `http://127.0.0.1:${await freePort()}`
-    etcd = launch(
-      await goProgram('etcd', tools),
-      [
-        ...['--data-dir', join(folder, 'data'), '--log-level', 'error'],
-        ...['--listen-client-urls', urls.etcd, '--advertise-client-urls', urls.etcd],
-        ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
-        ...['--initial-cluster', `default=${peer}`],
-      ],
-      join(folder, 'etcd.log'),
-    )
-    broker = await startBroker('loggerhead', { settings: { 'loggerhead.kv.listeners': urls.loggerhead } })
-    for (const url of Object.values(urls))
+    pair = await startPair({ isAlone: true })
+    for (const url of kinds.map(urlOf))
       await until(`${url} to answer`, async () => (await fetch(`${url}/health`).catch(() => undefined))?.ok)
   }, 600_000)
 
-  afterAll(async () => {
-    etcd?.kill('SIGKILL')
-    await etcd?.ended
-    await broker?.remove()
-    await rm(folder, { recursive: true, force: true })
-  })
+  afterAll(() => pair?.stop())
 
-  test.each(Object.entries(scripts))('%s', { timeout: 120_000 }, async (_, requests) => {
-    const answersOf = async (url: string) => {
+  test.each(Object.entries(scripts))('%s', { timeout: 120_000 }, async (title, requests) => {
+    const answersOf = async (kind: Kind) => {
       const answers: unknown[] = []
       for (const request of requests)
-        answers.push({ request: nameOf(request), ...(await answerTo(url, request)) })
+        answers.push({ request: nameOf(request), ...(await answerTo(urlOf(kind), request)) })
       return answers
     }
-    expect(await answersOf(urls.loggerhead)).toEqual(await answersOf(urls.etcd))
+    await expectAnswerOf('etcd', title, answersOf)
   })
 
   test('metrics with a name of etcd have its type', async () => {
@@ -63,9 +37,9 @@ describe.skipIf(goMissing !== undefined)('the key-value store answers HTTP as et
         [...text.matchAll(/^# TYPE ((?:etcd|grpc)_\w+) (\w+)$/gm)].map(([, name, type]) => [name, type]),
       )
     }
-    const ours = await typesOf(urls.loggerhead)
+    const ours = await typesOf(urlOf('loggerhead'))
     expect(Object.keys(ours).length).toBeGreaterThan(10)
-    expect(await typesOf(urls.etcd)).toMatchObject(ours)
+    expect(await answerOfPeer('types of metrics', () => typesOf(urlOf('etcd')))).toMatchObject(ours)
   })
 })
 

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { goMissing, goProgram } from '../support/go.ts'
+import { expectAnswerOf } from '../support/peer-answers.ts'
 import { runOrThrow } from '../support/process.ts'
 import { type EtcdProgram, membersOf, programs, startMembers } from './members.ts'
 
@@ -73,15 +74,16 @@ describe.skipIf(goMissing !== undefined)("etcd's Go client", () => {
     await Promise.all(programs.map(async program => (played[program] = await play(program, client))))
   }, 600_000)
 
-  test.each(scenarios)('%s', scenario => {
-    const lineOf = (program: EtcdProgram) => played[program].get(scenario)
-    if (process.env.COMPAT_SHOW) console.log(programs.map(lineOf))
-    expect(lineOf('etcd')).toMatchObject({ answer: expect.anything() })
-    expect(lineOf('loggerhead etcd')?.error).toBeUndefined()
-    expect(lineOf('loggerhead etcd')?.answer).toEqual(lineOf('etcd')?.answer)
-  })
+  test.each(scenarios)('%s', scenario =>
+    expectAnswerOf('etcd', scenario, async kind => {
+      const line = played[kind === 'etcd' ? kind : 'loggerhead etcd'].get(scenario)
+      expect(line?.error, `against ${kind}`).toBeUndefined()
+      expect(line).toMatchObject({ answer: expect.anything() })
+      return line?.answer
+    }),
+  )
 
   test('has no scenario without a test', () => {
-    expect([...played.etcd.keys()].toSorted()).toEqual(scenarios.toSorted())
+    expect([...played['loggerhead etcd'].keys()].toSorted()).toEqual(scenarios.toSorted())
   })
 })

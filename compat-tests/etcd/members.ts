@@ -4,13 +4,15 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brokerNode } from '../support/broker.ts'
 import { goProgram } from '../support/go.ts'
+import { isLive } from '../support/peer-answers.ts'
 import { freePort, type Launched, launch, until } from '../support/process.ts'
 import { etcdTools } from './pair.ts'
 
 const loggerhead = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
 
-export const programs = ['etcd', 'loggerhead etcd'] as const
-export type EtcdProgram = (typeof programs)[number]
+export type EtcdProgram = 'etcd' | 'loggerhead etcd'
+/** The programs that run. etcd is one of them only if the suite runs live. */
+export const programs: readonly EtcdProgram[] = isLive ? ['etcd', 'loggerhead etcd'] : ['loggerhead etcd']
 
 export interface Member {
   readonly name: string

@@ -1,6 +1,7 @@
 /**
- * Starts etcd and a broker with the key-value store, so that tests can send the same requests to both. With
- * COMPAT_CLUSTER, the store runs on three brokers, which must answer like the single etcd.
+ * Starts etcd and a broker with the key-value store, so that tests can send the same requests to both. etcd
+ * starts only if the suite runs live. With COMPAT_CLUSTER, the store runs on three brokers, which must answer
+ * like the single etcd.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -8,13 +9,17 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BrokerProcess, startBroker } from '../support/broker.ts'
 import { startCluster } from '../support/cluster.ts'
-import { goProgram } from '../support/go.ts'
+import { goMissing, goProgram } from '../support/go.ts'
+import { isLive } from '../support/peer-answers.ts'
 import { freePort, launch } from '../support/process.ts'
 
 /** The folder of the Go module with etcd's programs. */
 export const etcdTools = fileURLToPath(new URL('go', import.meta.url))
-export const kinds = ['etcd', 'loggerhead'] as const
-export type Kind = (typeof kinds)[number]
+export type Kind = 'etcd' | 'loggerhead'
+/** The servers that run. */
+export const kinds: readonly Kind[] = isLive ? ['etcd', 'loggerhead'] : ['loggerhead']
+/** Reason why the servers cannot run on this machine. Undefined if they can run. */
+export const pairMissing = isLive ? goMissing : undefined
 
 /** Whether the store runs on three brokers. */
 export const isCluster = Boolean(process.env.COMPAT_CLUSTER)
@@ -34,13 +39,21 @@ export interface PairOptions {
   readonly flags?: readonly string[]
   /** Additional settings of the broker. */
   readonly settings?: Readonly<Record<string, string>>
+  /** Whether the store runs on one broker, even with COMPAT_CLUSTER. */
+  readonly isAlone?: boolean
 }
 
+const noEtcd = { port: 0, restart: async () => {}, stop: async () => {} }
+
 /** Neither of the two may be ready when this resolves. */
-export async function startPair({ flags = [], settings = {} }: PairOptions = {}): Promise<Pair> {
-  const etcd = await startEtcd(flags)
+export async function startPair({
+  flags = [],
+  settings = {},
+  isAlone = false,
+}: PairOptions = {}): Promise<Pair> {
+  const etcd = isLive ? await startEtcd(flags) : noEtcd
   try {
-    const ports = await Promise.all((isCluster ? [1, 2, 3] : [1]).map(() => freePort()))
+    const ports = await Promise.all((isCluster && !isAlone ? [1, 2, 3] : [1]).map(() => freePort()))
     const brokers = await startBrokers(ports, settings)
     const restartBrokers = async () => {
       for (const broker of brokers) {

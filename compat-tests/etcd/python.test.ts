@@ -6,12 +6,12 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { goMissing } from '../support/go.ts'
+import { expectAnswerOf } from '../support/peer-answers.ts'
 import { lastLines, launchLines, until } from '../support/process.ts'
 import { ensurePython, pythonMissing, pythonProgram } from '../support/python.ts'
-import { type Kind, kinds, type Pair, startPair } from './pair.ts'
+import { type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 
-const missing = goMissing ?? pythonMissing
+const missing = pairMissing ?? pythonMissing
 if (missing) console.error(`SKIPPED the Python clients of etcd: ${missing}`)
 
 const clients = {
@@ -52,12 +52,11 @@ describe.skipIf(missing !== undefined)('the key-value store answers as etcd does
     })
     expect(await program.ended, lastLines(log)).toBe(0)
     await program.drained
+    expect(Object.values(answers).filter(answer => String(answer).startsWith('failed'))).toEqual([])
     return answers
   }
 
-  test.each(Object.entries(clients))('%s has the same answers', { timeout: 120_000 }, async (_, name) => {
-    const [etcd, loggerhead] = await Promise.all(kinds.map(kind => answersOf(kind, name)))
-    expect(Object.values(etcd!).filter(answer => String(answer).startsWith('failed'))).toEqual([])
-    expect(loggerhead).toEqual(etcd)
-  })
+  test.each(Object.entries(clients))('%s has the same answers', { timeout: 120_000 }, (client, name) =>
+    expectAnswerOf('etcd', client, kind => answersOf(kind, name)),
+  )
 })

@@ -2,13 +2,13 @@
  * Sends the same gRPC messages to the key-value store and to etcd, and compares the answers and the errors.
  * The scripts share one store, so revisions are compared, too.
  */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { goMissing } from '../support/go.ts'
+import { afterAll, beforeAll, describe, test } from 'vitest'
+import { expectAnswerOf } from '../support/peer-answers.ts'
 import { sleep, until } from '../support/process.ts'
-import { isCluster, type Kind, kinds, type Pair, startPair } from './pair.ts'
+import { isCluster, type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 import { RawClient, soon } from './raw-client.ts'
 
-if (goMissing) console.error(`SKIPPED the comparison with etcd: ${goMissing}`)
+if (pairMissing) console.error(`SKIPPED the comparison with etcd: ${pairMissing}`)
 
 /** Sends requests, and adds each answer to a list. */
 type Script = (client: RawClient, note: (answer: unknown) => void) => Promise<void>
@@ -303,7 +303,7 @@ function withoutHash(response: unknown): unknown {
   return [typeof hash, rest]
 }
 
-describe.skipIf(goMissing !== undefined)('the key-value store answers gRPC as etcd does:', () => {
+describe.skipIf(pairMissing !== undefined)('the key-value store answers gRPC as etcd does:', () => {
   let pair: Pair
   const clients = {} as Record<Kind, RawClient>
 
@@ -326,13 +326,12 @@ describe.skipIf(goMissing !== undefined)('the key-value store answers gRPC as et
   })
 
   const played = Object.entries(scripts).filter(([name]) => !isCluster || !ofOneMember.includes(name))
-  test.each(played)('%s', async (_, script) => {
+  test.each(played)('%s', async (title, script) => {
     const answersOf = async (kind: Kind) => {
       const answers: unknown[] = []
       await script(clients[kind], answer => answers.push(answer))
       return answers
     }
-    const [etcd, loggerhead] = await Promise.all(kinds.map(answersOf))
-    expect(loggerhead).toEqual(etcd)
+    await expectAnswerOf('etcd', title, answersOf)
   })
 })

@@ -4,7 +4,7 @@
  * deleting a topic. The tests run only against Loggerhead, because Apache Kafka exits if its disk is full.
  */
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { SmallDisk } from '../../test/crash/small-disk.ts'
 import {
   type Client,
@@ -35,11 +35,9 @@ const resumeMs = 10_000
 const storageError = 56
 
 const obstacle = await SmallDisk.obstacle('tmpfs')
-const isWanted = inject('endpoints').some(({ kind }) => kind === 'loggerhead')
-if (isWanted && obstacle)
-  console.log(`SKIPPED full disk: NOT TESTED HERE: no tmpfs can be mounted (${obstacle})`)
+if (obstacle) console.log(`SKIPPED full disk: NOT TESTED HERE: no tmpfs can be mounted (${obstacle})`)
 
-describe.skipIf(!isWanted || obstacle !== undefined)('a full disk', { timeout: 90_000 }, () => {
+describe.skipIf(obstacle !== undefined)('a full disk', { timeout: 90_000 }, () => {
   let disk: SmallDisk
   let broker: BrokerProcess
 

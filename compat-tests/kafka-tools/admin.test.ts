@@ -6,6 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type BrokerKind, startBroker } from '../support/broker.ts'
+import { until } from '../support/process.ts'
 import { suite } from '../support/scenario.ts'
 import { type Answer, createTopic, tool, withFile } from './tool.ts'
 
@@ -223,10 +224,10 @@ async function moveBetweenDirectories(kind: BrokerKind, topic: string) {
       JSON.stringify(assignmentOf(topic, [1], [to])),
       async path => {
         const started = await reassign(path, '--execute')
-        let seen = await reassign(path, '--verify')
-        for (let tries = 0; tries < 10 && isUnderWay(seen); tries++) {
-          seen = await reassign(path, '--verify')
-        }
+        const seen = await until('the move to end', async () => {
+          const answer = await reassign(path, '--verify')
+          return !isUnderWay(answer) && answer
+        })
         return { executed: started.code, verified: seen }
       },
     )

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
 import { ClusterRun } from '../../test/simulation/cluster-run.ts'
 import { isLinearizable, type Operation, type Values } from '../../test/simulation/linearizability.ts'
+import { seed } from '../../test/support/seeds.ts'
 import { goMissing } from '../support/go.ts'
 import { judgeByPorcupine } from './porcupine.ts'
 
@@ -62,8 +63,8 @@ async function compare(histories: readonly (readonly Operation[])[]): Promise<bo
 }
 
 describe.skipIf(goMissing)('our checker and porcupine agree', () => {
-  test('on random histories', async () => {
-    const random = new SeededRandom(Date.now() % 2 ** 31)
+  test(`on random histories (LOGGERHEAD_SEED=${seed})`, async () => {
+    const random = new SeededRandom(seed)
     const right = Array.from({ length: HISTORIES }, () => randomHistory(random))
     expect(await compare(right)).not.toContain(false)
     const verdicts = await compare(right.map(history => doctored(history, random)))
@@ -71,13 +72,13 @@ describe.skipIf(goMissing)('our checker and porcupine agree', () => {
   })
 
   test('on what clients of a simulated cluster have seen while it had faults', async () => {
-    let seed = 1
-    let run = new ClusterRun(seed)
-    while (!run.store) run = new ClusterRun(++seed)
+    let fixed = 1
+    let run = new ClusterRun(fixed)
+    while (!run.store) run = new ClusterRun(++fixed)
     await run.play()
     const histories = [...run.store.histories.values()]
     expect(await compare(histories)).not.toContain(false)
-    const random = new SeededRandom(seed)
+    const random = new SeededRandom(fixed)
     const changed = Array.from({ length: 100 }, (_, at) =>
       doctored(histories[at % histories.length]!, random),
     )

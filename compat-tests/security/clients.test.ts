@@ -1,11 +1,11 @@
 /**
  * Connects with each client in every way, to Apache Kafka and to Loggerhead, with good and bad credentials.
- * The clients must get the same answers. The short form runs three clients against Loggerhead only.
+ * The clients must get the same answers. The short form has three clients, and some of the ways.
  */
 import { beforeAll, describe, expect, test } from 'vitest'
 import type { BrokerKind } from '../support/broker.ts'
-import { compare, requireSuccess } from '../support/scenario.ts'
-import { answersOfKafka } from './answers-of-kafka.ts'
+import { compare, requireSuccess } from '../support/comparison.ts'
+import { answerOfPeer } from '../support/peer-answers.ts'
 import { opensslMissing } from './authority.ts'
 import { type Case, casesFor, caseTitles, mustWork } from './cases.ts'
 import { type Answers, clients, type SecuredClient } from './clients.ts'
@@ -13,9 +13,41 @@ import { outputsOf, secretsOf } from './secrets.ts'
 import type { Realm, SecuredBroker } from './secured-broker.ts'
 import { isLong, useSecuredBrokers } from './secured-scenario.ts'
 
+/** The cases of the short form, by client. */
+const shortForm: Readonly<Record<string, readonly string[]>> = {
+  kafkajs: [
+    'connects with TLS',
+    'connects with a client certificate',
+    'logs in by PLAIN on SASL_PLAINTEXT',
+    'logs in by SCRAM-SHA-256 on SASL_SSL',
+    'logs in by OAUTHBEARER on SASL_SSL',
+    'has a wrong password for PLAIN',
+    'is unknown to SCRAM-SHA-512',
+    'does not log in where it must',
+    'uses no TLS where it must',
+  ],
+  java: [
+    'connects with a client certificate',
+    'logs in by SCRAM-SHA-512 on SASL_SSL',
+    'logs in by OAUTHBEARER on SASL_PLAINTEXT',
+    'has a wrong password for SCRAM-SHA-256',
+    'has an expired token',
+    'has no certificate where one is needed',
+  ],
+  'confluent-kafka': [
+    'connects with TLS',
+    'logs in by PLAIN on SASL_SSL',
+    'logs in by SCRAM-SHA-256 on SASL_PLAINTEXT',
+    'logs in by OAUTHBEARER on SASL_SSL',
+    'is unknown to PLAIN',
+    'has a wrong password for SCRAM-SHA-512',
+    'has an expired token',
+  ],
+}
+
 describe.skipIf(opensslMissing)('secured listeners', () => {
   const { brokers, realm } = useSecuredBrokers()
-  const chosen = clients.filter(({ name }) => isLong || name in answersOfKafka)
+  const chosen = clients.filter(({ name }) => isLong || name in shortForm)
   for (const client of chosen) declareClient(client, brokers, realm)
 
   // This test has to be the last one, because it reads what the brokers have said to all clients.
@@ -41,8 +73,7 @@ function declareClient(
   brokers: readonly SecuredBroker[],
   realm: () => Realm,
 ): void {
-  const recorded = answersOfKafka[name] ?? {}
-  const isPlayed = (title: string) => (isLong ? !skips?.test(title) : title in recorded)
+  const isPlayed = (title: string) => (isLong ? !skips?.test(title) : shortForm[name]!.includes(title))
   if (missing) console.log(`SKIPPED ${name}: NOT TESTED HERE: ${missing}`)
   describe.skipIf(missing)(name, () => {
     const answers = new Map<BrokerKind, Answers>()
@@ -54,7 +85,7 @@ function declareClient(
       }
     }, 300_000)
 
-    test.for(caseTitles.filter(isPlayed))('%s', title => {
+    test.for(caseTitles.filter(isPlayed))('%s', async title => {
       const outcomes = [...answers].flatMap(([kind, all]) => {
         const outcome = all.get(title)
         return outcome ? [[kind, outcome] as const] : []
@@ -65,9 +96,9 @@ function declareClient(
         told.set(kind, [...(told.get(kind) ?? []), JSON.stringify(answer)])
         expect(answer).toHaveProperty(mustWork(title) ? 'values' : 'refused')
       }
-      const ofKafka = recorded[title]
-      if (ofKafka && compared.has('kafka')) expect(compared.get('kafka')).toEqual(ofKafka)
-      compare(name, title, ofKafka ? new Map([...compared, ['kafka', ofKafka]]) : compared)
+      if (onlyLoggerhead?.test(title)) return
+      const ofKafka = await answerOfPeer(`${name} > ${title}`, async () => compared.get('kafka'))
+      compare(name, title, new Map([...compared, ['kafka', ofKafka]]))
     })
   })
 }

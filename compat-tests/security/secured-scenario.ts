@@ -8,9 +8,11 @@ import { DescribeAcls } from '../../src/protocol/messages/describe-acls.ts'
 import { SaslAuthenticate } from '../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../src/protocol/messages/sasl-handshake.ts'
 import { Caller } from '../support/answers.ts'
-import { chosenKinds } from '../support/broker.ts'
+import { type BrokerKind, brokerKinds } from '../support/broker.ts'
+import { compare, requireSuccess } from '../support/comparison.ts'
+import { isLive } from '../support/peer-answers.ts'
 import { until } from '../support/process.ts'
-import { compare, requireSuccess, type Scene } from '../support/scenario.ts'
+import type { Scene } from '../support/scenario.ts'
 import { opensslMissing } from './authority.ts'
 import {
   createRealm,
@@ -42,7 +44,8 @@ export function useSecuredBrokers(users?: readonly string[]): {
   beforeAll(async () => {
     const created = await createRealm(users)
     realm = created
-    brokers.push(...(await Promise.all(chosenKinds(isLong).map(kind => startSecuredBroker(kind, created)))))
+    const kinds: readonly BrokerKind[] = isLive ? brokerKinds : ['loggerhead']
+    brokers.push(...(await Promise.all(kinds.map(kind => startSecuredBroker(kind, created)))))
   }, 300_000)
   afterAll(async () => {
     await Promise.all(brokers.map(broker => broker.remove()))

@@ -14,15 +14,6 @@ import { freePort, type Launched, lastLines, launch, runOrThrow, until } from '.
 export const brokerKinds = ['kafka', 'loggerhead'] as const
 export type BrokerKind = (typeof brokerKinds)[number]
 
-/**
- * Returns the kinds of brokers that a suite starts. COMPAT_BROKERS selects them, as in `global-setup.ts`. By
- * default, these are both in the long form of a suite, and only Loggerhead in the short form.
- */
-export function chosenKinds(isLong: boolean): readonly BrokerKind[] {
-  const chosen = process.env.COMPAT_BROKERS?.split(',') ?? (isLong ? brokerKinds : ['loggerhead'])
-  return brokerKinds.filter(kind => chosen.includes(kind))
-}
-
 export interface BrokerOptions {
   settings?: Record<string, string>
   /** Folder for all files of the broker. `remove` deletes it. The default is a new temporary folder. */
@@ -40,7 +31,7 @@ export interface BrokerOptions {
   under?: readonly string[]
   /** The address on which Loggerhead listens. The default is the loopback address. */
   bindHost?: string
-  /** Folder with the sources of Loggerhead. The default is this repository. */
+  /** Folder with a checkout of Loggerhead. The default is this repository. */
   sources?: string
   /** The place of the broker in a cluster. By default, the broker is alone. */
   member?: Member

@@ -9,7 +9,7 @@
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import type { BrokerKind } from './broker.ts'
 import { type Cluster, startCluster } from './cluster.ts'
-import { compare, requireSuccess } from './scenario.ts'
+import { compare, requireSuccess } from './comparison.ts'
 
 /** Whether the long form of the suites was asked for. */
 const isLong = Boolean(process.env.COMPAT_LONG)

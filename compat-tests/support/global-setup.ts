@@ -1,5 +1,5 @@
 /**
- * Starts the brokers that all suites share. COMPAT_BROKERS selects them: `kafka`, `loggerhead` or both.
+ * Starts the brokers that all suites share. Apache Kafka starts only if a suite runs live.
  *
  * With COMPAT_CLUSTER, Loggerhead runs as a cluster of three nodes, of which the suites know the first. The
  * clients must find the others, and must get the same answers as from a single broker.
@@ -18,13 +18,14 @@ async function start(kind: BrokerKind): Promise<readonly BrokerProcess[]> {
 }
 
 export default async function startBrokers(project: TestProject): Promise<() => Promise<void>> {
-  const chosen = (process.env.COMPAT_BROKERS ?? brokerKinds.join(',')).split(',')
-  const kinds = brokerKinds.filter((kind): kind is BrokerKind => chosen.includes(kind))
+  const kinds: readonly BrokerKind[] = process.env.COMPAT_KAFKA ? brokerKinds : ['loggerhead']
   const brokers = (await Promise.all(kinds.map(start))).flat()
   const first = kinds.map(kind => brokers.find(broker => broker.kind === kind)!)
   project.provide(
     'endpoints',
-    first.map(({ kind, host, port, bootstrap }) => ({ kind, host, port, bootstrap })),
+    Object.fromEntries(
+      first.map(({ kind, host, port, bootstrap }) => [kind, { kind, host, port, bootstrap }]),
+    ),
   )
   return async () => {
     await Promise.all(

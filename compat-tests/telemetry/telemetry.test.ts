@@ -11,6 +11,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { readPrometheusText } from '../../test/support/prometheus-text.ts'
 import { type BrokerKind, type BrokerProcess, brokerKinds, startBroker } from '../support/broker.ts'
 import { classpath, ensureKafkaJars, javaArguments, kafkaTool, kafkaVersion } from '../support/kafka-jars.ts'
+import { answerOfPeer, expectAnswerOf, isLive } from '../support/peer-answers.ts'
 import { freePort, runOrThrow } from '../support/process.ts'
 import { Connection, Writer } from '../support/wire.ts'
 
@@ -32,8 +33,7 @@ beforeAll(async () => {
   httpPort = await freePort()
   const shared = { 'telemetry.max.bytes': '1000000', 'metric.reporters': 'Receiver' }
   const settings = { kafka: shared, loggerhead: { ...shared, 'loggerhead.http.port': String(httpPort) } }
-  const chosen = (process.env.COMPAT_BROKERS ?? brokerKinds.join(',')).split(',')
-  const kinds = brokerKinds.filter(kind => chosen.includes(kind))
+  const kinds: readonly BrokerKind[] = isLive ? brokerKinds : ['loggerhead']
   await Promise.all(
     kinds.map(async kind => {
       brokers.set(kind, await startBroker(kind, { settings: settings[kind], classpath: classes }))
@@ -131,12 +131,8 @@ async function misbehave({ host, port }: BrokerProcess) {
 }
 
 test('both brokers respond to the same requests alike', { timeout: 120_000 }, async () => {
-  const answers = new Map<BrokerKind, Record<string, unknown>>()
-  for (const [kind, broker] of brokers) answers.set(kind, await misbehave(broker))
-  const ours = answers.get('loggerhead')
-  const theirs = answers.get('kafka')
-  if (process.env.COMPAT_SHOW) console.log(JSON.stringify([ours, theirs], null, 1))
-  if (!ours || !theirs) return
+  const ours = await misbehave(brokers.get('loggerhead')!)
+  const theirs = (await answerOfPeer('mistakes', () => misbehave(brokers.get('kafka')!))) as typeof ours
   // Unlike Apache Kafka, Loggerhead asks clients for the total of each metric, not for the change since the
   // last push. Totals stay correct if a push is lost.
   expect(ours).toEqual({ ...theirs, first: { ...(theirs.first as object), wantsDeltas: 0 } })
@@ -172,14 +168,9 @@ async function keepSubscription({ bootstrap }: BrokerProcess) {
   ]
 }
 
-test("subscriptions can be managed with Kafka's tool", { timeout: 300_000 }, async () => {
-  const answers = new Map<BrokerKind, unknown>()
-  await Promise.all(
-    Array.from(brokers, async ([kind, broker]) => answers.set(kind, await keepSubscription(broker))),
-  )
-  if (process.env.COMPAT_SHOW) console.log(JSON.stringify(Object.fromEntries(answers), null, 1))
-  if (answers.size === 2) expect(answers.get('loggerhead')).toEqual(answers.get('kafka'))
-})
+test("subscriptions can be managed with Kafka's tool", { timeout: 300_000 }, () =>
+  expectAnswerOf('kafka', 'subscriptions', kind => keepSubscription(brokers.get(kind)!)),
+)
 
 test('metrics of a Java producer and consumer are on /metrics', { timeout: 300_000 }, async () => {
   const ids = new Map<BrokerKind, { producer: string; consumer: string; sent: number }>()
@@ -193,8 +184,7 @@ test('metrics of a Java producer and consumer are on /metrics', { timeout: 300_0
     expect(producer).toMatch(/^[\w-]{22}$/)
     expect(consumer).not.toBe(producer)
   }
-  const ours = ids.get('loggerhead')
-  if (!ours) return
+  const ours = ids.get('loggerhead')!
   const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
   const metrics = readPrometheusText(text)
   const sampleOf = (name: string, labels: Record<string, string>) =>

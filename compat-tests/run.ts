@@ -1,0 +1,153 @@
+/**
+ * Installs the clients, checks the types, and runs the suites whose path contains one of the words:
+ *
+ *     npm run compat -- [OPTIONS] [WORDS]
+ *
+ *     --live      starts Apache Kafka and etcd for all suites, and verifies their recordings
+ *     --record    records the answers of the suites that ran live and passed
+ *     --long      is live, and adds three nodes of Apache Kafka, all logins, and the tests of Kubernetes' storage
+ *     --cluster   uses three nodes of Loggerhead in place of one broker
+ *     --docker    builds the image, and runs the suites in docker/
+ *     --node-22   runs the broker and the Node clients with the oldest Node that Loggerhead supports
+ *     --slice N   runs one of the three slices of the rotation
+ *
+ * Without --live, a suite compares Loggerhead with its recording. A suite whose recording is stale runs live.
+ * The last line is `N passed, N failed`. If scenarios were skipped, the line before it has their number.
+ */
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { currentBuild } from '../scripts/current-build.mjs'
+import { installLocked } from '../scripts/install-locked.mjs'
+import { printLeftOut, rotate } from '../test/support/rotation.ts'
+import { type FileResult, printSlowestFiles, runNode, runVitest } from '../test/support/vitest-run.ts'
+import {
+  contradictions,
+  readLiveAnswers,
+  readRecording,
+  suitesFolder,
+  whyStale,
+  writeRecording,
+} from './support/recordings.ts'
+import { identityOf } from './support/suite-identity.ts'
+import * as list from './support/suites.ts'
+
+const flag = { type: 'boolean', default: false } as const
+const { values, positionals: words } = parseArgs({
+  allowPositionals: true,
+  options: {
+    ...{ live: flag, record: flag, long: flag, cluster: flag, docker: flag, 'node-22': flag },
+    slice: { type: 'string' },
+  },
+})
+const isLive = values.live || values.long
+if (values.record && (values.long || values.cluster))
+  fail('--record records the short form against one broker, so leave out --long and --cluster')
+
+// No package needs its install scripts. Without `--ignore-scripts`, a dependency of testcontainers would
+// compile for a minute.
+if (!installLocked(suitesFolder, 'compat-tests: installing clients (once)', ['--ignore-scripts']))
+  fail('`npm ci` failed; its message is above')
+currentBuild()
+
+const node = values['node-22'] ? oldestNode() : process.execPath
+const suites = chooseSuites()
+const identities = new Map(suites.filter(list.hasRecording).map(suite => [suite, identityOf(suite)]))
+const stale = suites.filter(isStale)
+const live = isLive ? suites : stale
+const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-compat-run-'))
+process.on('exit', () => rmSync(scratch, { recursive: true, force: true }))
+
+const counts = { passed: 0, failed: 0 }
+const count = (isGood: boolean) => counts[isGood ? 'passed' : 'failed']++
+count(await runNode(['node_modules/typescript/bin/tsc', '--noEmit', '-p', suitesFolder]))
+const { files, passed, failed, skipped } = await play(suites)
+counts.passed += passed
+counts.failed += failed
+for (const file of files) await conclude(file)
+
+printSlowestFiles(files)
+if (skipped > 0) console.log(`${skipped} skipped`)
+console.log(`${counts.passed} passed, ${counts.failed} failed`)
+process.exitCode = counts.failed === 0 ? 0 : 1
+
+function chooseSuites(): string[] {
+  let wanted = list.suites.filter(
+    suite =>
+      list.isOfImage(suite) === values.docker &&
+      !(values.cluster && list.needsOneBroker(suite)) &&
+      (words.length === 0 || words.some(word => `compat-tests/${suite}`.includes(word))),
+  )
+  const leaveOut = (reason: string, names: readonly string[]) => {
+    printLeftOut(
+      reason,
+      names.map(name => name.replace('.test.ts', '')),
+    )
+    wanted = wanted.filter(suite => !names.includes(suite))
+  }
+  if (!values.long) leaveOut('suites that need --long', wanted.filter(list.isLong))
+  if (!isLive) leaveOut('suites that need --live', wanted.filter(list.needsLivePeer))
+  leaveOut('suites of the other slices', rotate(wanted, values.slice, list.isAlwaysRun).leftOut)
+  if (wanted.length === 0) fail(`no suite is left to run; those of the image need --docker`)
+  return wanted
+}
+
+function isStale(suite: string): boolean {
+  const identity = identities.get(suite)
+  const reason = identity && whyStale(readRecording(suite), identity)
+  if (reason && !values.record)
+    console.log(`STALE: ${suite} runs live, because ${reason}. Renew it: npm run compat -- --record ${suite}`)
+  return reason !== undefined
+}
+
+function play(chosen: readonly string[]) {
+  const config = join(suitesFolder, values.docker ? 'docker' : '.', 'vitest.config.ts')
+  const env = {
+    COMPAT_NODE: node,
+    COMPAT_LIVE: live.join(','),
+    COMPAT_SCRATCH: scratch,
+    ...(chosen.some(suite => live.includes(suite) && list.usesSharedKafka(suite)) && { COMPAT_KAFKA: 'yes' }),
+    ...(values.long && { COMPAT_LONG: 'yes' }),
+    ...(values.cluster && { COMPAT_CLUSTER: 'yes' }),
+  }
+  return runVitest(['--config', config, ...chosen.map(suite => join(suitesFolder, suite))], { node, env })
+}
+
+/** Repeats a failed suite if it may have a second try. Then records or verifies the answers of its peer. */
+async function conclude({ path, failures, tests }: FileResult): Promise<void> {
+  const suite = path.slice('compat-tests/'.length)
+  if (failures.length > 0) {
+    if (!list.measuresTimes(suite) || (await play([suite])).failed > 0) return
+    for (const name of failures) console.log(`UNSTEADY: failed, but passed when it ran again: ${name}`)
+    counts.failed -= failures.length
+    counts.passed += failures.length
+  }
+  const identity = identities.get(suite)
+  if (!identity || !live.includes(suite) || tests.length === 0) return
+  const answers = readLiveAnswers(scratch, suite)
+  if (values.record) {
+    writeRecording(suite, { ...identity, answers })
+    console.log(`recorded ${Object.keys(answers).length} answers for ${suite}`)
+  } else if (!stale.includes(suite)) {
+    const titles = contradictions(readRecording(suite)!, answers)
+    for (const title of titles)
+      console.log(
+        `FAILED  ${suite}: the recording differs from the peer in "${title}"; see how with --live --record`,
+      )
+    count(titles.length === 0)
+  }
+}
+
+function oldestNode(): string {
+  const path = join(suitesFolder, 'node_modules', `node-22-linux-${process.arch}`, 'bin', 'node')
+  if (!existsSync(path))
+    fail(`there is no Node 22 for ${process.platform} ${process.arch} in compat-tests/package.json`)
+  return path
+}
+
+function fail(why: string): never {
+  console.error(`compat-tests: ${why}`)
+  console.log('0 passed, 1 failed')
+  process.exit(1)
+}

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest'
+import { rotate } from './rotation.ts'
+
+const names = [...'abcdefgh']
+const isAlwaysRun = (name: string) => name === 'c'
+
+test('each test is in one slice, and those that always run are in all three', () => {
+  const slices = ['1', '2', '3'].map(slice => rotate(names, slice, isAlwaysRun))
+  expect(slices.map(({ chosen }) => chosen.join(''))).toEqual(['aceh', 'bcf', 'cdg'])
+  for (const { chosen, leftOut } of slices) expect([...chosen, ...leftOut].sort()).toEqual(names)
+})
+
+test('without a slice, nothing is left out', () => {
+  expect(rotate(names, undefined, isAlwaysRun)).toEqual({ chosen: names, leftOut: [] })
+})
+
+test.each(['0', '4', '1.5', 'all'])('the slice %s is refused', slice => {
+  expect(() => rotate(names, slice, isAlwaysRun)).toThrow(
+    `--slice is "${slice}", but it must be a number from 1 to 3`,
+  )
+})
