@@ -1,38 +1,61 @@
+import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
+import { commit } from './test/support/commit.ts'
+import { byEffort } from './test/support/effort.ts'
+import { listFiles, root } from './test/support/source-files.ts'
+
+const files = [...listFiles('src'), ...listFiles('test')].filter(path => path.endsWith('.test.ts'))
+const having = (text: string) => files.filter(path => readFileSync(join(root, path), 'utf8').includes(text))
+
+/** Files of which all tests have the tag `system`. */
+const system = having('@module-tag system')
 
 /**
- * Tests that need a process of their own: they start programs, measure a process, or check when a module is
- * loaded. Tests that run for seconds are here too, because the other files are divided among the processes by
- * number.
+ * Files that need a process of their own, because they measure the process or check when a module is loaded.
  */
-const ISOLATED = [
-  'test/**/*.test.ts',
-  'src/*.test.ts',
-  'src/{cli,embedded}/**/*.test.ts',
-  'src/base/{crc32c,metrics}.test.ts',
+const isolated = [
+  ...system,
+  'src/base/crc32c.test.ts',
+  'src/base/metrics.test.ts',
   'src/broker/metrics/broker-metrics.test.ts',
   'src/protocol/errors.test.ts',
   'src/protocol/compression/native-library.test.ts',
-  'src/**/*{.fuzz,-crash}.test.ts',
-  'src/storage/{lsm/lsm,btree/btree,btree/tree,engine/logged-engine}.test.ts',
 ]
+
+/**
+ * The files that have tests of the tier that runs. vitest would load the others, only to skip all their
+ * tests.
+ */
+const tiers: Record<string, string[]> = {
+  unit: files.filter(path => !system.includes(path)),
+  system: [...system, ...having("tags: 'system'")],
+}
+const chosen = tiers[process.env.TEST_TIER ?? ''] ?? files
 
 export default defineConfig({
   test: {
-    // These limits only end tests that hang. On a slow machine, the longest tests take 20 seconds.
-    testTimeout: 90_000,
+    tags: [{ name: 'system', description: 'starts programs, or takes more than a second' }],
+    setupFiles: ['test/support/vitest-setup.ts'],
+    env: { LOGGERHEAD_COMMIT: commit },
+    // These limits only end tests that hang.
+    testTimeout: byEffort({ quick: 90_000, ci: 600_000, long: 7_200_000 }),
     hookTimeout: 90_000,
     expect: { poll: { timeout: 15_000 } },
+    // Node runs the sources itself. Vite's module runner calls a getter for each use of an imported name.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     pool: 'forks',
+    // With a large young generation, the processes spend less time on garbage collection.
+    execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
     // Some tests mostly wait, so there are more processes than cores.
     maxWorkers: Math.ceil(availableParallelism() * 1.5),
     projects: [
-      { extends: true, test: { name: 'isolated', include: ISOLATED } },
+      { extends: true, test: { name: 'isolated', include: chosen.filter(path => isolated.includes(path)) } },
       {
         extends: true,
-        // A process runs many of these files, which saves a quarter of the time.
-        test: { name: 'shared', include: ['src/**/*.test.ts'], exclude: ISOLATED, isolate: false },
+        // A process runs many of these files, so it loads and compiles the sources only once.
+        test: { name: 'shared', include: chosen.filter(path => !isolated.includes(path)), isolate: false },
       },
     ],
   },

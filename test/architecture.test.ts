@@ -382,23 +382,37 @@ describe('plain English:', () => {
   ]
   const pages = files.filter(path => /\.md$/.test(path) && !path.includes('/testdata/'))
 
+  const texts = sources
+    .filter(({ path }) => path !== 'test/architecture.test.ts')
+    .map(file => {
+      // The text of the file, in which spaces replace everything except comments and the contents of strings.
+      const prose = [...file.text].map((char, at) => (char === '\n' || char !== file.bare[at] ? char : ' '))
+      return { file, prose: prose.join('') }
+    })
+
   test.each(habits)('"$instead"', ({ instead, pattern, onlyComments }) => {
-    const findings = sources
-      .filter(({ path }) => path !== 'test/architecture.test.ts')
-      .flatMap(file => {
-        // The text of the file, in which spaces replace everything except comments and the contents of
-        // strings.
-        const prose = [...file.text]
-          .map((char, at) => (char === '\n' || char !== file.bare[at] ? char : ' '))
-          .join('')
-        return [...prose.matchAll(pattern)].map(
-          match => `${file.path}:${file.lineAt(match.index)}: ${match[0].trim()}; better: ${instead}`,
-        )
-      })
+    const findings = texts.flatMap(({ file, prose }) =>
+      [...prose.matchAll(pattern)].map(
+        match => `${file.path}:${file.lineAt(match.index)}: ${match[0].trim()}; better: ${instead}`,
+      ),
+    )
     if (!onlyComments)
       findings.push(...pages.flatMap(path => linesMatching(path, pattern, `; better: ${instead}`)))
     expect(findings).toEqual([])
   })
+})
+
+test('a test takes no seed from the clock, and no size from a variable of its own', () => {
+  const patterns = [
+    [/(?:\b[Ss]eed\w*|SeededRandom\().*Date\.now\(\)/g, 'use test/support/seeds.ts'],
+    [/Number\(process\.env\.\w+ \?\?/g, 'use test/support/effort.ts'],
+  ] as const
+  const findings = sources
+    .filter(file => file.isTest || /^(?:test|compat-tests)\//.test(file.path))
+    .flatMap(({ path }) =>
+      patterns.flatMap(([pattern, remedy]) => linesMatching(path, pattern, `; ${remedy}`)),
+    )
+  expect(findings).toEqual([])
 })
 
 test('what is to be done has an issue', () => {

@@ -5,6 +5,8 @@
  *
  * The commands run as written, except that ports and folders are replaced if they may be in use on this
  * machine. `npm install -g` installs packages into a temporary folder.
+ *
+ * @module-tag system
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +21,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/kcat -b/, 'needs kcat: .ci/start-check'],
   [/kafka-[a-z-]+\.sh/, 'needs an Apache Kafka: compat-tests'],
   [/^loggerhead import /, 'needs a folder of Apache Kafka: compat-tests/import'],
-  [/^npm test$/, 'runs this test'],
+  [/^npm test$|^npm run test:system$/, 'a step of .ci/run'],
   [/^npm pack$|^npm install --save-dev /, 'takes long; test/package.test.ts installs the package this way'],
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],
   [/^git clone …/, 'has no public address yet'],

@@ -1,6 +1,8 @@
 /**
  * Copies the data of a running broker with `cp`, `rsync` and `loggerhead backup`, as operators do. A broker
  * that starts with the copy must have every record that was acknowledged before the copy began.
+ *
+ * @module-tag system
  */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'

@@ -1,4 +1,8 @@
-/** Tests the package as users get it: packed, installed into an empty folder, and run. */
+/**
+ * Tests the package as users get it: packed, installed into an empty folder, and run.
+ *
+ * @module-tag system
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {

@@ -116,7 +116,9 @@ async function boundsOf(broker: EmbeddedBroker) {
   return { topics: broker.topics({ internal: true }), metadataEnd }
 }
 
-test('a user without rights gets no further than an error, changes nothing and learns no name', async () => {
+test('a user without rights gets no further than an error, changes nothing and learns no name', {
+  tags: 'system',
+}, async () => {
   const dataDir = await temporaryFolder()
   const open = await startLiveBroker({
     dataDir,

@@ -2,9 +2,6 @@
  * Copies log directories while random operations change their logs. Some tests copy the files one after
  * another in a random order, as `cp` and `rsync` may do. Others use the code of `loggerhead backup`. Then the
  * copy is compared with the original.
- *
- * `LOGGERHEAD_COPY_RUNS` sets the number of copies. To repeat a run, set `LOGGERHEAD_SEED` to the seed that
- * the run has reported.
  */
 import { expect, test } from 'vitest'
 import { silentLogger } from '../src/base/logger.ts'
@@ -29,20 +26,12 @@ import {
   type Promised,
   ROOT,
 } from './support/copied-world.ts'
+import { byEffort } from './support/effort.ts'
 import { type ModelBatch, readAll } from './support/log-model.ts'
 import { ManualClock } from './support/manual-clock.ts'
+import { forEachSeed } from './support/seeds.ts'
 
-const RUNS = Number(process.env.LOGGERHEAD_COPY_RUNS ?? 20)
-
-async function withSeeds(run: (seed: number) => Promise<void>): Promise<void> {
-  const only = process.env.LOGGERHEAD_SEED
-  const seeds = only ? [Number(only)] : Array.from({ length: RUNS }, (_, i) => i + 1)
-  for (const seed of seeds) {
-    await run(seed).catch(error => {
-      throw new Error(`LOGGERHEAD_SEED=${seed}: ${error.message}`, { cause: error })
-    })
-  }
-}
+const RUNS = byEffort({ quick: 3, ci: 20, long: 1_000 })
 
 async function begin(seed: number): Promise<Original> {
   const original = new Original(await openWorld(new SeededRandom(seed)))
@@ -50,46 +39,40 @@ async function begin(seed: number): Promise<Original> {
   return original
 }
 
-const TIMEOUT = { timeout: 3_600_000 }
-
-test(
-  'a copy of files in use opens with all records that were in segments before the copy began',
-  TIMEOUT,
-  () =>
-    withSeeds(async seed => {
-      const original = await begin(seed)
-      const { world } = original
-      const promised = original.acked
-      await world.until(Promise.all(world.directories.map(directory => directory.checkpoint())))
-      const disk = new MemoryDisk()
-      const removedBefore = original.removedSegments
-      const before = Map.groupBy(original.models, ({ topic }) => topic)
-      await original.workDuring(copyFolder(world.disk, ROOT, disk, COPY, new SeededRandom(seed)))
-      expect(await isLiveCopy(disk, COPY, IDENTITY)).toBe(true)
-      await restoreCopy({ disk, clock: new ManualClock(), root: COPY, identity: IDENTITY })
-      expect(await isLiveCopy(disk, COPY, IDENTITY)).toBe(false)
-      // If a topic is deleted and created again, the new folder has the same name as the old one. `cp` may
-      // then mix the files of both topics. So such topics are not compared.
-      const countOf = (topic: string) => [...original.models].filter(model => model.topic === topic).length
-      // If the copy of a log has a gap, `restoreCopy` keeps only the larger part, before or after the gap. So
-      // the copy must contain the acknowledged batches only if they make up more than half of the log. If
-      // retention deletes segments during the copy, no batch has to be in the copy.
-      const isSure = ({ model, batches }: Promised) =>
-        original.removedSegments === removedBefore && bytesOf(batches) * 2 > bytesOf(model.batches)
-      await compareAll(
-        disk,
-        original,
-        promised.filter(isSure),
-        topic => countOf(topic) > (before.get(topic)?.length ?? 1),
-      )
-      await world.close()
-    }),
-)
+test('a copy of files in use opens with all records that were in segments before the copy began', () =>
+  forEachSeed(RUNS, async seed => {
+    const original = await begin(seed)
+    const { world } = original
+    const promised = original.acked
+    await world.until(Promise.all(world.directories.map(directory => directory.checkpoint())))
+    const disk = new MemoryDisk()
+    const removedBefore = original.removedSegments
+    const before = Map.groupBy(original.models, ({ topic }) => topic)
+    await original.workDuring(copyFolder(world.disk, ROOT, disk, COPY, new SeededRandom(seed)))
+    expect(await isLiveCopy(disk, COPY, IDENTITY)).toBe(true)
+    await restoreCopy({ disk, clock: new ManualClock(), root: COPY, identity: IDENTITY })
+    expect(await isLiveCopy(disk, COPY, IDENTITY)).toBe(false)
+    // If a topic is deleted and created again, the new folder has the same name as the old one. `cp` may
+    // then mix the files of both topics. So such topics are not compared.
+    const countOf = (topic: string) => [...original.models].filter(model => model.topic === topic).length
+    // If the copy of a log has a gap, `restoreCopy` keeps only the larger part, before or after the gap. So
+    // the copy must contain the acknowledged batches only if they make up more than half of the log. If
+    // retention deletes segments during the copy, no batch has to be in the copy.
+    const isSure = ({ model, batches }: Promised) =>
+      original.removedSegments === removedBefore && bytesOf(batches) * 2 > bytesOf(model.batches)
+    await compareAll(
+      disk,
+      original,
+      promised.filter(isSure),
+      topic => countOf(topic) > (before.get(topic)?.length ?? 1),
+    )
+    await world.close()
+  }))
 
 const bytesOf = (batches: readonly ModelBatch[]) => batches.reduce((sum, { bytes }) => sum + bytes.length, 0)
 
-test('a backup has every record that was acknowledged before it began', TIMEOUT, () =>
-  withSeeds(async seed => {
+test('a backup has every record that was acknowledged before it began', () =>
+  forEachSeed(RUNS, async seed => {
     const original = await begin(seed)
     const { world } = original
     const promised = original.acked
@@ -105,13 +88,12 @@ test('a backup has every record that was acknowledged before it began', TIMEOUT,
     expect((await copying).damaged).toEqual([])
     await compareAll(world.disk, original, promised)
     await world.close()
-  }),
-)
+  }))
 
 const COMPACTED = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0, deleteRetentionMs: 0 }
 
-test('a backup during compaction has no values that were already replaced or deleted', TIMEOUT, () =>
-  withSeeds(async seed => {
+test('a backup during compaction has no values that were already replaced or deleted', () =>
+  forEachSeed(RUNS, async seed => {
     const world = await openWorld(new SeededRandom(seed))
     const { random, clock, directories, disk } = world
     await world.create('red', COMPACTED)
@@ -156,5 +138,4 @@ test('a backup during compaction has no values that were already replaced or del
       }
     }
     expect(Object.fromEntries(found)).toEqual(Object.fromEntries(latest))
-  }),
-)
+  }))

@@ -6,16 +6,15 @@
  * truncated, and sometimes the log begins again at another offset. A simulated crash (a power cut or
  * `kill -9`) stops the operations just before a random disk change. Sometimes a second crash interrupts the
  * recovery. After the recovery, the logs must contain every batch that had to survive the crashes.
- *
- * `LOGGERHEAD_CRASH_RUNS` sets the number of crashes. To repeat a run, set `LOGGERHEAD_SEED` to the seed that
- * the run has reported.
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../src/base/random.ts'
+import { byEffort } from './support/effort.ts'
 import { step } from './support/log-steps.ts'
 import { type Crash, LogWorld } from './support/log-world.ts'
+import { forEachSeed } from './support/seeds.ts'
 
-const CRASHES = Number(process.env.LOGGERHEAD_CRASH_RUNS ?? 200)
+const CRASHES = byEffort({ quick: 15, ci: 4_000, long: 20_000 })
 const CRASHES_PER_SEED = 5
 
 function drawCrash(world: LogWorld): Crash {
@@ -81,14 +80,12 @@ async function runSeed(seed: number): Promise<number> {
   return crashes
 }
 
-test(`${CRASHES} random crashes lose nothing that was promised`, { timeout: 3_600_000 }, async () => {
-  const only = process.env.LOGGERHEAD_SEED
-  const seeds = only
-    ? [Number(only)]
-    : Array.from({ length: Math.ceil(CRASHES / CRASHES_PER_SEED) }, (_, i) => i + 1)
-  for (const seed of seeds) {
-    await runSeed(seed).catch(error => {
-      throw new Error(`LOGGERHEAD_SEED=${seed}: ${error.message}`, { cause: error })
-    })
-  }
-})
+test(`${CRASHES} random crashes lose nothing that was promised`, () =>
+  forEachSeed(Math.ceil(CRASHES / CRASHES_PER_SEED), runSeed))
+
+test.each([339, 1_431, 2_395, 11_164])(
+  'the crashes of seed %i, which once found a defect, lose nothing',
+  async seed => {
+    await runSeed(seed)
+  },
+)

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../src/base/random.ts'
-import { CASE_STEP } from './support/every-case.ts'
+import { CASE_STEP } from './support/effort.ts'
 import { type Crash, LogWorld } from './support/log-world.ts'
 
 const STEPS: ((world: LogWorld) => Promise<boolean> | Promise<void>)[] = [

@@ -2,8 +2,7 @@
  * Compares what a read-committed consumer gets with a model. Each run writes transactions of several
  * producers, aborts some of them, compacts the log, deletes old segments, lets the log begin again as a
  * follower does, replaces uncommitted records, and damages the indexes of aborted transactions. It kills the
- * process or cuts the power at random moments. LOGGERHEAD_SEED repeats one run, and LOGGERHEAD_SEEDS sets the
- * number of runs.
+ * process or cuts the power at random moments.
  */
 import { expect, test } from 'vitest'
 import { readWhole, removeIfExists, replaceFile } from '../src/base/disk.ts'
@@ -19,9 +18,11 @@ import { CHECKPOINT_FILE } from '../src/storage/directory/checkpoint.ts'
 import { Cleaner } from '../src/storage/directory/cleaner.ts'
 import { RetentionKeeper } from '../src/storage/directory/retention-keeper.ts'
 import type { LogSettings } from '../src/storage/log/log-settings.ts'
+import { byEffort } from './support/effort.ts'
 import { FOLDER, type OneLog, openOneLog, ROOT } from './support/one-log.ts'
+import { forEachSeed } from './support/seeds.ts'
 
-const SEEDS = Number(process.env.LOGGERHEAD_SEEDS ?? 6)
+const SEEDS = byEffort({ quick: 3, ci: 60, long: 1_000 })
 const STEPS = 70
 const PRODUCERS = 4
 const NO_PRODUCER = -1
@@ -343,15 +344,5 @@ async function runSeed(seed: number): Promise<void> {
   await run.close()
 }
 
-const given = process.env.LOGGERHEAD_SEED
-const first = given ? Number(given) : Date.now() % 1_000_000
-
-test(`a read-committed consumer gets the records of committed transactions only (seeds from ${first})`, async () => {
-  for (let seed = first; seed < first + (given ? 1 : SEEDS); seed++) {
-    try {
-      await runSeed(seed)
-    } catch (error) {
-      throw new Error(`LOGGERHEAD_SEED=${seed} fails: ${(error as Error).message}`, { cause: error })
-    }
-  }
-}, 3_600_000)
+test('a read-committed consumer gets the records of committed transactions only', () =>
+  forEachSeed(SEEDS, runSeed))

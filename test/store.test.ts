@@ -1,4 +1,8 @@
-/** Opens embedded stores in real folders: those of earlier versions, and those that other processes use. */
+/**
+ * Opens embedded stores in real folders: those of earlier versions, and those that other processes use.
+ *
+ * @module-tag system
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'

@@ -22,6 +22,8 @@ const rows = [
   ...transactionErrors,
 ]
 
+type Row = (typeof rows)[number]
+
 /** The error codes that the source names but the broker never sends, each with the reason. */
 const NEVER_TOLD: Partial<Record<ErrorName, string>> = {
   OFFSET_NOT_AVAILABLE: 'a partition with one replica knows what is committed as soon as it leads',
@@ -29,12 +31,18 @@ const NEVER_TOLD: Partial<Record<ErrorName, string>> = {
     'groups return INVALID_COMMIT_OFFSET_SIZE or UNKNOWN_SERVER_ERROR instead, as in Kafka',
 }
 
-test.each(rows)('a client gets $error when $when', async ({ error, make }) => {
+/** To cause these errors, a test must wait until brokers time out. */
+const isSlow = ({ error }: Row) => error === 'NOT_CONTROLLER' || error === 'REQUEST_TIMED_OUT'
+
+test.each(rows.filter(row => !isSlow(row)))('a client gets $error when $when', expectError)
+test.each(rows.filter(isSlow))('a client gets $error when $when', { tags: 'system' }, expectError)
+
+async function expectError({ error, make }: Row): Promise<void> {
   const stage = new Stage()
   onTestFinished(() => stage.close())
   await make(stage)
   expect([...stage.seen], `codes received, ${error} is ${ErrorCode[error]}`).toContain(ErrorCode[error])
-})
+}
 
 test('every error code that the source can return is caused by a test', () => {
   const made: string[] = rows.map(({ error }) => error)

@@ -46,7 +46,7 @@ test('a running broker compacts its logs', async () => {
   expect(await fetchAll(client, 'keyed')).toEqual(['v3', 'v4'])
 })
 
-test('below the reserve, producing fails and everything else works', async () => {
+test('below the reserve, producing fails and everything else works', { tags: 'system' }, async () => {
   const folder = await temporaryFolder()
   const first = await startLiveBroker({ dataDir: folder })
   await createTopic(first.client, 't')
@@ -63,7 +63,9 @@ test('below the reserve, producing fails and everything else works', async () =>
   expect(deleted.responses[0]?.errorCode).toBe(0)
 })
 
-test('near the reserve, producers get a throttle time and are not read until it is over', async () => {
+test('near the reserve, producers get a throttle time and are not read until it is over', {
+  tags: 'system',
+}, async () => {
   const { bavail, bsize } = await statfs(tmpdir())
   const config = {
     'loggerhead.disk.reserve.bytes': Math.floor(bavail * bsize * 0.7),

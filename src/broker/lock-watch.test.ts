@@ -21,7 +21,9 @@ async function refusesToProduce(client: RawClient): Promise<void> {
   }, 5_000)
 }
 
-test('a second broker cannot start after the lock file was deleted, and the first one continues', async () => {
+test('a second broker cannot start after the lock file was deleted, and the first one continues', {
+  tags: 'system',
+}, async () => {
   const dataDir = await temporaryFolder()
   const { client } = await startLiveBroker({ dataDir })
   await createTopic(client, 't')
@@ -43,7 +45,7 @@ test('a broker stops acknowledging when another process has locked its folder', 
   await other.release()
 })
 
-test('a broker stops acknowledging when its folder was moved away', async () => {
+test('a broker stops acknowledging when its folder was moved away', { tags: 'system' }, async () => {
   const parent = await temporaryFolder()
   const dataDir = join(parent, 'data')
   const { client } = await startLiveBroker({ dataDir })

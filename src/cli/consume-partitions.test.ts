@@ -24,6 +24,7 @@ async function startDamaged(damage: (folder: string) => Promise<void>): Promise<
 
 test.each([{ options: [] }, { options: ['--group', 'g'] }])(
   'reports an offline partition, and prints the records of the others ($options)',
+  { tags: 'system' },
   async ({ options }) => {
     const address = await startDamaged(folder => rm(`${folder}/${SEGMENT}`))
     const result = await runCommand(['consume', 't', '--exit', '-b', address, ...options])

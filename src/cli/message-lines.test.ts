@@ -16,7 +16,7 @@ const env = { ...process.env, npm_config_user_agent: 'npm' }
 const run = (args: string[], input = '') =>
   spawnSync(process.execPath, [bin, ...args], { encoding: 'utf8', input, env })
 
-test('decodes every vector to a message with the same bytes in every field', () => {
+test('decodes every vector to a message with the same bytes in every field', { tags: 'system' }, () => {
   for (const vector of vectors()) {
     const { message } = JSON.parse(decodeLine(JSON.stringify(vector)))
     // Some test vectors contain tagged fields with their default values, which `decodeLine` omits. All other
@@ -149,7 +149,7 @@ test('accepts 2^63−1 where Kafka uses it for “no limit”', () => {
   )
 })
 
-describe('the command', () => {
+describe('the command', { tags: 'system' }, () => {
   test('converts one message to JSON and back to hex', () => {
     const message = '{"clientSoftwareName":"kcat","clientSoftwareVersion":"1.7.1"}'
     const hex = '056b63617406312e372e3100'

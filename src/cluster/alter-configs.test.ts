@@ -58,13 +58,13 @@ test('whichever broker a client asks, it can change settings of all brokers, and
     }
     for (const id of [1, 2, 3]) {
       const other = (id % 3) + 1
-      for (const of of [id, other]) {
+      for (const named of [id, other]) {
         const name = 'leader.replication.throttled.rate'
-        expect(await alter(id, ConfigResource.BROKER, of, name, `${id}000`)).toBe(ErrorCode.NONE)
+        expect(await alter(id, ConfigResource.BROKER, named, name, `${id}000`)).toBe(ErrorCode.NONE)
         const { metadata } = cluster.brokers.get(id)!.context.cluster
-        expect(metadata.configsOf(ConfigResource.BROKER, String(of)).get(name)).toBe(`${id}000`)
+        expect(metadata.configsOf(ConfigResource.BROKER, String(named)).get(name)).toBe(`${id}000`)
       }
-      const levelOf = (of: number) => alter(id, ConfigResource.BROKER_LOGGER, of, 'root', 'INFO')
+      const levelOf = (named: number) => alter(id, ConfigResource.BROKER_LOGGER, named, 'root', 'INFO')
       expect(await levelOf(id)).toBe(ErrorCode.NONE)
       expect(await levelOf(other)).toBe(ErrorCode.INVALID_REQUEST)
     }

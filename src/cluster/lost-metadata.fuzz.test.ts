@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
+import { byEffort } from '../../test/support/effort.ts'
 import { createTopic, move, openOneNode } from '../../test/support/one-node.ts'
 import { append, mix, newDisk, textIn, valuesOf } from '../../test/support/restored-metadata.ts'
+import { forEachSeed } from '../../test/support/seeds.ts'
 import { SeededRandom } from '../base/random.ts'
 
-const HISTORIES = Number(process.env.LOGGERHEAD_RESTORES ?? 20)
+const HISTORIES = byEffort({ quick: 2, ci: 40, long: 1_000 })
 
 /**
  * Creates, deletes, writes and moves two topics. Crashes come in between, and after some of them, the
@@ -12,7 +14,7 @@ const HISTORIES = Number(process.env.LOGGERHEAD_RESTORES ?? 20)
  */
 async function live(seed: number): Promise<void> {
   const random = new SeededRandom(seed)
-  let ids = seed * 1_000
+  let ids = (seed % 1_000_000) * 1_000
   let node = await openOneNode(newDisk(), { seed: ++ids })
   const copies = [node.disk.afterCrash()]
   /** Values that must be in /b, by topic id. */
@@ -72,6 +74,5 @@ async function live(seed: number): Promise<void> {
   }
 }
 
-test(`in ${HISTORIES} random histories, restored metadata removes no record`, async () => {
-  for (let seed = 1; seed <= HISTORIES; seed++) await live(seed)
-}, 600_000)
+test(`in ${HISTORIES} random histories, restored metadata removes no record`, () =>
+  forEachSeed(HISTORIES, live))

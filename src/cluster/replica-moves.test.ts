@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../test/support/every-case.ts'
+import { CASE_STEP } from '../../test/support/effort.ts'
 import { createTopic, move, type OneNode, openOneNode } from '../../test/support/one-node.ts'
 import { PLAIN_RULES } from '../../test/support/partition-rules.ts'
 import { silentLogger } from '../base/logger.ts'

@@ -10,6 +10,7 @@ import {
   syncRequest,
 } from '../../test/support/group-client.ts'
 import { MemoryCoordinatorLog } from '../../test/support/memory-coordinator-log.ts'
+import { seed } from '../../test/support/seeds.ts'
 import { changedEngine, openStateEngine } from '../../test/support/state-engine.ts'
 import { SeededRandom } from '../base/random.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
@@ -69,7 +70,7 @@ describe('a coordinator and its log', () => {
     expect([await committed(coordinator, 'g'), await committed(coordinator, 'h')]).toEqual([{}, { 't-0': 9 }])
   })
 
-  test('loads a hundred thousand offsets, and lists their groups', async () => {
+  test('loads a hundred thousand offsets, and lists their groups', { tags: 'system' }, async () => {
     const log = new MemoryCoordinatorLog()
     for (let group = 0; group < 100; group++) {
       const records = Array.from({ length: 1_000 }, (_, i) => ({
@@ -353,9 +354,7 @@ describe('limits:', () => {
   })
 })
 
-const seed = Number(process.env.SEED ?? 42)
-
-test(`after random commits, deletions and failed appends the state equals the log (SEED=${seed})`, async () => {
+test(`after random commits, deletions and failed appends the state equals the log (LOGGERHEAD_SEED=${seed})`, async () => {
   const random = new SeededRandom(seed)
   const { coordinator, clock, log, ids } = await openCoordinator()
   const groups = ['a', 'b', 'c']

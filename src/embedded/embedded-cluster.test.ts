@@ -201,7 +201,7 @@ describe('a cluster', () => {
 })
 
 describe('a broker that is cut off', () => {
-  test('is replaced, and follows the others again when the cut is healed', async () => {
+  test('is replaced, and follows the others again when the cut is healed', { tags: 'system' }, async () => {
     const cluster = await start({ topics: ['orders'] })
     const leader = cluster.leaderOf('orders', 0)!
     const client = clientOf(cluster.node(leader).address)
@@ -216,7 +216,9 @@ describe('a broker that is cut off', () => {
     expect(await valuesOf(cluster, 'orders')).toEqual(['before', 'during', 'after'])
   })
 
-  test('in one direction is replaced too, and a record that it was sent is stored once', async () => {
+  test('in one direction is replaced too, and a record that it was sent is stored once', {
+    tags: 'system',
+  }, async () => {
     const cluster = await start({ topics: ['orders'] })
     const leader = cluster.leaderOf('orders', 0)!
     cluster.cut(leader, { oneWay: true })

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import { byEffort } from '../../test/support/effort.ts'
+import { seed } from '../../test/support/seeds.ts'
 import { storeLimits } from '../../test/support/store-limits.ts'
 import { SeededRandom } from '../base/random.ts'
 import { decodeMessage, encodeMessage } from '../protocol/protobuf/protobuf-message.ts'
@@ -9,8 +11,8 @@ import { KvError } from './errors.ts'
 import { Machine } from './machine.ts'
 import { TxnRequest } from './messages.ts'
 
-const COMMANDS = 1_000
-const random = new SeededRandom(11)
+const COMMANDS = byEffort({ quick: 200, ci: 1_000, long: 20_000 })
+const random = new SeededRandom(seed)
 const one = <T>(values: readonly T[]): T => values[random.below(values.length)]!
 
 const KEYS = ['\0', 'a', 'a\0', 'a\0b', 'b', 'c', 'd', '\xff', '\xff\xff'].map(one =>
@@ -56,7 +58,7 @@ function transaction(depth = 0) {
  * A command that no replica can apply would stop the whole store. Two machines get the same commands: one
  * writes each of them by itself, the other writes several together.
  */
-test('a command is refused before it is written, or can be applied', async () => {
+test(`a command is refused before it is written, or can be applied (LOGGERHEAD_SEED=${seed})`, async () => {
   const machine = await Machine.open(openMemoryEngine(), 'log')
   const other = await Machine.open(openMemoryEngine(), 'log')
   let applied = 0
@@ -87,4 +89,4 @@ test('a command is refused before it is written, or can be applied', async () =>
   expect(await entriesOf(other)).toEqual(await entriesOf(machine))
   expect(applied).toBeGreaterThan(COMMANDS / 10)
   expect(machine.revision).toBeGreaterThan(COMMANDS / 20)
-}, 60_000)
+})

@@ -56,7 +56,7 @@ describe.each(codecs)('%s', name => {
     expect(compress(codec, random).length).toBeLessThan(200_000 * 1.01)
   })
 
-  test('stops a decompression bomb at the limit, not after it', () => {
+  test('stops a decompression bomb at the limit, not after it', { tags: 'system' }, () => {
     const bomb = compress(codec, Buffer.alloc(40 * MIB))
     const before = process.memoryUsage().arrayBuffers
     expect(errorOf(() => decompress(codec, bomb))).toBe('INVALID_RECORD')
@@ -92,7 +92,7 @@ describe.each(codecs)('%s', name => {
     }
   })
 
-  test('returns an output within the limits or INVALID_RECORD for corrupted data', () => {
+  test('returns an output within the limits or INVALID_RECORD for corrupted data', { tags: 'system' }, () => {
     const seed = 0xf00d + codec
     const random = new SeededRandom(seed)
     const input = compress(codec, Buffer.concat([text.subarray(0, 2_000), random.bytes(100)]))

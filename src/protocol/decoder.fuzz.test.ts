@@ -2,15 +2,17 @@
  * Tests that corrupted messages cannot harm the decoder, the header reader and the frame assembler.
  *
  * A corrupted message may cause only a `DecodeError` or a `FrameError`. It must be processed within 200 ms.
- * All messages together must not increase the memory use by 64 MiB or more. The environment variable
- * LOGGERHEAD_FUZZ_FRAMES sets the number of messages. To repeat a run, set LOGGERHEAD_SEED to the seed in the
- * name of the test.
+ * All messages together must not increase the memory use by 64 MiB or more.
+ *
+ * @module-tag system
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
+import { byEffort } from '../../test/support/effort.ts'
 import { vectors } from '../../test/support/kafka-reference.ts'
 import { broken } from '../../test/support/mutations.ts'
+import { seed } from '../../test/support/seeds.ts'
 import { type Random, SeededRandom } from '../base/random.ts'
 import { findAnyMessage } from './catalogue.ts'
 import { decode, encode } from './codec.ts'
@@ -20,8 +22,7 @@ import { apis } from './messages/index.ts'
 import { DecodeError, Reader } from './reader.ts'
 import type { AnyMessage } from './schema.ts'
 
-const frames = Number(process.env.LOGGERHEAD_FUZZ_FRAMES ?? 100_000)
-const seed = Number(process.env.LOGGERHEAD_SEED ?? Date.now() % 2 ** 32)
+const frames = byEffort({ quick: 100_000, ci: 1_000_000, long: 5_000_000 })
 const DECODE_MS_MAX = 200
 const GROWTH_BYTES_MAX = 64 << 20
 
@@ -96,7 +97,7 @@ function slowest(count: number, next: () => [run: () => void, context: () => str
   return worst
 }
 
-test(`${frames} corrupted messages do no harm (LOGGERHEAD_SEED=${seed})`, { timeout: 3_600_000 }, () => {
+test(`${frames} corrupted messages do no harm (LOGGERHEAD_SEED=${seed})`, () => {
   // The first call compiles a decoder, which would otherwise count as slow decoding and as memory growth.
   for (const { message, version, bytes } of samples) decode(message, version, bytes)
   const random = new SeededRandom(seed)
@@ -112,7 +113,7 @@ test(`${frames} corrupted messages do no harm (LOGGERHEAD_SEED=${seed})`, { time
   expect(memory() - before).toBeLessThan(GROWTH_BYTES_MAX)
 })
 
-test(`corrupted headers and streams do no harm (LOGGERHEAD_SEED=${seed})`, { timeout: 3_600_000 }, () => {
+test(`corrupted headers and streams do no harm (LOGGERHEAD_SEED=${seed})`, () => {
   const flexibleSince: number[] = []
   for (const api of apis) flexibleSince[api.key] = api.flexibleSince
   const random = new SeededRandom(seed).fork('streams')

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { seed } from '../../test/support/seeds.ts'
 import { SeededRandom } from '../base/random.ts'
 import { FrameAssembler, FrameError } from './frame.ts'
 
@@ -30,7 +31,6 @@ test('a frame within one chunk is a slice of it', () => {
 })
 
 test('the same frames are delivered however the stream is split', () => {
-  const seed = Number(process.env.LOGGERHEAD_SEED ?? Date.now() % 2 ** 32)
   const random = new SeededRandom(seed)
   const bodies = Array.from({ length: 60 }, () =>
     random.bytes(8 + random.below(random.below(2) ? 100 : 90_000)),

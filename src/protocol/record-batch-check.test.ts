@@ -195,7 +195,7 @@ test('a length with an unnecessarily long varint is accepted, as in Kafka', () =
   expect(prove(records([0x8c, 0x80, 0x80, 0, 0, 0, 0, 1, 1, 0]))).toBe(NOW)
 })
 
-test('a corrupted batch is refused quickly, with an error of the protocol', () => {
+test('a corrupted batch is refused quickly, with an error of the protocol', { tags: 'system' }, () => {
   const seed = 0xbadc0de
   const random = new SeededRandom(seed)
   const headers = [{ key: 'name', value: 'value' }]

@@ -1,17 +1,17 @@
 /**
  * Compares the authorizer with a simple model while random rules are added and removed. An authorizer that
  * forgets a rule when another one is removed would be found here (CVE-2024-27309).
- *
- * LOGGERHEAD_SEED repeats one run. With LOGGERHEAD_EVERY_CASE there are 100,000 sequences of changes.
  */
 import { expect, test } from 'vitest'
+import { byEffort } from '../../test/support/effort.ts'
+import { seed } from '../../test/support/seeds.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 import { type Acl, Operation, PatternType, Permission, ResourceType } from './acl.ts'
 import { Acls } from './acls.ts'
 import { Authorizer, type Requester } from './authorizer.ts'
 
-const SEQUENCES = process.env.LOGGERHEAD_EVERY_CASE === undefined ? 1_500 : 100_000
+const SEQUENCES = byEffort({ quick: 1_000, ci: 5_000, long: 100_000 })
 const CHANGES = 12
 const { READ, WRITE, DESCRIBE, ALL } = Operation
 
@@ -35,9 +35,7 @@ function isAllowed(rules: readonly Acl[], client: Requester, operation: number, 
   return !applying.some(denies) && applying.some(allows)
 }
 
-const seed = Number(process.env.LOGGERHEAD_SEED ?? Date.now() % 2 ** 32)
-
-test(`removing a rule never affects another one (LOGGERHEAD_SEED=${seed})`, { timeout: 600_000 }, () => {
+test(`removing a rule never affects another one (LOGGERHEAD_SEED=${seed})`, () => {
   const random = new SeededRandom(seed)
   const oneOf = <T>(...choices: readonly T[]) => choices[random.below(choices.length)]!
   for (let sequence = 0; sequence < SEQUENCES; sequence++) {

@@ -167,7 +167,7 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     await (await open(disk)).close()
   })
 
-  test('is not changed by a reader, not even after a crash', async () => {
+  test('is not changed by a reader, not even after a crash', { tags: 'system' }, async () => {
     const disk = newDisk()
     const store = await open(disk, { engine })
     const value = 'x'.repeat(1_000)
@@ -197,7 +197,7 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     expect(await store.get('b')).toBe('2')
   })
 
-  test('has the last value of a key although earlier writes had to wait', async () => {
+  test('has the last value of a key although earlier writes had to wait', { tags: 'system' }, async () => {
     const disk = newDisk()
     await using store = await open(disk, { engine, cacheBytes: 1_000_000, durable: false })
     const filler = 'x'.repeat(3_000)

@@ -5,7 +5,7 @@
  * than before the first attack. The event loop is never blocked for more than 200 ms. Another client, which
  * `watch-worker.ts` runs during the attack, always gets correct responses in time.
  */
-import type { Report } from '../crash/report.ts'
+import { measured, type Report } from '../crash/report.ts'
 import type { Target } from './target.ts'
 import type { Measure, Watch } from './watch.ts'
 
@@ -63,7 +63,9 @@ export class AttackRunner {
     const problems: string[] = []
     if (!this.#target.broker.isRunning) problems.push('the broker has ended')
     if (rssBytes > this.#baseBytes + GROWTH_BYTES_MAX) {
-      problems.push(`the broker holds ${mebibytes(rssBytes - this.#baseBytes)} MiB more than before`)
+      problems.push(
+        measured(`the broker holds ${mebibytes(rssBytes - this.#baseBytes)} MiB more than before`),
+      )
     }
     return problems
   }
@@ -89,9 +91,9 @@ export class AttackRunner {
 function lateness({ loopDelayMs, questionMsMax, starvedMs }: Measure): string[] {
   const late: string[] = []
   if (loopDelayMs > LOOP_DELAY_MS_MAX)
-    late.push(`the event loop was ${Math.round(loopDelayMs)} ms late, ${TRIES} times`)
+    late.push(measured(`the event loop was ${Math.round(loopDelayMs)} ms late, ${TRIES} times`))
   if (questionMsMax - starvedMs > QUESTION_MS_MAX) {
-    late.push(`the polite client waited ${Math.round(questionMsMax)} ms, ${TRIES} times`)
+    late.push(measured(`the polite client waited ${Math.round(questionMsMax)} ms, ${TRIES} times`))
   }
   return late
 }

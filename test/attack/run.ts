@@ -9,8 +9,10 @@
  * The last line of the output is `N passed, N failed`.
  */
 import { parseArgs } from 'node:util'
+import { currentBuild } from '../../scripts/current-build.mjs'
 import { SeededRandom } from '../../src/base/random.ts'
 import { Report } from '../crash/report.ts'
+import { commitSeed } from '../support/commit.ts'
 import { AttackRunner, shown } from './attack.ts'
 import { amounts, createAndDeleteGroups, openSessions } from './attacks/amounts.ts'
 import { batches, HEAVIEST } from './attacks/batches.ts'
@@ -31,12 +33,13 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string', default: '' },
     frames: { type: 'string', default: '10000' },
-    seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
+    seed: { type: 'string', default: String(commitSeed) },
   },
 })
 const seed = Number(values.seed)
 const words = values.only.split(',')
 const isWanted = (name: string) => words.some(word => name.includes(word))
+currentBuild()
 const report = new Report()
 const began = performance.now()
 console.log(`attacks, seed ${seed}`)

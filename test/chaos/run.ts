@@ -14,8 +14,8 @@
  * The short form has 20 faults and takes about four minutes. The long form has 500 kills, 500 power cuts and
  * 250 other faults in 63 rounds, and takes two to three hours on two cores. It can be divided: with the same
  * seed, `--to 30` plays the first 30 rounds, and `--from 31` the others. With `--peer kafka`, the cluster
- * consists of Apache Kafka. `--command` names the `bin/loggerhead.js` of an installed package. Its nodes
- * start sooner than those that run the sources.
+ * consists of Apache Kafka. `--command` names the `bin/loggerhead.js` of an installed package. By
+ * default, the nodes run the build of this checkout.
  *
  * If something is wrong, or with `--keep`, the folders of the nodes remain, and the faults are listed with
  * their times. The last line of the output is `N passed, N failed`.
@@ -24,9 +24,11 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { currentBuild } from '../../scripts/current-build.mjs'
 import { drawFrom } from '../crash/draw.ts'
 import { Report } from '../crash/report.ts'
 import { Volume } from '../crash/volume.ts'
+import { commitSeed } from '../support/commit.ts'
 import { type Cluster, type ClusterKind, clusterKinds, startAll } from './cluster.ts'
 import { ExactCopy } from './copy/exact-copy.ts'
 import { faults, planFaults, planLong } from './faults.ts'
@@ -39,7 +41,7 @@ const { values } = parseArgs({
   options: {
     kills: { type: 'string', default: '20' },
     long: { type: 'boolean', default: false },
-    seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
+    seed: { type: 'string', default: String(commitSeed) },
     from: { type: 'string', default: '1' },
     to: { type: 'string', default: 'Infinity' },
     peer: { type: 'string', default: 'loggerhead' },
@@ -60,6 +62,7 @@ const roundCount = 20
 
 const kind = values.peer as ClusterKind
 if (!clusterKinds.includes(kind)) throw new Error(`--peer must be one of ${clusterKinds.join(', ')}`)
+currentBuild()
 const report = new Report()
 const draw = drawFrom(Number(values.seed))
 const folder = await mkdtemp(join(tmpdir(), 'loggerhead-chaos-'))

@@ -10,6 +10,7 @@ import { type EngineKind, engineKinds } from './engine-batches.ts'
 import type { Report } from './report.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
+/** The number of states that `crash.contract.ts` tries with the effort `long`. */
 const statesOfPart = 10_000
 
 export async function engineStates(parts: number, draw: Draw, report: Report): Promise<void> {
@@ -20,7 +21,7 @@ async function crashOne(kind: EngineKind, parts: number, draw: Draw, report: Rep
   for (let part = 1; part <= parts; part++) {
     const seed = draw(2 ** 31)
     const problems = await crashStates(kind, seed)
-    report.judge(`${kind}: ${part * statesOfPart} crash states in memory (SEED=${seed})`, problems)
+    report.judge(`${kind}: ${part * statesOfPart} crash states in memory (LOGGERHEAD_SEED=${seed})`, problems)
     if (problems.length > 0) return
   }
 }
@@ -30,7 +31,7 @@ async function crashStates(kind: EngineKind, seed: number): Promise<string[]> {
   const tests = [`src/storage/${kind}/${kind}.test.ts`, '-t', `${statesOfPart} random crashes`]
   const { code, stdout, stderr } = await run(process.execPath, [vitest, 'run', ...tests], {
     cwd: root,
-    env: { ...process.env, SEED: `${seed}`, LOGGERHEAD_CRASH_STATES: `${statesOfPart}` },
+    env: { ...process.env, LOGGERHEAD_SEED: `${seed}`, LOGGERHEAD_EFFORT: 'long' },
     timeoutMs: 3_600_000,
   })
   const isPlayed = /Tests .*1 passed/.test(stdout)

@@ -1,7 +1,7 @@
 /**
  * Runs the crash loops:
  *
- *     node test/crash/run.ts [--long] [--only NAME,NAME] [--rounds N] [--broker kafka] [--seed N]
+ *     node test/crash/run.ts [--long] [--only NAME,NAME] [--slice N] [--rounds N] [--broker kafka] [--seed N]
  *
  * A crash loop makes a broker or a storage engine fail repeatedly, and checks its data each time. The short
  * form takes a few minutes. Loops that cannot run on this machine are reported as skipped. The last line of
@@ -9,6 +9,9 @@
  */
 import { parseArgs } from 'node:util'
 import type { BrokerKind } from '../../compat-tests/support/broker.ts'
+import { currentBuild } from '../../scripts/current-build.mjs'
+import { commitSeed } from '../support/commit.ts'
+import { printLeftOut, rotate } from '../support/rotation.ts'
 import { drawFrom } from './draw.ts'
 import { engineFullDisk } from './engine-full.ts'
 import { engineControl, engineKillLoop, enginePowerLoop } from './engine-loops.ts'
@@ -30,14 +33,16 @@ const { values } = parseArgs({
   options: {
     long: { type: 'boolean', default: false },
     only: { type: 'string' },
+    slice: { type: 'string' },
     rounds: { type: 'string' },
     broker: { type: 'string', default: 'loggerhead' },
-    seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
+    seed: { type: 'string', default: String(commitSeed) },
   },
 })
 
 const broker = values.broker as BrokerKind
 const draw = drawFrom(Number(values.seed))
+currentBuild()
 const report = new Report()
 const rounds = (short: number, long: number) => Number(values.rounds ?? (values.long ? long : short))
 
@@ -81,6 +86,8 @@ const loops: Record<string, Loop> = {
  * similar test.
  */
 const longOnly = new Set(['full-ext4', 'no-space-tmpfs', 'engine-states'])
+/** Crash tests that are in every slice of the rotation. */
+const alwaysRun = new Set(['kill', 'power', 'control'])
 /** Crash tests that can also run with Apache Kafka. */
 const forKafka = new Set(['kill', 'power', 'control', 'storage', 'inject'])
 
@@ -93,10 +100,16 @@ const isWanted = (name: string) => {
   return (values.long || !longOnly.has(name)) && (broker === 'loggerhead' || forKafka.has(name))
 }
 
+const { chosen, leftOut } = rotate(Object.keys(loops).filter(isWanted), values.slice, name =>
+  alwaysRun.has(name),
+)
+if (!only && !values.long) printLeftOut('loops that need --long', [...longOnly])
+printLeftOut('loops of the other slices', leftOut)
+
 const obstacles = { tmpfs: await SmallDisk.obstacle('tmpfs'), ext4: await Volume.obstacle() }
 const missing = { tmpfs: 'tmpfs cannot be mounted here', ext4: 'ext4 cannot be mounted from an image here' }
 for (const [name, { needs, play }] of Object.entries(loops)) {
-  if (!isWanted(name)) continue
+  if (!chosen.includes(name)) continue
   const lacking = needs.find(kind => obstacles[kind] !== undefined)
   if (lacking) {
     report.skip(name, `${missing[lacking]} (${obstacles[lacking]})`)

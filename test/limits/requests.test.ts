@@ -127,7 +127,7 @@ test("stops reading clients while their requests fill the broker's memory", asyn
   expect(await hitsOf(broker, 'loggerhead.request.memory.bytes')).toBe(1)
 })
 
-test('counts requests that block the event loop, and the blocked time', async () => {
+test('counts requests that block the event loop, and the blocked time', { tags: 'system' }, async () => {
   const { broker, client } = await startLiveBroker({
     config: { 'loggerhead.request.block.ms': 1, 'loggerhead.request.elements.max': 100_000 },
   })

@@ -44,7 +44,9 @@ test('closes a client that reads nothing for a long time, and releases its memor
   expect(await gaugeOf(broker, 'loggerhead_connections')).toBe(1)
 })
 
-test('clients that do not read share a limited memory, and others still get responses', async () => {
+test('clients that do not read share a limited memory, and others still get responses', {
+  tags: 'system',
+}, async () => {
   const config = { 'loggerhead.response.memory.bytes': 4 * MIB, 'loggerhead.tail.cache.bytes': 0 }
   const dataDir = await temporaryFolder()
   const { broker, client, connect } = await startLiveBroker({ topics: ['t'], config, dataDir, dev: true })

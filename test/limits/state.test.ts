@@ -159,7 +159,9 @@ test('closes segment files when too many are open, and opens them again when nee
   expect(await hitsOf(broker, 'loggerhead.open.files.max')).toBeGreaterThan(0)
 })
 
-test('refuses producers when less disk space is free than the reserve, and still serves consumers', async () => {
+test('refuses producers when less disk space is free than the reserve, and still serves consumers', {
+  tags: 'system',
+}, async () => {
   const { broker, client } = await startLiveBroker({
     topics: ['t'],
     config: { 'loggerhead.disk.reserve.bytes': 2 ** 50, 'loggerhead.disk.reserve.ratio': 1 },

@@ -7,7 +7,7 @@
 import { connect, type Socket } from 'node:net'
 import { sleep, until } from '../../compat-tests/support/process.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
-import type { Report } from '../crash/report.ts'
+import { measured, type Report } from '../crash/report.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { LoadedBroker, politeLine, say } from './loaded-broker.ts'
 import { problemsOf } from './polite-client.ts'
@@ -64,7 +64,8 @@ export async function fewDescriptors(isLong: boolean, report: Report): Promise<v
     )
     found.push(...problemsOf(before), ...problemsOf(during))
     if (turnedAway === 0) found.push('no client was refused')
-    if (cpuShare > CPU_SHARE_MAX) found.push(`the broker uses ${Math.round(cpuShare * 100)} % of a core`)
+    if (cpuShare > CPU_SHARE_MAX)
+      found.push(measured(`the broker uses ${Math.round(cpuShare * 100)} % of a core`))
     await until('a new client to be served', () => isServed(broker.port), 10_000)
     if ((await broker.metric('loggerhead_log_directory_offline')) > 0)
       found.push('the log directory is offline')

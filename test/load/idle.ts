@@ -1,7 +1,7 @@
 /** Tests that idle connections take little memory, and do not slow down other clients. */
 import { sleep } from '../../compat-tests/support/process.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
-import type { Report } from '../crash/report.ts'
+import { measured, type Report } from '../crash/report.ts'
 import { LoadedBroker, mib, say } from './loaded-broker.ts'
 import { problemsOf } from './polite-client.ts'
 import { percentile } from './trend.ts'
@@ -45,10 +45,10 @@ export async function idleConnections(isLong: boolean, report: Report): Promise<
       )
       found.push(...before.problems, ...during.problems, ...after.problems)
       if (open < CONNECTIONS) found.push(`only ${open} connections are open`)
-      if (attempt === 1 && growthMiB > MEMORY_MIB_MAX) found.push(`they take ${mib(growthMiB)}`)
+      if (attempt === 1 && growthMiB > MEMORY_MIB_MAX) found.push(measured(`they take ${mib(growthMiB)}`))
       if (together <= p99Max(without)) break
       if (attempt < ATTEMPTS) continue
-      found.push(`p99 goes from ${without.toFixed(1)} to ${together.toFixed(1)} ms`)
+      found.push(measured(`p99 goes from ${without.toFixed(1)} to ${together.toFixed(1)} ms`))
       break
     }
     found.push(...(await polite.finish()))

@@ -3,7 +3,7 @@
  * memory, and limits the memory for all these responses together. Other consumers must be as fast as before.
  */
 import { sleep } from '../../compat-tests/support/process.ts'
-import type { Report } from '../crash/report.ts'
+import { measured, type Report } from '../crash/report.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
@@ -50,7 +50,7 @@ export async function neverReaders(isLong: boolean, report: Report): Promise<voi
     producer.stop()
     const found = [...problemsOf(before.seen), ...problemsOf(during.seen), ...producer.errors]
     for (const reader of readers) found.push(...reader.errors)
-    if (peakMiB > baseMiB + MEMORY_MIB_MAX) found.push(`they take ${mib(peakMiB - baseMiB)}`)
+    if (peakMiB > baseMiB + MEMORY_MIB_MAX) found.push(measured(`they take ${mib(peakMiB - baseMiB)}`))
     if (during.rate < before.rate * RATE_SHARE_MIN)
       found.push(
         `other consumers get ${Math.round((100 * during.rate) / before.rate)} % of their earlier rate`,

@@ -7,6 +7,7 @@
  * failed`.
  */
 import { parseArgs } from 'node:util'
+import { currentBuild } from '../../scripts/current-build.mjs'
 import { Report } from '../crash/report.ts'
 import { fewDescriptors } from './few-descriptors.ts'
 import { connectionFlood } from './flood.ts'
@@ -40,6 +41,7 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 
+currentBuild()
 const report = new Report()
 for (const name of wanted) {
   console.log(`${name}`)

@@ -7,7 +7,7 @@
  */
 import { join } from 'node:path'
 import { runOrThrow, sleep } from '../../compat-tests/support/process.ts'
-import type { Report } from '../crash/report.ts'
+import { measured, type Report } from '../crash/report.ts'
 import { Volume } from '../crash/volume.ts'
 import { ControlGroup } from './control-group.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
@@ -86,8 +86,9 @@ async function overload(broker: LoadedBroker, isLong: boolean): Promise<string[]
   if (rate > DISK_BYTES_PER_SECOND * 2) found.push('the disk was not slowed down')
   if (sum('acknowledgedBytes') === 0) found.push('no batch was acknowledged')
   if (watch.memoryPeakMiB > baseMiB + MEMORY_MIB_MAX)
-    found.push(`memory increased by ${mib(watch.memoryPeakMiB - baseMiB)}`)
-  if (isLong && growth >= GROWTH_MAX) found.push(`memory grows by ${growth.toFixed(2)} MiB a minute`)
+    found.push(measured(`memory increased by ${mib(watch.memoryPeakMiB - baseMiB)}`))
+  if (isLong && growth >= GROWTH_MAX)
+    found.push(measured(`memory grows by ${growth.toFixed(2)} MiB a minute`))
   await broker.release()
   found.push(...(await polite.finish()))
   return found

@@ -4,7 +4,7 @@
  * descriptors and timers must not grow.
  */
 import { sleep } from '../../compat-tests/support/process.ts'
-import type { Report } from '../crash/report.ts'
+import { measured, type Report } from '../crash/report.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
@@ -99,9 +99,10 @@ async function soakFor(broker: LoadedBroker, minutes: number, isLong: boolean): 
   found.push(...problemsOf(seen), ...(await undone(broker)))
   if (isLong) {
     for (const what of ['memory', 'descriptors', 'timers'] as const)
-      if (growth[what] > growthMax[what]) found.push(`${what}: ${growth[what].toFixed(2)} more each minute`)
+      if (growth[what] > growthMax[what])
+        found.push(measured(`${what}: ${growth[what].toFixed(2)} more each minute`))
   } else if (watch.memoryPeakMiB > SHORT_MEMORY_MIB_MAX) {
-    found.push(`memory reached ${mib(watch.memoryPeakMiB)}`)
+    found.push(measured(`memory reached ${mib(watch.memoryPeakMiB)}`))
   }
   await broker.release()
   found.push(...(await polite.finish()))

@@ -4,6 +4,7 @@ import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { run } from '../../compat-tests/support/process.ts'
+import type { Effort } from '../support/effort.ts'
 import { root } from '../support/source-files.ts'
 import { type Mutant, mutated } from './mutant.ts'
 
@@ -12,20 +13,14 @@ const copied = [
   'test/simulation',
   'test/support',
   'test/storage-crash.test.ts',
+  '.gitignore',
   'package.json',
   'tsconfig.json',
   'vitest.config.ts',
 ]
 const timeoutMs = 600_000
-/**
- * The timeout of one test. If a defect makes a test exceed the timeout, the test has found the defect. The
- * timeout is long, so that no test exceeds it only because the machine is busy.
- */
-const testTimeoutMs = 90_000
-/** Some defects of the consensus need rare coincidences, so more random walks are made than in `npm test`. */
-const RAFT_WALKS = '20000'
-/** The names of slow tests, as a regular expression. These tests run last. */
-const long = 'random crashes|as a sorted map'
+/** The commit whose seeds the tests use. With seeds that vary, a mutant could be found only now and then. */
+const COMMIT = '0000000'
 
 export interface Finding {
   /** The first test that failed. It is undefined if no test failed. */
@@ -49,7 +44,10 @@ export class Laboratory {
     return new Laboratory(folder)
   }
 
-  /** Inserts a defect, runs the tests of its engine until one fails, and removes the defect. */
+  /**
+   * Inserts a defect, runs the tests of its folder with growing effort until one fails, and removes the
+   * defect.
+   */
   async examine(mutant: Mutant): Promise<Finding> {
     const path = join(this.#folder, mutant.file)
     const whole = await readFile(path, 'utf8')
@@ -57,23 +55,22 @@ export class Laboratory {
     const began = performance.now()
     try {
       const tests = testsOf(mutant.file)
-      const test =
-        (await this.#firstFailure(tests, `^(?!.*(?:${long}))`)) ?? (await this.#firstFailure(tests, long))
+      const test = (await this.#firstFailure(tests, 'quick')) ?? (await this.#firstFailure(tests, 'ci'))
       return { test, seconds: Math.round((performance.now() - began) / 100) / 10 }
     } finally {
       await writeFile(path, whole)
     }
   }
 
-  async #firstFailure(tests: readonly string[], names: string): Promise<string | undefined> {
+  async #firstFailure(tests: readonly string[], effort: Effort): Promise<string | undefined> {
     const report = join(this.#folder, 'report.json')
     await rm(report, { force: true })
     const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs')
-    const options = ['run', '--bail=1', `--testTimeout=${testTimeoutMs}`, '-t', names]
+    const options = ['run', '--bail=1']
     const reporter = ['--reporter=json', `--outputFile=${report}`]
     const { code, stderr } = await run(process.execPath, [vitest, ...options, ...reporter, ...tests], {
       cwd: this.#folder,
-      env: { ...process.env, LOGGERHEAD_RAFT_WALKS: RAFT_WALKS, LOGGERHEAD_EVERY_CASE: 'yes' },
+      env: { ...process.env, LOGGERHEAD_EFFORT: effort, LOGGERHEAD_COMMIT: COMMIT },
       timeoutMs,
     })
     if (code === 0) return undefined

@@ -8,6 +8,8 @@
 import { parseArgs } from 'node:util'
 import { drawFrom } from '../crash/draw.ts'
 import { Report } from '../crash/report.ts'
+import { commitSeed } from '../support/commit.ts'
+import { printLeftOut } from '../support/rotation.ts'
 import { Laboratory } from './laboratory.ts'
 import { mutants } from './mutants.ts'
 
@@ -15,7 +17,7 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string', default: '' },
     sample: { type: 'string' },
-    seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
+    seed: { type: 'string', default: String(commitSeed) },
   },
 })
 
@@ -25,6 +27,7 @@ const draw = drawFrom(Number(values.seed))
 const sample = Number(values.sample ?? wanted.length)
 while (wanted.length > sample) wanted.splice(draw(wanted.length), 1)
 console.log(`${wanted.length} mutants${values.sample ? `, seed ${values.seed}` : ''}`)
+if (values.sample) printLeftOut('not in the sample', [`${mutants.length - wanted.length} mutants`])
 
 const report = new Report()
 const laboratory = await Laboratory.create()

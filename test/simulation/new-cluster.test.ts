@@ -7,7 +7,9 @@ import { SimulatedHost, Simulation } from './simulation.ts'
 
 const NODE_IDS = [1, 2, 3]
 
-test('a new cluster elects its first controller as soon as the brokers know each other', async () => {
+test('a new cluster elects its first controller as soon as the brokers know each other', {
+  tags: 'system',
+}, async () => {
   const times: number[] = []
   for (let seed = 1; seed <= 10; seed++) {
     const simulation = new Simulation(seed)

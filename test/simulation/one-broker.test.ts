@@ -2,9 +2,6 @@
  * Runs a whole broker and its clients in a simulation. While clients write records and commit offsets, the
  * power fails, the process is killed or paused, or the network is cut. Then everything that was acknowledged
  * must be there.
- *
- * `LOGGERHEAD_SIMULATION_RUNS` sets the number of runs. To repeat a run, set `LOGGERHEAD_SEED` to the seed
- * that the run has reported.
  */
 import { expect, test } from 'vitest'
 import { pause } from '../../src/base/clock.ts'
@@ -18,9 +15,11 @@ import { Producer } from '../../src/client/producer.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
+import { byEffort } from '../support/effort.ts'
+import { forEachSeed } from '../support/seeds.ts'
 import { SimulatedHost, Simulation } from './simulation.ts'
 
-const RUNS = Number(process.env.LOGGERHEAD_SIMULATION_RUNS ?? 10)
+const RUNS = byEffort({ quick: 1, ci: 20, long: 500 })
 const TOPIC = 'events'
 const PARTITIONS = [0, 1, 2].map(partition => ({ topic: TOPIC, partition }))
 const ADDRESS = { host: 'broker', port: 9092 }
@@ -138,18 +137,8 @@ async function play(seed: number): Promise<Run> {
   return run
 }
 
-test('a broker keeps everything that it has acknowledged whatever happens to it', {
-  timeout: 3_600_000,
-}, async () => {
-  const only = process.env.LOGGERHEAD_SEED
-  const seeds = only ? [Number(only)] : Array.from({ length: RUNS }, (_, i) => i + 1)
-  for (const seed of seeds) {
-    const { acknowledged } = await play(seed).catch(error => {
-      throw new Error(`LOGGERHEAD_SEED=${seed}: ${error.message}`, { cause: error })
-    })
-    expect(acknowledged.length).toBe(400)
-  }
-})
+test('a broker keeps everything that it has acknowledged whatever happens to it', () =>
+  forEachSeed(RUNS, async seed => expect((await play(seed)).acknowledged.length).toBe(400)))
 
 test('the seed determines everything that happens', async () => {
   const traceOf = async (seed: number) => (await play(seed)).simulation.schedule.traceHash

@@ -1,39 +1,35 @@
 /**
- * Runs three whole brokers and their clients in a simulation, while brokers, disks and the network fail.
+ * Runs three whole brokers and their clients in a simulation, while brokers, disks and the network fail. `npm
+ * run simulate` runs many more seeds.
  *
- * `LOGGERHEAD_SIMULATION_RUNS` sets the number of runs, and `LOGGERHEAD_SEED` repeats one of them. `npm run
- * simulate` runs many more.
+ * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { byEffort } from '../support/effort.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { findFailure } from './failure.ts'
 
-const RUNS = Number(process.env.LOGGERHEAD_SIMULATION_RUNS ?? 0)
 /** This run has faults and all kinds of clients. */
 const RICH_SEED = 40
-const SAMPLE = [7, RICH_SEED]
-const played = new Map<number, ReturnType<typeof findFailure>>()
+/** Seeds that have found defects. Each takes seconds, so the effort `quick` leaves them out. */
+const REGRESSIONS = [205, 278]
 
-/** Plays a run, or returns its result if it was played before. */
-function play(seed: number): ReturnType<typeof findFailure> {
-  const result = played.get(seed) ?? findFailure(seed)
-  played.set(seed, result)
-  return result
-}
+const seeds = seedsOf(
+  byEffort({ quick: 1, ci: 40, long: 500 }),
+  byEffort({ quick: [], ci: REGRESSIONS, long: REGRESSIONS }),
+)
 
-test('three brokers keep what they have acknowledged, and agree in the end', {
-  timeout: 36_000_000,
-}, async () => {
-  const only = process.env.LOGGERHEAD_SEED
-  const first = RUNS > 0 ? Array.from({ length: RUNS }, (_, i) => i + 1) : SAMPLE
-  const seeds = only ? [Number(only)] : first
-  for (const seed of seeds) {
-    const { report, acknowledged } = await play(seed)
+test.each(seeds)(
+  'three brokers keep what they have acknowledged, and agree in the end (seed %i)',
+  async seed => {
+    const { report } = await findFailure(seed)
     if (report !== undefined) throw new Error(report)
-    expect(acknowledged).toBeGreaterThan(100)
-  }
-})
+  },
+)
 
-test('the seed determines what happens to three brokers', { timeout: 300_000 }, async () => {
-  const first = await play(RICH_SEED)
+test('the seed determines what happens to three brokers', async () => {
+  const first = await findFailure(RICH_SEED)
+  expect(first.report).toBeUndefined()
+  expect(first.acknowledged).toBeGreaterThan(100)
   expect(await findFailure(RICH_SEED)).toEqual(first)
 })

@@ -277,7 +277,7 @@ describe('clients that take too much memory', () => {
   })
 })
 
-test('damaged frames end at most their own connection', async () => {
+test('damaged frames end at most their own connection', { tags: 'system' }, async () => {
   const random = new SeededRandom(7)
   const types = Object.values(FrameType)
   let served = 0

@@ -40,7 +40,9 @@ async function lockWithoutFiles() {
   return { own, disk, lock }
 }
 
-test('a file keeps its creation time when it is written or renamed, and a copy has another', async () => {
+test('a file keeps its creation time when it is written or renamed, and a copy has another', {
+  tags: 'system',
+}, async () => {
   const folder = await temporaryFolder()
   onTestFinished(() => rm(folder, { recursive: true }))
   const disk = new NodeDisk()
@@ -56,7 +58,7 @@ test('a file keeps its creation time when it is written or renamed, and a copy h
   expect(await disk.birthOf(`${folder}/copy`)).not.toBe(birth)
 })
 
-describe('the lock of a data folder', () => {
+describe('the lock of a data folder', { tags: 'system' }, () => {
   let folder: string
   beforeAll(async () => {
     folder = await temporaryFolder()

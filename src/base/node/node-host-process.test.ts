@@ -20,7 +20,7 @@ test.runIf(process.platform === 'linux')('returns the numbers of files and disks
   expect(usage.diskWrittenBytes).toBeGreaterThanOrEqual(0)
 })
 
-test('returns the delay of the event loop since the previous reading', async () => {
+test('returns the delay of the event loop since the previous reading', { tags: 'system' }, async () => {
   const host = new NodeHostProcess()
   const pause = () => new Promise(resolve => setTimeout(resolve, 50))
   host.usage()

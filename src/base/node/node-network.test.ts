@@ -221,6 +221,7 @@ describe('listening', () => {
 
 test.runIf(process.platform === 'linux')(
   'continues after the process has run out of file descriptors',
+  { tags: 'system' },
   async () => {
     const script = `
     import { NodeNetwork } from '${new URL('./node-network.ts', import.meta.url).href}'

@@ -1,3 +1,4 @@
+/** @module-tag system */
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'

@@ -3,7 +3,7 @@ import { connect as dialPlain } from 'node:net'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
 import { certificateText } from '../../../test/support/certificates.ts'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
+import { CASE_STEP } from '../../../test/support/effort.ts'
 import { describeNetwork } from '../network.contract.ts'
 import type { Connection, Listener, Network } from '../network.ts'
 import type { TlsContext, TlsServer } from '../tls.ts'
@@ -72,7 +72,7 @@ function ask(port: number, options: ConnectionOptions = {}): Promise<string | un
 const until = (condition: () => boolean) =>
   expect.poll(condition, { timeout: 10_000, interval: 5 }).toBe(true)
 
-// The contract moves much data, which takes long with TLS. So `npm test` leaves it out.
+// The contract moves much data, which takes long with TLS. So the effort `quick` leaves it out.
 if (CASE_STEP === 1) {
   describeNetwork('NodeNetwork with TLS', () => {
     const network = new NodeNetwork()

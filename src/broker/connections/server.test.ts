@@ -344,6 +344,7 @@ describe('empty requests', () => {
 
   test.each(['empty', 'null', 'one'] as const)(
     '(arrays: %s) are answered in every API and version, and never end the broker',
+    { tags: 'system' },
     async filling => {
       const { connect } = await startLiveBroker()
       const hanging: string[] = []

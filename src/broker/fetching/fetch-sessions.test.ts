@@ -26,7 +26,9 @@ const PARTITIONS = 10_000
 /** The number of sessions with `PARTITIONS` partitions each that fit into the memory for sessions. */
 const FITTING = 5
 
-test('all sessions share a memory limit, and clients above it are served without a session', () => {
+test('all sessions share a memory limit, and clients above it are served without a session', {
+  tags: 'system',
+}, () => {
   const sessions = sessionsOf(1_000)
   const opened = Array.from({ length: 20 }, (_, i) => sessions.plan(request(`t${i}`, PARTITIONS)))
   expect(opened.filter(({ sessionId }) => sessionId !== 0)).toHaveLength(FITTING)
@@ -34,7 +36,7 @@ test('all sessions share a memory limit, and clients above it are served without
   expect(opened.at(-1)!.partitions).toHaveLength(PARTITIONS)
 })
 
-test('the length of topic names counts towards the limit', () => {
+test('the length of topic names counts towards the limit', { tags: 'system' }, () => {
   const sessions = sessionsOf(1_000)
   const opened = Array.from({ length: 20 }, (_, i) =>
     sessions.plan(request(`${i}${'x'.repeat(30_000)}`, 100)),

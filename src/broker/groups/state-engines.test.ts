@@ -47,7 +47,7 @@ async function folderWithOffsets(): Promise<string> {
 
 const offsetsFrom = (first: number) => GROUPS.map((_, index) => first + index)
 
-test('offsets survive a restart, even with another engine', async () => {
+test('offsets survive a restart, even with another engine', { tags: 'system' }, async () => {
   const dataDir = await temporaryFolder()
   const disk = new NodeDisk()
   const kinds = ['lsm', 'lsm', 'btree', 'btree', 'memory', 'lsm'] as const

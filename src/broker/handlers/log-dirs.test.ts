@@ -127,7 +127,9 @@ test('names a directory by its absolute path, as Kafka does', async () => {
   expect((await describe(client)).results.map(({ logDir }) => logDir)).toEqual([folder])
 })
 
-test('a partition moves during reads and writes without losing records, and stays there after a restart', async () => {
+test('a partition moves during reads and writes without losing records, and stays there after a restart', {
+  tags: 'system',
+}, async () => {
   const first = await startWithTwo()
   await createTopic(first.client, 't', { configs: { 'segment.bytes': '1048576' } })
   const values: string[] = []

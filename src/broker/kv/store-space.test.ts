@@ -55,26 +55,30 @@ test('a leader whose log cannot be written refuses at once', () =>
     expect(await follower!.store.get('a')).toBe('old')
   }, settings))
 
-test('a store whose disks are full to the last byte answers reads, and takes writes again when there is room', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const stores = await openStores(cluster)
-      for (const { id } of stores) await fillDisk(cluster, id, 0)
-      for (let round = 0; round < 3; round++) {
-        for (const { store } of stores) {
-          await expect(store.put('a', 'x'.repeat(1_000_000))).rejects.toThrow(FULL)
-          expect(await store.get('a')).toBe('old')
+test(
+  'a store whose disks are full to the last byte answers reads, and takes writes again when there is room',
+  { tags: 'system' },
+  () =>
+    SimulatedCluster.play(
+      async cluster => {
+        const stores = await openStores(cluster)
+        for (const { id } of stores) await fillDisk(cluster, id, 0)
+        for (let round = 0; round < 3; round++) {
+          for (const { store } of stores) {
+            await expect(store.put('a', 'x'.repeat(1_000_000))).rejects.toThrow(FULL)
+            expect(await store.get('a')).toBe('old')
+          }
+          await cluster.pause(1_000)
         }
+        for (const { id } of stores) cluster.hosts.get(id)!.disk.quotaBytes = Number.POSITIVE_INFINITY
         await cluster.pause(1_000)
-      }
-      for (const { id } of stores) cluster.hosts.get(id)!.disk.quotaBytes = Number.POSITIVE_INFINITY
-      await cluster.pause(1_000)
-      for (const { id, store } of stores) await store.put(`${id}`, 'new')
-      for (const { store } of stores)
-        for (const { id } of stores) expect(await store.get(`${id}`)).toBe('new')
-    },
-    { 'loggerhead.disk.reserve.bytes': 0 },
-  ))
+        for (const { id, store } of stores) await store.put(`${id}`, 'new')
+        for (const { store } of stores)
+          for (const { id } of stores) expect(await store.get(`${id}`)).toBe('new')
+      },
+      { 'loggerhead.disk.reserve.bytes': 0 },
+    ),
+)
 
 test('a follower with a full disk does not stop the others, and catches up later', () =>
   SimulatedCluster.play(async cluster => {

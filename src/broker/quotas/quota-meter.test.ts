@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { RateMeter } from './quota-meter.ts'
 
@@ -50,7 +51,7 @@ describe('a rate', () => {
     expect(meter.delayMs(2 * MB, 0)).toBe(0)
   })
 
-  const seeds = [Date.now() % 100_000, 1, 2, 3]
+  const seeds = [seed, 1, 2, 3]
   test.each(seeds)('stays near the limit over any ten seconds of random traffic (seed %i)', seed => {
     const random = new SeededRandom(seed)
     const meter = new RateMeter(WINDOWS)

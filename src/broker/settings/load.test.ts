@@ -94,8 +94,9 @@ test('in a variable, _ means a dot, __ an underscore, ___ a dash', () => {
   expect(config.value('loggerhead.tail.cache.bytes')).toBe(5)
 })
 
-test('ignores variables for Kafka’s scripts, the JVM, Kubernetes and the client commands', () => {
+test('ignores variables for Kafka’s scripts, the JVM, Kubernetes, the client commands and the tests', () => {
   const env = {
+    LOGGERHEAD_EFFORT: 'ci',
     KAFKA_HEAP_OPTS: '-Xmx1g',
     KAFKA_OPTS: '',
     KAFKA_JMX_PORT: '9999',

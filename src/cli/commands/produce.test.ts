@@ -183,7 +183,9 @@ test('does not move or delete a group with a member; Ctrl-C commits and leaves t
   )
 })
 
-test('shares the partitions between two members, and reads no committed record again', async () => {
+test('shares the partitions between two members, and reads no committed record again', {
+  tags: 'system',
+}, async () => {
   const { cli } = await start()
   await cli('topic create u -p 2')
   for (const partition of [0, 1]) await cli(`produce u -p ${partition}`, { input: `before ${partition}\n` })

@@ -170,7 +170,7 @@ test('a partition whose topic id was lost in a power cut is recognised by its na
   expect(await serve(disk, valuesIn)).toEqual([['in t-0'], ['in t-1']])
 })
 
-test('creates missing topic ids, none of which begins with a dash', async () => {
+test('creates missing topic ids, none of which begins with a dash', { tags: 'system' }, async () => {
   const random = new SeededRandom(1)
   for (let round = 0; round < 100; round++) {
     const disk = new MemoryDisk({ folders: ['/a/t-0'] })

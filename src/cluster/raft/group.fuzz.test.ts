@@ -1,22 +1,21 @@
 import { expect, test } from 'vitest'
+import { byEffort } from '../../../test/support/effort.ts'
 import { RaftWalk, type WalkCounts } from '../../../test/support/raft-walk.ts'
+import { forEachSeed, isRepetition } from '../../../test/support/seeds.ts'
 
-/** The long form, in which every mutant is found, has a million walks. */
-const WALKS = Number(process.env.LOGGERHEAD_RAFT_WALKS ?? 1_000)
-const FIRST_SEED = Number(process.env.LOGGERHEAD_SEED ?? 0)
+const WALKS = byEffort({ quick: 100, ci: 10_000, long: 200_000 })
+/** A lone voter forgot its vote, and voters were replaced too early. */
+const REGRESSIONS = [32_874, 207_191]
 
-test(`${WALKS} random walks of five nodes lose no committed record, and end in agreement`, () => {
+test(`${WALKS} random walks of five nodes lose no committed record, and end in agreement`, async () => {
   const total: Partial<WalkCounts> = {}
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + WALKS; seed++) {
-    try {
-      const counts = new RaftWalk(seed).run(1_000)
-      for (const key of Object.keys(counts) as (keyof WalkCounts)[]) {
-        total[key] = (total[key] ?? 0) + counts[key]
-      }
-    } catch (error) {
-      throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error })
-    }
+  const walk = (seed: number) => {
+    const counts = new RaftWalk(seed).run(1_000)
+    for (const key of Object.keys(counts) as (keyof WalkCounts)[])
+      total[key] = (total[key] ?? 0) + counts[key]
   }
+  await forEachSeed(WALKS, walk, REGRESSIONS)
+  if (isRepetition) return
   // Walks in which nothing happens would prove nothing.
   for (const [what, count] of Object.entries(total)) expect(count, what).toBeGreaterThan(WALKS / 10)
-}, 36_000_000)
+})

@@ -20,7 +20,7 @@ test('places are given in order of arrival, for each broker on its own', async (
   expect(order).toEqual(['first', 'second'])
 })
 
-test('a broker with an empty disk gets records of a few partitions at a time', () =>
+test('a broker with an empty disk gets records of a few partitions at a time', { tags: 'system' }, () =>
   SimulatedCluster.play(async cluster => {
     const count = PLACES * 2
     const [leader, newcomer] = [1, 3]
@@ -47,4 +47,5 @@ test('a broker with an empty disk gets records of a few partitions at a time', (
     heal()
     healed.resolve()
     await cluster.until(() => replicasOn(newcomer).every(partition => partition?.log.committedEnd === 1))
-  }))
+  }),
+)

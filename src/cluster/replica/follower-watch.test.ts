@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { buildBatch } from '../../protocol/record.ts'
 
-test('a follower stays in sync when producers begin to write after a long pause', () =>
+test('a follower stays in sync when producers begin to write after a long pause', { tags: 'system' }, () =>
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2, 3]])
     const leader = cluster.brokers
@@ -22,9 +22,10 @@ test('a follower stays in sync when producers begin to write after a long pause'
     await cluster.pause(60_000)
     await write(1_000)
     expect(missing).toEqual([])
-  }))
+  }),
+)
 
-test('a broker that comes back is in sync only when it has what it missed', () =>
+test('a broker that comes back is in sync only when it has what it missed', { tags: 'system' }, () =>
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2, 3]])
     const leaderId = cluster.leadersOf('t', 1)[0]!
@@ -46,4 +47,5 @@ test('a broker that comes back is in sync only when it has what it missed', () =
     while (!replica.inSync.includes(away)) await cluster.pause(1)
     const follower = replica.followers!.states().find(({ id }) => id.startsWith(`${away}.`))!
     expect(follower.matchEnd).toBe(log.endOffset)
-  }))
+  }),
+)

@@ -265,7 +265,7 @@ describe('a watch', () => {
 })
 
 describe('a lease', () => {
-  test('is renewed until it is revoked', { timeout: 10_000 }, async () => {
+  test('is renewed until it is revoked', { tags: 'system', timeout: 10_000 }, async () => {
     const { kv } = await start()
     const changes = kv.watch({ prefix: '' })
     const kept = await kv.lease(2)
@@ -297,7 +297,7 @@ describe('the store of a cluster', () => {
   let cluster: EmbeddedCluster
   afterEach(() => cluster.close())
 
-  test('goes on when its leader is killed, and watches miss nothing', async () => {
+  test('goes on when its leader is killed, and watches miss nothing', { tags: 'system' }, async () => {
     cluster = await createCluster()
     const { kv } = cluster
     const changes = kv.watch({ prefix: '' })
@@ -359,7 +359,7 @@ describe('the store of a cluster', () => {
     await expect(createCluster({ kvPort: 65_535 })).rejects.toThrow('kvPort is 65535, but must be')
   })
 
-  test('does not use a broker that is cut off', async () => {
+  test('does not use a broker that is cut off', { tags: 'system' }, async () => {
     cluster = await createCluster()
     const { kv } = cluster
     await kv.put('k', 'old')

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import { StoreAccess } from '../../security/store-access.ts'
 import { isIn, spanOf } from '../keys.ts'
 import { KeyRights } from './key-rights.ts'
@@ -43,6 +44,7 @@ test('a user may use a range exactly if the permissions of all roles cover each 
         }
       },
     ),
+    { seed },
   )
 })
 

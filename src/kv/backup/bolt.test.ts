@@ -57,7 +57,7 @@ test('reads a file of bbolt with branches, free pages, long values and buckets i
   )
 })
 
-test('reads what it has written, whatever the sizes', async () => {
+test('reads what it has written, whatever the sizes', { tags: 'system' }, async () => {
   const random = new SeededRandom(3)
   const text = (bytes: number) => random.bytes(bytes).toString('latin1')
   for (let run = 0; run < 20; run++) {
@@ -121,7 +121,7 @@ describe('a damaged file', () => {
     await expect(read(file)).rejects.toThrow('is used twice')
   })
 
-  test('ends with a result or with a clear error, wherever a byte is wrong', async () => {
+  test('ends with a result or with a clear error, wherever a byte is wrong', { tags: 'system' }, async () => {
     const random = new SeededRandom(5)
     let refused = 0
     for (let run = 0; run < 500; run++) {

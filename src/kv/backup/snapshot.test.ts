@@ -114,7 +114,7 @@ test('a snapshot has one moment of the store, whatever is written meanwhile', as
   expect(await other.entries()).toEqual(before)
 })
 
-test('copies more changes than fit into one step or command', async () => {
+test('copies more changes than fit into one step or command', { tags: 'system' }, async () => {
   const store = await openStore()
   for (let from = 0; from < 3_000; from += 1_000) {
     const success = Array.from({ length: 1_000 }, (_, index) => ({

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { storeOf } from '../../../test/support/memory-region.ts'
 import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
+import { seed } from '../../../test/support/seeds.ts'
 import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -525,7 +526,7 @@ test('the gateway answers hostile requests, and the store goes on', async () => 
         expect(() => JSON.parse(body)).not.toThrow()
       },
     ),
-    { numRuns: 300 },
+    { seed, numRuns: 300 },
   )
   expect((await ask('PUT /kv/v1/keys/a', { body: '1' })).status).toBeLessThan(300)
 })

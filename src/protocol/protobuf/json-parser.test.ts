@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import { type Json, JsonError, JsonNumber, JsonParser } from './json-parser.ts'
 
 /** Returns a value as `JSON.parse` does. */
@@ -10,7 +11,7 @@ function plain(json: Json): unknown {
   return json.map(plain)
 }
 
-test('reads what JSON.stringify writes', () => {
+test('reads what JSON.stringify writes', { tags: 'system' }, () => {
   const json = fc
     .jsonValue({ noUnicodeString: false })
     .filter(one => !JSON.stringify(one).includes('__proto__'))
@@ -19,7 +20,7 @@ test('reads what JSON.stringify writes', () => {
       const text = JSON.stringify(value, null, indent)
       expect(plain(new JsonParser(text).next()!)).toEqual(JSON.parse(text))
     }),
-    { numRuns: 40 },
+    { seed, numRuns: 40 },
   )
 })
 
@@ -48,7 +49,7 @@ test('accepts exactly what JSON.parse accepts, whatever the text is', () => {
       expect(plain(value!)).toEqual(JSON.parse(text))
       expect(next).toBeUndefined()
     }),
-    { numRuns: 2_000 },
+    { seed, numRuns: 2_000 },
   )
 })
 

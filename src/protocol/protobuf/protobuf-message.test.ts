@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import {
   bool,
   bytes,
@@ -64,6 +65,7 @@ test('what was encoded is decoded to the same message', () => {
     fc.property(outer, value => {
       expect(decodeMessage(Outer, encodeMessage(Outer, value))).toEqual(value)
     }),
+    { seed },
   )
 })
 
@@ -83,13 +85,9 @@ test('a shared value is encoded like any other, but only once', () => {
 })
 
 test('a message keeps its bytes when others are encoded after it', () => {
-  const messages = [10, 100_000, 3_000_000, 20].map(length =>
-    encodeMessage(Outer, { data: Buffer.alloc(length, length % 251) }),
-  )
-  const lengths = messages.map(
-    one => decodeMessage(Outer, one).data.filter(byte => byte === one.at(-1)).length,
-  )
-  expect(lengths).toEqual([10, 100_000, 3_000_000, 20])
+  const payloads = [10, 100_000, 3_000_000, 20].map(length => Buffer.alloc(length, length % 251))
+  const messages = payloads.map(data => encodeMessage(Outer, { data }))
+  expect(messages.map(one => decodeMessage(Outer, one).data)).toEqual(payloads)
 })
 
 test('integers of a repeated field may be packed', () => {

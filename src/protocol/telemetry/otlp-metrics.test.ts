@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { part, writeMetrics } from '../../../test/support/otlp-writer.ts'
+import { seed } from '../../../test/support/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { DecodeError } from '../reader.ts'
 import { readMetricPoints } from './otlp-metrics.ts'
@@ -59,7 +60,6 @@ test.each([
 })
 
 test('random bytes are read or refused, without other errors', () => {
-  const seed = Date.now() >>> 0
   const random = new SeededRandom(seed)
   const whole = writeMetrics(
     [

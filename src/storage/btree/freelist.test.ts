@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { PendingPages } from './freelist.ts'
 
-const seed = Number(process.env.SEED ?? 20261217)
-
-test(`returns pending pages in order, and none too early (SEED=${seed})`, () => {
+test(`returns pending pages in order, and none too early (LOGGERHEAD_SEED=${seed})`, () => {
   const random = new SeededRandom(seed)
   const pending = new PendingPages()
   const expected: { page: number; sequence: number }[] = []
@@ -14,7 +13,7 @@ test(`returns pending pages in order, and none too early (SEED=${seed})`, () => 
       pending.add(page, sequence)
       expected.push({ page, sequence })
     }
-    expect([...pending]).toEqual(expected.map(({ page }) => page))
+    expect([...pending].join()).toBe(expected.map(({ page }) => page).join())
     const limit = sequence - random.below(200)
     for (let left = random.below(100); left > 0; left--) {
       const isDue = expected[0] !== undefined && expected[0].sequence < limit

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Cell } from './cell.ts'
 import { Page } from './page.ts'
 
-const seed = Number(process.env.SEED ?? 20260802)
 const noOverflow = (): Buffer => {
   throw new Error('no cell has overflow pages')
 }
@@ -65,7 +65,7 @@ test('copies cells to a page with another prefix without changing their keys', (
   }
 })
 
-test(`has the same entries as a map after random inserts, replacements and deletes (SEED=${seed})`, () => {
+test(`has the same entries as a map after random inserts, replacements and deletes (LOGGERHEAD_SEED=${seed})`, () => {
   const random = new SeededRandom(seed)
   const page = emptyLeaf('')
   const model = new Map<string, string>()

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { byEffort } from '../../../test/support/effort.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { seed } from '../../../test/support/seeds.ts'
 import { readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -10,7 +12,6 @@ import { checkTree } from './check.ts'
 import { describeTree } from './describe.ts'
 
 const FILE = '/engine/tree.btree'
-const seed = Number(process.env.SEED ?? 20260801)
 
 /** A kind of workload, which is defined by the keys and values that it writes. */
 interface Load {
@@ -42,9 +43,11 @@ const loads: Load[] = [
   { name: 'keys of random bytes', key: random => random.bytes(random.below(6)), value: short },
 ]
 
+const ROUNDS = byEffort({ quick: 15, ci: 60, long: 600 })
+
 for (const load of loads) {
   for (const pageBytes of [512, 4_096]) {
-    test(`keeps every invariant under random changes: ${load.name}, pages of ${pageBytes} bytes (SEED=${seed})`, async () => {
+    test(`keeps every invariant under random changes: ${load.name}, pages of ${pageBytes} bytes (LOGGERHEAD_SEED=${seed})`, async () => {
       await changeRandomly(load, pageBytes, new SeededRandom(seed))
     })
   }
@@ -58,7 +61,7 @@ async function changeRandomly(load: Load, pageBytes: number, random: SeededRando
   const model = new SortedModel()
   for (const deletes of [1, 1, 6, 3, 9, 2]) {
     const engine = await open(disk, pageBytes)
-    for (let round = 0; round < 60; round++) {
+    for (let round = 0; round < ROUNDS; round++) {
       const batch = Array.from({ length: 40 }, () => randomOperation(load, deletes, random))
       const snapshot = random.below(4) === 0 ? engine.snapshot() : undefined
       await engine.write(batch)
@@ -96,7 +99,7 @@ test('frees its pages when all keys are deleted', async () => {
   expect((await readWhole(disk, FILE)).length).toBeLessThanOrEqual(diskBytes)
 })
 
-test('makes the file shorter while it is written', async () => {
+test('makes the file shorter while it is written', { tags: 'system' }, async () => {
   const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
   const engine = await open(disk, 512)
   const random = new SeededRandom(seed)
@@ -154,7 +157,7 @@ test('fills pages completely when keys are inserted in ascending order', async (
   expect((await readWhole(disk, FILE)).length).toBeLessThan(20_000 * 112 * 1.2)
 })
 
-test('finds a flipped bit in any page of the tree', async () => {
+test('finds a flipped bit in any page of the tree', { tags: 'system' }, async () => {
   const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
   const engine = await open(disk, 512)
   const random = new SeededRandom(3)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
+import { CASE_STEP } from '../../../test/support/effort.ts'
 import {
   append,
   linesOf,
@@ -63,7 +63,7 @@ test('a round leaves the last record of each key', async () => {
   expect(one.log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0, 4, 8])
 })
 
-test('a power cut before any change leaves the old or the new content', async () => {
+test('a power cut before any change leaves the old or the new content', { tags: 'system' }, async () => {
   const whole = await openDirty()
   const before = whole.disk.changes
   await cleanerOf(whole).run()
@@ -78,7 +78,7 @@ test('a power cut before any change leaves the old or the new content', async ()
     await cleanerOf(one).run()
     for (const [i, cut] of CUTS.entries()) await checkAfter(one, cut, `change ${number}, cut ${i}`)
   }
-}, 60_000)
+})
 
 async function checkAfter({ disk, clock, log }: OneLog, cut: PowerCut, name: string): Promise<void> {
   const again = await openOneLog(COMPACTED, { disk: disk.crash(cut), clock })

@@ -2,10 +2,11 @@
  * Compares compacted logs with a model. Each run appends records with random keys, tombstones, codecs and
  * producers. Between the appends, it moves the log start, restarts the log, kills the process, or cuts the
  * power at a random change to the disk. The estimated number of keys must always fit the log as it is then.
- * LOGGERHEAD_SEED repeats one run, and LOGGERHEAD_SEEDS sets the number of runs.
  */
 import { expect, test } from 'vitest'
+import { byEffort } from '../../../test/support/effort.ts'
 import { type KeyedRecord, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/one-log.ts'
+import { forEachSeed } from '../../../test/support/seeds.ts'
 import { HyperLogLog } from '../../base/hyper-log-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
@@ -19,7 +20,7 @@ import { findLargestTimestamp } from '../log/timestamp-search.ts'
 import { Cleaner } from './cleaner.ts'
 import { RetentionKeeper } from './retention-keeper.ts'
 
-const SEEDS = Number(process.env.LOGGERHEAD_SEEDS ?? 15)
+const SEEDS = byEffort({ quick: 2, ci: 60, long: 1_000 })
 const STEPS = 60
 const KEYS = 12
 const CODECS: CompressionName[] = ['none', 'none', 'gzip', 'snappy', 'lz4', 'zstd']
@@ -225,15 +226,4 @@ async function runSeed(seed: number): Promise<void> {
   await run.end()
 }
 
-const given = process.env.LOGGERHEAD_SEED
-const first = given ? Number(given) : Date.now() % 1_000_000
-
-test(`a cleaned log always has the last value of each key (seeds from ${first})`, async () => {
-  for (let seed = first; seed < first + (given ? 1 : SEEDS); seed++) {
-    try {
-      await runSeed(seed)
-    } catch (error) {
-      throw new Error(`LOGGERHEAD_SEED=${seed} fails: ${(error as Error).message}`, { cause: error })
-    }
-  }
-}, 3_600_000)
+test('a cleaned log always has the last value of each key', () => forEachSeed(SEEDS, runSeed))

@@ -121,7 +121,7 @@ test('damaged leader epochs and lost producers are rebuilt from the batches', as
   expect(one.log.producers.check(retry, 0)).toMatchObject({ kind: 'duplicate', baseOffset: 7 })
 })
 
-test('an interrupted repair can be repeated, wherever the crash was', async () => {
+test('an interrupted repair can be repeated, wherever the crash was', { tags: 'system' }, async () => {
   const whole = await closedFolder()
   let wasWhole = false
   for (let number = 1; !wasWhole; number++) {

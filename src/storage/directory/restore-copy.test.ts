@@ -159,7 +159,9 @@ test('a partition of a copy is not cut before the whole copy is restored', async
   await expect(repairPartition({ ...options, cutAt: undefined })).rejects.toThrow(/First restore the copy/)
 })
 
-test('a restoration that a crash has interrupted can be repeated, and loses nothing that was found before', async () => {
+test('a restoration that a crash has interrupted can be repeated, and loses nothing that was found before', {
+  tags: 'system',
+}, async () => {
   const one = await openOriginal()
   for (let changes = 1; ; changes += 3) {
     const copy = await copyOf(one)

@@ -64,7 +64,7 @@ async function sizeOf(disk: MemoryDisk, path: string): Promise<number> {
 }
 
 describe('a flipped bit below the checkpoint', () => {
-  test('is found by a read, wherever it is, and nothing is truncated', async () => {
+  test('is found by a read, wherever it is, and nothing is truncated', { tags: 'system' }, async () => {
     const whole = await closedLog({}, 'a', 'b', 'c', 'd')
     const size = await sizeOf(whole.crash(), LOG)
     for (let position = 0; position < size; position++) {
@@ -100,7 +100,7 @@ describe('a flipped bit below the checkpoint', () => {
     expect(linesOf(await readAll(one.log, 2))).toEqual(['2 c=C', '3 d=D'])
   })
 
-  test('is found in a cleaned segment too, where offsets may jump', async () => {
+  test('is found in a cleaned segment too, where offsets may jump', { tags: 'system' }, async () => {
     const settings = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0 }
     const one = await openOneLog(settings)
     await appendAll(one, 'a', 'b', 'a', 'c', 'a', 'd')
@@ -203,7 +203,9 @@ describe('a direct write', () => {
 })
 
 describe('the journal', () => {
-  test('prevents the start when a frame in the middle is bad, and reports file and position', async () => {
+  test('prevents the start when a frame in the middle is bad, and reports file and position', {
+    tags: 'system',
+  }, async () => {
     const one = await openOneLog()
     await appendAll(one, 'a', 'b', 'c')
     const whole = one.disk

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/seeds.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import type { Operation } from '../engine.ts'
@@ -31,8 +32,7 @@ test('reports a batch that is cut off, or has an unknown kind of operation, as d
   expect(() => decodeBatch(Buffer.from([9, 0, 0]), 'x')).toThrow(/no operation of kind 9/)
 })
 
-const seed = Number(process.env.SEED ?? 20260801)
-test(`decodes random bytes, or reports them as damage (SEED=${seed})`, () => {
+test(`decodes random bytes, or reports them as damage (LOGGERHEAD_SEED=${seed})`, () => {
   const random = new SeededRandom(seed)
   for (let i = 0; i < 5_000; i++) {
     try {

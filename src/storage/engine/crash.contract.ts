@@ -6,27 +6,23 @@
  * Also runs the tests of `fault.contract.ts`, in which the disk fails or is full.
  */
 import { describe, expect, test } from 'vitest'
+import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/engine-history.ts'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
+import { seed } from '../../../test/support/seeds.ts'
 import { MemoryDisk, type PowerCut } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { named, testFaults } from './fault.contract.ts'
 
-const seed = Number(process.env.SEED ?? 20260701)
-const STATES = Number(process.env.LOGGERHEAD_CRASH_STATES ?? 500)
+const STATES = byEffort({ quick: 200, ci: 5_000, long: 10_000 })
 /** Number of crashes in a row before the test starts again with an empty disk. */
 const CRASHES_IN_A_ROW = 4
-/**
- * Time limit in milliseconds for opening and checking the engine after one crash. Usually this takes far less
- * time.
- */
-const STATE_MS_MAX = 100
 
 /**
  * Defines the tests for an engine. `open` opens the engine in the folder `/engine`, with limits so low that a
  * few hundred batches cause every kind of background work.
  */
-export function describeDurableEngine(name: string, open: OpenEngine, states = STATES): void {
+export function describeDurableEngine(name: string, open: OpenEngine, statesMax = Infinity): void {
+  const states = Math.min(STATES, statesMax)
   describe(`durable engine: ${name}`, () => {
     test('still has all batches when it is closed and opened again', async () => {
       const disk = emptyDisk()
@@ -48,15 +44,10 @@ export function describeDurableEngine(name: string, open: OpenEngine, states = S
       await crashBeforeEveryChange(open, () => ({ keep: 'all' }))
     })
 
-    test(
-      `has whole batches, and all durable ones, after ${states} random crashes (SEED=${seed})`,
-      async () => {
-        for (let done = 0, run = seed; done < states; run++) {
-          done += await named(`SEED=${run}`, () => crashAgainAndAgain(open, run))
-        }
-      },
-      30_000 + states * STATE_MS_MAX,
-    )
+    test(`has whole batches, and all durable ones, after ${states} random crashes`, async () => {
+      for (let done = 0, run = seed; done < states; run++)
+        done += await named(`LOGGERHEAD_SEED=${run}`, () => crashAgainAndAgain(open, run))
+    })
 
     testFaults(open)
   })

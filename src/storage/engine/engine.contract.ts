@@ -6,7 +6,8 @@
  */
 import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
+import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
+import { seed } from '../../../test/support/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { type Entry, KEY_BYTES_MAX, type KeyRange, type KeyValueEngine, type Operation } from '../engine.ts'
@@ -237,12 +238,11 @@ export function describeEngine(
       expect(engine.stats().reads).toBe(reads + 3)
     })
 
-    const seed = Number(process.env.SEED ?? 20260101)
-    test(`has the same entries as a sorted map after random writes, with snapshots (SEED=${seed})`, async () => {
+    test(`has the same entries as a sorted map after random writes, with snapshots (LOGGERHEAD_SEED=${seed})`, async () => {
       await writeRandomly(engine, new SeededRandom(seed))
-    }, 240_000)
+    })
 
-    test(`has the same entries as a sorted map in every short script of operations (SEED=${seed})`, async () => {
+    test(`has the same entries as a sorted map in every short script of operations (LOGGERHEAD_SEED=${seed})`, async () => {
       const property = fc.asyncProperty(scripts, async script => {
         const fresh = await open(emptyDisk())
         try {
@@ -251,7 +251,7 @@ export function describeEngine(
           await fresh.close()
         }
       })
-      await fc.assert(property, { seed, numRuns: 60 })
+      await fc.assert(property, { seed, numRuns: byEffort({ quick: 20, ci: 60, long: 1_000 }) })
     })
   })
 }

@@ -5,8 +5,8 @@
  * - After a failed write or sync, all durable batches are still there.
  */
 import { expect, test } from 'vitest'
+import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/engine-history.ts'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { type FaultRule, MemoryDisk } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -16,27 +16,18 @@ import { put } from './engine.contract.ts'
 
 const FOLDER = '/engine'
 /**
- * Number of bytes that the test damages in each file, one at a time. If the environment variable
- * LOGGERHEAD_EVERY_BYTE is set, the test instead damages every byte in two files of each kind.
+ * Number of bytes that the test damages in each file, one at a time. With the effort `long`, the test
+ * instead damages every byte in two files of each kind.
  */
 const FLIPS = 150 / CASE_STEP
-const EVERY_BYTE = process.env.LOGGERHEAD_EVERY_BYTE !== undefined
+const EVERY_BYTE = byEffort({ quick: false, ci: false, long: true })
 const BATCHES = 60
-/**
- * Time limit for one test in milliseconds. A test opens hundreds of engines, which takes seconds, or much
- * longer on a busy machine.
- */
-const TIMEOUT_MS = 240_000
 
 export function testFaults(open: OpenEngine): void {
-  test(
-    'never returns a value that was changed by a flipped bit',
-    async () => {
-      const outcomes = await flipBytes(open)
-      expect(outcomes.refused).toBeGreaterThan(0)
-    },
-    EVERY_BYTE ? 3_600_000 : TIMEOUT_MS,
-  )
+  test('never returns a value that was changed by a flipped bit', async () => {
+    const outcomes = await flipBytes(open)
+    expect(outcomes.refused).toBeGreaterThan(0)
+  })
 
   test('does not confuse a value with another one that is written to its place during a slow read', async () => {
     for (const bytes of [300, 700, 3_000]) {
@@ -44,37 +35,25 @@ export function testFaults(open: OpenEngine): void {
     }
   })
 
-  test(
-    'loses only refused batches when the disk is full for a while',
-    async () => {
-      // A write to the log may also sync it. If such a write fails, the engine has to fail too. So the number
-      // of failed engines is not checked here.
-      await everyFault(open, { on: ['write', 'create'], path: /\.wal$/, code: 'ENOSPC' })
-      const failed = await everyFault(open, {
-        on: ['write', 'create'],
-        path: /(?<!\.wal)$/,
-        code: 'ENOSPC',
-      })
-      expect(failed).toBe(0)
-    },
-    TIMEOUT_MS,
-  )
+  test('loses only refused batches when the disk is full for a while', async () => {
+    // A write to the log may also sync it. If such a write fails, the engine has to fail too. So the number
+    // of failed engines is not checked here.
+    await everyFault(open, { on: ['write', 'create'], path: /\.wal$/, code: 'ENOSPC' })
+    const failed = await everyFault(open, {
+      on: ['write', 'create'],
+      path: /(?<!\.wal)$/,
+      code: 'ENOSPC',
+    })
+    expect(failed).toBe(0)
+  })
 
-  test(
-    'keeps all durable batches when any sync fails',
-    async () => {
-      await everyFault(open, { on: ['sync', 'syncDirectory'], code: 'EIO' })
-    },
-    TIMEOUT_MS,
-  )
+  test('keeps all durable batches when any sync fails', async () => {
+    await everyFault(open, { on: ['sync', 'syncDirectory'], code: 'EIO' })
+  })
 
-  test(
-    'keeps all durable batches when any write fails',
-    async () => {
-      await everyFault(open, { on: ['write', 'create', 'rename'], code: 'EIO' })
-    },
-    TIMEOUT_MS,
-  )
+  test('keeps all durable batches when any write fails', async () => {
+    await everyFault(open, { on: ['write', 'create', 'rename'], code: 'EIO' })
+  })
 }
 
 /**

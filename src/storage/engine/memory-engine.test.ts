@@ -4,7 +4,7 @@ import { openMemoryEngine } from './memory-engine.ts'
 
 describeEngine('memory', openMemoryEngine)
 
-test('handles hundreds of thousands of keys in any order within seconds', async () => {
+test('handles hundreds of thousands of keys in any order within seconds', { tags: 'system' }, async () => {
   const engine = openMemoryEngine()
   const started = performance.now()
   const key = Buffer.alloc(8)

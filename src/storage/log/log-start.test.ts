@@ -169,7 +169,9 @@ test('the next start finishes a removal that a crash has interrupted', async () 
   expect(files.filter(name => name.endsWith('.log'))).toEqual(['6.log', '9.log'])
 })
 
-test('a power cut before any change of a removal loses nothing after the start', async () => {
+test('a power cut before any change of a removal loses nothing after the start', {
+  tags: 'system',
+}, async () => {
   const whole = await openFour()
   await whole.log.moveStart(7)
   const before = whole.disk.changes
@@ -221,7 +223,7 @@ test('if a power cut has lost records before the log start, an empty log begins 
   expect(linesOf(await readAll(last.log))).toEqual(['6 a=1', '7 b=1', '8 c=1'])
 })
 
-test('a power cut during the start of such a log changes nothing', async () => {
+test('a power cut during the start of such a log changes nothing', { tags: 'system' }, async () => {
   const unsynced = { syncEveryRecords: Number.POSITIVE_INFINITY }
   for (let number = 1; ; number++) {
     const one = await openOneLog(unsynced)

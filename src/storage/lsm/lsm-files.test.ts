@@ -282,7 +282,9 @@ test('a read of a damaged block is refused, and all others are served', async ()
   await engine.close()
 })
 
-test('a check finds every flipped byte in a table, and nothing in a healthy tree', async () => {
+test('a check finds every flipped byte in a table, and nothing in a healthy tree', {
+  tags: 'system',
+}, async () => {
   const disk = emptyDisk()
   const engine = await open(disk)
   await fill(engine, 'value')

@@ -45,7 +45,7 @@ test('finds the newest version up to a sequence, and distinguishes a delete from
   expect(memtable.lastSequence).toBe(4)
 })
 
-test('a cursor returns entries in order from any key on, in both directions', () => {
+test('a cursor returns entries in order from any key on, in both directions', { tags: 'system' }, () => {
   const random = new SeededRandom(7)
   const memtable = new Memtable(0)
   const model: { key: Buffer; sequence: number }[] = []

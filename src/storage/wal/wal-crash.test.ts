@@ -4,8 +4,9 @@
  * test runs random scripts with power cuts at random moments.
  */
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
+import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { forEachSeed } from '../../../test/support/seeds.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openWal, type Wal } from './wal.ts'
@@ -153,21 +154,14 @@ test('a power cut before any change to the disk loses no durable entry, and leav
   expect(number).toBeGreaterThan(100)
 })
 
-const seed = Number(process.env.SEED ?? 20260601)
-const runs = Number(process.env.LOGGERHEAD_CRASH_STATES ?? 300)
-test(`repeated power cuts and torn writes lose no durable entry (SEED=${seed})`, async () => {
-  for (let run = seed; run < seed + runs; run++) {
-    const random = new SeededRandom(run)
+test('repeated power cuts and torn writes lose no durable entry', () =>
+  forEachSeed(byEffort({ quick: 30, ci: 300, long: 5_000 }), async seed => {
+    const random = new SeededRandom(seed)
     let disk = new MemoryDisk({ folders: ['/data'] })
     const model = new Model()
-    try {
-      for (let life = 0; life < 4; life++) {
-        await live(disk, model, { cutBefore: 1 + random.below(120), seed: random.u32(), steps: 40 })
-        disk = random.below(5) === 0 ? disk.crash({ keep: 'all' }) : disk.crash({ random, order: 'weak' })
-      }
-      await reopen(disk, model)
-    } catch (error) {
-      throw new Error(`SEED=${run}: ${String(error)}`, { cause: error })
+    for (let life = 0; life < 4; life++) {
+      await live(disk, model, { cutBefore: 1 + random.below(120), seed: random.u32(), steps: 40 })
+      disk = random.below(5) === 0 ? disk.crash({ keep: 'all' }) : disk.crash({ random, order: 'weak' })
     }
-  }
-})
+    await reopen(disk, model)
+  }))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/every-case.ts'
+import { CASE_STEP } from '../../../test/support/effort.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
@@ -347,7 +347,9 @@ test('appends are refused while the disk is full, and accepted when there is roo
   expect((await open({ disk: disk.crash() })).replayed).toEqual(['0=a', '1=b'])
 })
 
-test('a flipped byte in a closed log is harmless or refused, and never returned as data', async () => {
+test('a flipped byte in a closed log is harmless or refused, and never returned as data', {
+  tags: 'system',
+}, async () => {
   const { wal, disk } = await open({ segmentBytes: 1_024 })
   const lines = await fill(wal, 24, 60)
   await wal.checkpoint(5, Buffer.from('state'))

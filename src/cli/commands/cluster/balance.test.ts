@@ -20,7 +20,7 @@ async function start(options: ClusterOptions) {
   return { cluster, cli, places }
 }
 
-test('cluster balance raises the number of replicas, and empties a broker', async () => {
+test('cluster balance raises the number of replicas, and empties a broker', { tags: 'system' }, async () => {
   const { cluster, cli, places } = await start({})
   await cli('topic create orders -p 6 -r 1')
   const before = await places('orders')

@@ -18,7 +18,9 @@ async function start(options: ClusterOptions = {}) {
   return { cluster, cli }
 }
 
-test('cluster recover lets partitions go on that have lost a majority, if the user agrees', async () => {
+test('cluster recover lets partitions go on that have lost a majority, if the user agrees', {
+  tags: 'system',
+}, async () => {
   const { cluster, cli } = await start()
   // Each broker has two of the three partitions.
   await cli('topic create orders -p 3 -r 2')
@@ -41,7 +43,9 @@ test('cluster recover lets partitions go on that have lost a majority, if the us
   expect(await leaderless()).toEqual([])
 })
 
-test('cluster recover --data lets one broker continue a cluster whose others are lost', async () => {
+test('cluster recover --data lets one broker continue a cluster whose others are lost', {
+  tags: 'system',
+}, async () => {
   const dataDir = await temporaryFolder()
   const recover = (args: string, input = '') =>
     runCommand(['cluster', 'recover', '--data', `${dataDir}/1`, ...args.split(' ')], { input })
@@ -79,7 +83,7 @@ test('cluster recover --data refuses the folder of a broker that has never joine
 })
 
 test('a cluster is restored from the backup of one broker, as docs/backup.md shows', {
-  timeout: 120_000,
+  tags: 'system',
 }, async () => {
   const [old, dataDir] = [await temporaryFolder(), await temporaryFolder()]
   const { cluster, cli } = await start({ dataDir: old, topics: ['orders'] })

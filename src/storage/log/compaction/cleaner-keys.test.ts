@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { seed } from '../../../../test/support/seeds.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { CleanerKeys } from './cleaner-keys.ts'
 
@@ -20,8 +21,7 @@ test('accepts an empty key', () => {
   expect(keys.find(Buffer.alloc(0))).toBe(2 ** 52)
 })
 
-test('tells a hundred thousand keys of random lengths apart', () => {
-  const seed = Date.now() >>> 0
+test('tells a hundred thousand keys of random lengths apart', { tags: 'system' }, () => {
   const random = new SeededRandom(seed)
   const keys = new CleanerKeys(16 << 20)
   const truth = new Map<string, number>()
@@ -31,7 +31,8 @@ test('tells a hundred thousand keys of random lengths apart', () => {
     keys.put(key, offset)
   }
   expect(keys.size, `seed ${seed}`).toBe(truth.size)
-  for (const [key, offset] of truth) expect(keys.find(Buffer.from(key, 'hex')), `seed ${seed}`).toBe(offset)
+  const wrong = [...truth].filter(([key, offset]) => keys.find(Buffer.from(key, 'hex')) !== offset)
+  expect(wrong, `seed ${seed}`).toEqual([])
 })
 
 test('a full table accepts known keys, refuses new ones, and knows the last offset that was read', () => {

@@ -1,19 +1,18 @@
 /**
  * Runs random sequences of appends, markers, commits and truncations, and compares the producers with those
  * of a simple model. The model keeps the whole log, and reads it from the beginning for each comparison.
- *
- * A failed run prints its seed. `FUZZ_SEED` repeats the run with that seed, and `FUZZ_RUNS` sets the number
- * of runs.
  */
 import { expect, test } from 'vitest'
+import { byEffort } from '../../../../test/support/effort.ts'
 import { batchHeader, markerBatch } from '../../../../test/support/producer-batches.ts'
+import { forEachSeed } from '../../../../test/support/seeds.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { parseProducerSnapshot } from './producer-snapshot.ts'
 import { ProducerState } from './producer-state.ts'
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 100)
+const RUNS = byEffort({ quick: 30, ci: 500, long: 10_000 })
 const STEPS = 120
 
 interface Written {
@@ -205,15 +204,8 @@ function bytesOf(entry: Written): Buffer {
   return batchHeader({ producerId, producerEpoch, baseSequence, count, isTransactional }, baseOffset)
 }
 
-test('has the same state as a replay of the whole log', () => {
-  const only = process.env.FUZZ_SEED
-  const first = only === undefined ? 1 : Number(only)
-  for (let seed = first; seed < first + (only === undefined ? RUNS : 1); seed++) {
+test('has the same state as a replay of the whole log', () =>
+  forEachSeed(RUNS, seed => {
     const history = new History(seed)
-    try {
-      for (let i = 0; i < STEPS; i++) history.step()
-    } catch (error) {
-      throw new Error(`FUZZ_SEED=${seed}`, { cause: error })
-    }
-  }
-})
+    for (let i = 0; i < STEPS; i++) history.step()
+  }))

@@ -16,6 +16,7 @@ function keysOf(kind: string, first: number): Buffer[] {
 
 test.each(['counting', 'binary', 'random'])(
   'lets every key pass, and at most 1.2 of 100 others with 10 bits for each key: %s keys',
+  { tags: 'system' },
   kind => {
     const present = keysOf(kind, 0)
     const filter = buildFilter(

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
+import { seed } from '../../../../test/support/seeds.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { type RangeTombstone, RangeTombstones } from './range-tombstones.ts'
-
-const seed = Number(process.env.SEED ?? 20260301)
 
 function letter(random: SeededRandom): Buffer {
   return Buffer.from(String.fromCharCode(97 + random.below(26)))
@@ -16,7 +15,7 @@ function covered(tombstones: readonly RangeTombstone[], key: Buffer, sequenceMax
   return Math.max(0, ...found.map(({ sequence }) => sequence))
 }
 
-test(`agrees with a plain list of ranges, also after being cut and joined (SEED=${seed})`, () => {
+test(`agrees with a plain list of ranges, also after being cut and joined (LOGGERHEAD_SEED=${seed})`, () => {
   const random = new SeededRandom(seed)
   for (let round = 0; round < 200; round++) {
     const list = Array.from({ length: random.below(12) }, (_, i) => {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../../test/support/every-case.ts'
+import { CASE_STEP } from '../../../../test/support/effort.ts'
 import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { seed } from '../../../../test/support/seeds.ts'
 import { CorruptionError, readWhole } from '../../../base/disk.ts'
 import { MemoryDisk } from '../../../base/memory-disk.ts'
 import { SeededRandom } from '../../../base/random.ts'
@@ -13,7 +14,6 @@ import { describeValues } from './value-format.ts'
 
 const FOLDER = '/engine'
 const VALUE_BYTES = 400
-const seed = Number(process.env.SEED ?? 20260801)
 const small = {
   memtableBytes: 32 << 10,
   blockBytes: 512,
@@ -70,7 +70,7 @@ test('a large value is written only to the log and to a value file, no matter ho
   await engine.close()
 })
 
-test(`overwritten and deleted values are removed from the disk (SEED=${seed})`, async () => {
+test(`overwritten and deleted values are removed from the disk (LOGGERHEAD_SEED=${seed})`, async () => {
   const random = new SeededRandom(seed)
   const disk = emptyDisk()
   const engine = await open(disk)

@@ -1,0 +1,47 @@
+/**
+ * Runs one of the two tiers of tests. Arguments are passed to vitest, as in `npm test -- src/broker`.
+ *
+ * - `npm test` checks formatting, lint and types, and runs all tests without the tag `system`.
+ * - `npm run test:system` runs the tests with this tag: those that start programs, or take more than a
+ *   second.
+ *
+ * The last line of the output is `N passed, N failed`. Biome and the compiler count as one test each.
+ */
+import { commit } from '../test/support/commit.ts'
+import { byEffort } from '../test/support/effort.ts'
+import { printSlowestFiles, runNode, runVitest } from '../test/support/vitest-run.ts'
+
+const [tier, ...filters] = process.argv.slice(2)
+const isSystem = tier === 'system'
+const beganMs = performance.now()
+
+const checks = {
+  biome: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'],
+  types: ['node_modules/typescript/bin/tsc', '--noEmit'],
+}
+const checked = await Promise.all(
+  Object.entries(isSystem ? {} : checks).map(async ([name, args]) => ({ name, isGood: await runNode(args) })),
+)
+const tests = await runVitest([`--tags-filter=${isSystem ? 'system' : '!system'}`, ...filters], {
+  env: { TEST_TIER: tier },
+})
+
+printSlowestFiles(tests.files)
+if (!isSystem && byEffort({ quick: true, ci: false, long: false })) printSlowTests()
+const broken = checked.filter(({ isGood }) => !isGood)
+for (const { name } of broken) console.log(`FAILED ${name}: its messages are at the top`)
+console.log(`\nin ${Math.round((performance.now() - beganMs) / 1_000)} s, with the seeds of commit ${commit}`)
+const failed = tests.failed + broken.length
+console.log(`${tests.passed + checked.length - broken.length} passed, ${failed} failed`)
+process.exitCode = failed === 0 ? 0 : 1
+
+/** Names the tests that took more than a second. They do not fail, because the machine may have been busy. */
+function printSlowTests(): void {
+  const slow = tests.files.flatMap(({ path, tests }) =>
+    tests.filter(({ seconds }) => seconds > 1).map(({ name, seconds }) => ({ path, name, seconds })),
+  )
+  if (slow.length === 0) return
+  console.log("\nThese tests took more than a second. On a quiet machine, they need { tags: 'system' }:")
+  for (const { path, name, seconds } of slow.toSorted((a, b) => b.seconds - a.seconds).slice(0, 10))
+    console.log(`${seconds.toFixed(1).padStart(7)} s  ${path} > ${name}`)
+}
