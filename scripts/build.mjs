@@ -6,10 +6,13 @@ import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { bundle } from './bundle.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const dist = join(root, 'dist')
 rmSync(dist, { recursive: true, force: true })
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-const succeeds = (...args) => spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status === 0
-process.exitCode = succeeds(tsc, '-p', 'tsconfig.build.json') && succeeds('scripts/bundle.mjs', dist) ? 0 : 1
+const options = { cwd: root, stdio: 'inherit' }
+const { status } = spawnSync(process.execPath, [tsc, '-p', 'tsconfig.build.json'], options)
+if (status === 0) await bundle(dist)
+process.exitCode = status ?? 1

@@ -11,8 +11,6 @@
  * The entry points are also built as CommonJS, for loaders that cannot `require` ES modules,
  * such as jest's. Node itself always loads the ES modules, so a process never has two copies of the code.
  * Both builds use the same worker program.
- *
- *     node scripts/bundle.mjs FOLDER
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -54,9 +52,7 @@ const otherEngine = join(root, 'src', 'storage', 'btree', 'btree.ts')
  */
 const store = join(root, 'src', 'store.ts')
 
-/**
- * The modules of `createBroker` and `createCluster`. One file contains both, because they share most code.
- */
+/** The modules of `createBroker` and `createCluster`. One file contains both, because they share most code. */
 const embedded = ['embedded-broker.ts', 'embedded-cluster.ts'].map(name =>
   join(root, 'src', 'embedded', name),
 )
@@ -77,8 +73,8 @@ const entries = {
 const entryFiles = Object.fromEntries(Object.keys(entries).map(name => [name, `src/${name}.ts`]))
 
 /**
- * Returns the type declarations of an entry point for programs that use `require`. These declarations refer
- * to the types of the ES modules. A class is a value and a type.
+ * Returns the type declarations of an entry point for programs that use `require`. These declarations refer to
+ * the types of the ES modules. A class is a value and a type.
  */
 function commonjsTypes(name) {
   const [place, options] = [`'../${name}.js'`, `with: { 'resolution-mode': 'import' }`]
@@ -197,11 +193,4 @@ function reachable(entries, graph) {
   for (const id of found)
     for (const imported of graph.getModuleInfo(id)?.importedIds ?? []) found.add(imported)
   return found
-}
-
-if (import.meta.main) {
-  await bundle(process.argv[2]).catch(error => {
-    console.error(error.message)
-    process.exitCode = 1
-  })
 }
