@@ -14,7 +14,8 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { stripVTControlCharacters } from 'node:util'
 
 const checkout = dirname(dirname(fileURLToPath(import.meta.url)))
 
@@ -28,12 +29,18 @@ const recipe = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts/b
 export function currentBuild(root = checkout) {
   const builds = join(root, '.build')
   const build = join(builds, fingerprint(root))
-  if (!fs.existsSync(build)) {
+  if (!isComplete(build)) {
     create(root, build)
     removeUnused(builds, build)
   }
   hold(build)
   return join(build, 'dist')
+}
+
+/** Returns false if a build is missing, or if a cleaning tool or a power cut has emptied it. */
+function isComplete(build) {
+  const main = fs.statSync(join(build, 'dist', 'cli', 'main.js'), { throwIfNoEntry: false })
+  return main?.size > 0 && fs.existsSync(join(build, 'users'))
 }
 
 function hold(build) {
@@ -50,8 +57,9 @@ function hold(build) {
 /** Hashes the names, sizes and times of the sources. Reading their contents would delay every start. */
 function fingerprint(root) {
   const lines = [...recipe.map(name => join(root, name)), ...sourcesIn(join(root, 'src'))].map(path => {
-    const { size, mtimeMs } = fs.statSync(path)
-    return `${path} ${size} ${mtimeMs}`
+    // Programs can set the time of the last modification back, but not that of the last change.
+    const { size, mtimeMs, ctimeMs } = fs.statSync(path)
+    return `${path} ${size} ${mtimeMs} ${ctimeMs}`
   })
   return createHash('sha256').update(lines.join('\n')).digest('hex').slice(0, 16)
 }
@@ -70,14 +78,18 @@ function create(root, build) {
   try {
     fs.copyFileSync(join(root, 'package.json'), join(partial, 'package.json'))
     // The bundler has a process of its own. Otherwise the broker would keep the bundler's memory.
-    const bundler = [join(root, 'scripts', 'bundle.mjs'), join(partial, 'dist')]
-    const { status, stderr } = spawnSync(process.execPath, bundler, { encoding: 'utf8' })
-    if (status !== 0) throw new Error(stderr.trim() || 'the bundler was ended')
+    const bundler = pathToFileURL(join(root, 'scripts', 'bundle.mjs'))
+    const script = `import(process.argv[1]).then(({ bundle }) => bundle(process.argv[2]))
+      .catch(error => { console.error(error.message); process.exitCode = 1 })`
+    const args = ['--eval', script, bundler.href, join(partial, 'dist')]
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    if (status !== 0) throw new Error(stripVTControlCharacters(stderr).trim() || 'the bundler was ended')
+    if (fs.existsSync(build) && !isComplete(build)) fs.rmSync(build, { recursive: true })
     fs.renameSync(partial, build)
   } catch (error) {
     fs.rmSync(partial, { recursive: true, force: true })
-    // If the build exists now, another process was faster.
-    if (!fs.existsSync(build)) throw error
+    // If the build is there now, another process was faster.
+    if (!isComplete(build)) throw error
   }
 }
 

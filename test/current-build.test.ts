@@ -57,6 +57,12 @@ test('a changed test needs no new build', async () => {
   expect(builds()).toEqual(before)
 })
 
+test('a build whose files have lost their contents is made again', async () => {
+  await version()
+  writeFileSync(join(checkout, '.build', builds()[0]!, 'dist/cli/main.js'), '')
+  expect(await version()).toEqual({ code: 0, stdout: expect.stringMatching(/^first js\n/), stderr: '' })
+})
+
 test('a changed source is built, and the old build stays until the broker that runs it is gone', async () => {
   const ports = ['--port', '0', '--http-port', '0', '--set', 'loggerhead.kv.listeners=']
   const broker = spawn(process.execPath, [bin, 'start', ...ports, '--data', join(checkout, 'data')])
