@@ -77,6 +77,15 @@ onLinux('the deadline ends the step that runs, and fails those after it', async 
   expect(stdout).toMatch(/\n0 passed, 2 failed\n$/)
 })
 
+onLinux('a process that a step leaves behind does not delay the run', async () => {
+  expect(await ci({ args: ['tests'], npm: 'sleep 600 &' })).toMatchObject({ code: 0 })
+})
+
+onLinux('Ctrl-C ends the run with an error, before the next step', async () => {
+  const npm = "kill -INT $(cut -d' ' -f4 /proc/$PPID/stat); sleep 600"
+  expect(await ci({ args: ['tests', 'chaos'], npm })).toMatchObject({ code: 130, calls: ['test'] })
+})
+
 onLinux('the output ends with the ten slowest files of all steps', async () => {
   const npm = 'for n in 1 2 3 4 5 6; do echo "   $n$#.0 s  test/$n$#.test.ts"; done'
   const { stdout } = await ci({ args: ['tests', 'system'], npm })
