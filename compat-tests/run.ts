@@ -1,15 +1,5 @@
 /**
- * Installs the clients, checks the types, and runs the suites whose path contains one of the words:
- *
- *     npm run compat -- [OPTIONS] [WORDS]
- *
- *     --live      starts Apache Kafka and etcd for all suites, and verifies their recordings
- *     --record    records the answers of the suites that ran live and passed
- *     --long      is live, and adds three nodes of Apache Kafka, all logins, and the tests of Kubernetes' storage
- *     --cluster   uses three nodes of Loggerhead in place of one broker
- *     --docker    builds the image, and runs the suites in docker/
- *     --node-22   runs the broker and the Node clients with the oldest Node that Loggerhead supports
- *     --slice N   runs one of the three slices of the rotation
+ * Installs the clients, checks the types, and runs the suites whose path contains one of the words.
  *
  * Without --live, a suite compares Loggerhead with its recording. A suite whose recording is stale runs live.
  * The last line is `N passed, N failed`. If scenarios were skipped, the line before it has their number.
@@ -21,11 +11,17 @@ import { parseArgs } from 'node:util'
 import { currentBuild } from '../scripts/current-build.mjs'
 import { installLocked } from '../scripts/install-locked.mjs'
 import { printLeftOut, rotate } from '../test/support/rotation.ts'
-import { type FileResult, printSlowestFiles, runNode, runVitest } from '../test/support/vitest-run.ts'
+import {
+  type FileResult,
+  namesOf,
+  printSlowestFiles,
+  runNode,
+  runVitest,
+} from '../test/support/vitest-run.ts'
 import {
   contradictions,
-  readLiveAnswers,
   readRecording,
+  readUsedAnswers,
   suitesFolder,
   whyStale,
   writeRecording,
@@ -33,14 +29,17 @@ import {
 import { identityOf } from './support/suite-identity.ts'
 import * as list from './support/suites.ts'
 
-const flag = { type: 'boolean', default: false } as const
-const { values, positionals: words } = parseArgs({
-  allowPositionals: true,
-  options: {
-    ...{ live: flag, record: flag, long: flag, cluster: flag, docker: flag, 'node-22': flag },
-    slice: { type: 'string' },
-  },
-})
+const usage = `npm run compat -- [OPTIONS] [WORDS]
+
+  --live      starts Apache Kafka and etcd for all suites, and verifies their recordings
+  --record    records the answers of the suites that ran live and passed
+  --long      is live, and adds three nodes of Apache Kafka, all logins, and Kubernetes' storage tests
+  --cluster   uses three nodes of Loggerhead in place of one broker
+  --docker    builds the image, and runs the suites in docker/
+  --node-22   runs the broker and the Node clients with the oldest Node that Loggerhead supports
+  --slice N   runs one of the three slices of the rotation`
+
+const { values, positionals: words } = readArguments()
 const isLive = values.live || values.long
 if (values.record && (values.long || values.cluster))
   fail('--record records the short form against one broker, so leave out --long and --cluster')
@@ -65,19 +64,32 @@ count(await runNode(['node_modules/typescript/bin/tsc', '--noEmit', '-p', suites
 const { files, passed, failed, skipped } = await play(suites)
 counts.passed += passed
 counts.failed += failed
-for (const file of files) await conclude(file)
+for (const file of files) conclude(await secondTry(file))
 
 printSlowestFiles(files)
 if (skipped > 0) console.log(`${skipped} skipped`)
 console.log(`${counts.passed} passed, ${counts.failed} failed`)
 process.exitCode = counts.failed === 0 ? 0 : 1
 
+function readArguments() {
+  const flag = { type: 'boolean', default: false } as const
+  const flags = { live: flag, record: flag, long: flag, cluster: flag, docker: flag, 'node-22': flag }
+  try {
+    return parseArgs({ allowPositionals: true, options: { ...flags, slice: { type: 'string' } } })
+  } catch (error) {
+    return fail(`${(error as Error).message.split('. ')[0]}\n\n${usage}`)
+  }
+}
+
 function chooseSuites(): string[] {
+  const has = (word: string) => (suite: string) => `compat-tests/${suite}`.includes(word)
+  const unknown = words.find(word => !list.suites.some(has(word)))
+  if (unknown) fail(`no suite has "${unknown}" in its path; the suites are the test files in compat-tests/`)
   let wanted = list.suites.filter(
     suite =>
       list.isOfImage(suite) === values.docker &&
       !(values.cluster && list.needsOneBroker(suite)) &&
-      (words.length === 0 || words.some(word => `compat-tests/${suite}`.includes(word))),
+      (words.length === 0 || words.some(word => has(word)(suite))),
   )
   const leaveOut = (reason: string, names: readonly string[]) => {
     printLeftOut(
@@ -89,7 +101,7 @@ function chooseSuites(): string[] {
   if (!values.long) leaveOut('suites that need --long', wanted.filter(list.isLong))
   if (!isLive) leaveOut('suites that need --live', wanted.filter(list.needsLivePeer))
   leaveOut('suites of the other slices', rotate(wanted, values.slice, list.isAlwaysRun).leftOut)
-  if (wanted.length === 0) fail(`no suite is left to run; those of the image need --docker`)
+  if (wanted.length === 0) fail(`these options leave no suite to run\n\n${usage}`)
   return wanted
 }
 
@@ -114,26 +126,46 @@ function play(chosen: readonly string[]) {
   return runVitest(['--config', config, ...chosen.map(suite => join(suitesFolder, suite))], { node, env })
 }
 
-/** Repeats a failed suite if it may have a second try. Then records or verifies the answers of its peer. */
-async function conclude({ path, failures, tests }: FileResult): Promise<void> {
-  const suite = path.slice('compat-tests/'.length)
-  if (failures.length > 0) {
-    if (!list.measuresTimes(suite) || (await play([suite])).failed > 0) return
-    for (const name of failures) console.log(`UNSTEADY: failed, but passed when it ran again: ${name}`)
-    counts.failed -= failures.length
-    counts.passed += failures.length
-  }
+function suiteOf({ path }: FileResult): string {
+  return path.slice('compat-tests/'.length)
+}
+
+/** Repeats a failed suite if it may have a second try, and returns the result that counts. */
+async function secondTry(file: FileResult): Promise<FileResult> {
+  const failures = namesOf(file, 'failed')
+  if (failures.length === 0 || file.hasError || !list.measuresTimes(suiteOf(file))) return file
+  const again = await play([suiteOf(file)])
+  if (again.failed > 0) return file
+  for (const name of failures) console.log(`UNSTEADY: failed, but passed when it ran again: ${name}`)
+  counts.failed -= failures.length
+  counts.passed += failures.length
+  return again.files[0]!
+}
+
+/** Records the answers that a suite has used, or verifies that they are those of its recording. */
+function conclude(file: FileResult): void {
+  const suite = suiteOf(file)
   const identity = identities.get(suite)
-  if (!identity || !live.includes(suite) || tests.length === 0) return
-  const answers = readLiveAnswers(scratch, suite)
-  if (values.record) {
-    writeRecording(suite, { ...identity, answers })
-    console.log(`recorded ${Object.keys(answers).length} answers for ${suite}`)
+  if (!identity) return
+  const answers = readUsedAnswers(scratch, suite)
+  const isComplete = !file.hasError && file.tests.every(({ state }) => state === 'passed')
+  if (values.record && live.includes(suite)) {
+    if (isComplete) writeRecording(suite, { ...identity, answers })
+    console.log(
+      isComplete
+        ? `recorded ${suite}`
+        : `FAILED  ${suite} is not recorded: some tests failed or were skipped`,
+    )
+    count(isComplete)
   } else if (!stale.includes(suite)) {
-    const titles = contradictions(readRecording(suite)!, answers)
+    const titles = contradictions(
+      readRecording(suite)!,
+      answers,
+      isComplete && !values.long && !values.cluster,
+    )
     for (const title of titles)
       console.log(
-        `FAILED  ${suite}: the recording differs from the peer in "${title}"; see how with --live --record`,
+        `FAILED  ${suite}: the recording differs from this run in "${title}"; see how with --live --record`,
       )
     count(titles.length === 0)
   }

@@ -10,7 +10,7 @@ const recording = { ...identity, answers: { reads: { offset: 1 }, writes: null }
 
 test('a recording is stale if it is missing, or has other code or another version', () => {
   expect(whyStale(recording, identity)).toBeUndefined()
-  expect(whyStale(undefined, identity)).toBe('it has no recording')
+  expect(whyStale(undefined, identity)).toBe('it has no readable recording')
   expect(whyStale(recording, { ...identity, hash: 'b2' })).toBe('its code has changed')
   const versions = { ...identity.versions, kcat: '1.8.0' }
   expect(whyStale(recording, { ...identity, versions })).toBe(
@@ -18,9 +18,11 @@ test('a recording is stale if it is missing, or has other code or another versio
   )
 })
 
-test('a live peer contradicts a recording only where it has another answer', () => {
-  expect(contradictions(recording, { reads: { offset: 1 }, 'only in the long form': 1 })).toEqual([])
-  expect(contradictions(recording, { reads: { offset: 2 }, writes: null })).toEqual(['reads'])
+test('a run contradicts a recording where it has another answer, or should have the same answers', () => {
+  const used = { reads: { offset: 1 }, deletes: 1 }
+  expect(contradictions(recording, used, false)).toEqual([])
+  expect(contradictions(recording, used, true)).toEqual(['writes', 'deletes'])
+  expect(contradictions(recording, { reads: { offset: 2 } }, false)).toEqual(['reads'])
 })
 
 test('the code of a suite has the files that it imports, but not the product', () => {
@@ -34,6 +36,7 @@ test('the code of a suite has the files that it imports, but not the product', (
 test('moved imports and other indentation leave the code of a suite the same', () => {
   const text = significantText({ code: "import { a } from './a.ts'\n\nif (a)\n  send(1)\n" })
   expect(significantText({ code: "import {\n  a,\n} from '../b/a.ts'\nif (a)\n    send(1)" })).toBe(text)
+  expect(significantText({ code: "import { b as a } from './a.ts'\n\nif (a)\n  send(1)\n" })).not.toBe(text)
   expect(significantText({ code: "import { a } from './a.ts'\n\nif (a)\n  send(2)\n" })).not.toBe(text)
 })
 

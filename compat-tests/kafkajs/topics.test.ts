@@ -64,9 +64,11 @@ suite('kafkajs topics', scenario => {
         slash: await refusal('a/b'),
         empty: await refusal(''),
         long: await refusal('x'.repeat(250)),
-        longest: await refusal('x'.repeat(249)),
+        // These two names are valid. They differ from those of the suite `odd-values`, which may use the same
+        // Kafka.
+        longest: await refusal('y'.repeat(249)),
+        prototype: await refusal('constructor'),
         space: await refusal('a b'),
-        prototype: await refusal('__proto__'),
         noPartitions: await refusal(name('none'), { numPartitions: 0 }),
         copies: await refusal(name('copies'), { replicationFactor: 2 }),
         unknownSetting: await refusal(name('setting'), setting('no.such.setting', '1')),

@@ -126,6 +126,13 @@ export async function startBroker(kind: BrokerKind, options?: BrokerOptions): Pr
   return broker
 }
 
+/** Stops a broker and removes its files. Throws if it had ended before, and keeps its log then. */
+export async function stopAndRemove(broker: BrokerProcess): Promise<void> {
+  if (!broker.isRunning) throw new Error(`${broker.kind} ended during the suite; see ${broker.logFile}`)
+  await broker.stop()
+  await broker.remove()
+}
+
 function settingsOf({ nodeId, controllerPorts }: Member): Record<string, string> {
   return {
     'node.id': String(nodeId),

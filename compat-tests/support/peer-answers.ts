@@ -6,7 +6,7 @@ import { appendFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { expect } from 'vitest'
 import { plain } from './comparison.ts'
-import { liveAnswersPath, type Recording, readRecording, suitesFolder } from './recordings.ts'
+import { type Recording, readRecording, suitesFolder, usedAnswersPath } from './recordings.ts'
 
 const suite = relative(suitesFolder, expect.getState().testPath!)
 
@@ -23,14 +23,12 @@ let recording: Recording | undefined
  * const [ours, theirs] = await Promise.all([play('loggerhead'), answerOfPeer(title, () => play('etcd'))])
  */
 export async function answerOfPeer(title: string, ask: () => Promise<unknown>): Promise<unknown> {
-  if (isLive) {
-    const answer = plain(await ask())
-    appendFileSync(
-      liveAnswersPath(process.env.COMPAT_SCRATCH!, suite),
-      `${JSON.stringify([title, answer])}\n`,
-    )
-    return answer
-  }
+  const answer = isLive ? plain(await ask()) : recordedAnswer(title)
+  appendFileSync(usedAnswersPath(process.env.COMPAT_SCRATCH!, suite), `${JSON.stringify([title, answer])}\n`)
+  return answer
+}
+
+function recordedAnswer(title: string): unknown {
   recording ??= readRecording(suite)
   if (recording && Object.hasOwn(recording.answers, title)) return recording.answers[title]
   throw new Error(`no answer to "${title}" is recorded; run: npm run compat -- --live --record ${suite}`)

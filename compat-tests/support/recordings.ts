@@ -25,7 +25,12 @@ export const recordingPath = (suite: string) =>
 
 export function readRecording(suite: string): Recording | undefined {
   const path = recordingPath(suite)
-  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
+  try {
+    return JSON.parse(readFileSync(path, 'utf8'))
+  } catch {
+    // The file is missing, or has the markers of a merge conflict.
+    return undefined
+  }
 }
 
 export function writeRecording(suite: string, recording: Recording): void {
@@ -39,25 +44,30 @@ export function whyStale(
   recording: Recording | undefined,
   { hash, versions }: SuiteIdentity,
 ): string | undefined {
-  if (!recording) return 'it has no recording'
+  if (!recording?.versions) return 'it has no readable recording'
   const other = Object.keys(versions).find(name => versions[name] !== recording.versions[name])
   if (other)
     return `it uses ${other} ${versions[other]}, but was recorded with ${recording.versions[other] ?? 'none'}`
   return hash === recording.hash ? undefined : 'its code has changed'
 }
 
-/** Returns the titles of the recorded answers that the live peer has contradicted. */
-export function contradictions({ answers }: Recording, live: Answers): string[] {
-  return Object.keys(answers).filter(
-    title => title in live && !isDeepStrictEqual(answers[title], live[title]),
+/**
+ * Returns the titles of the answers in which a recording differs from a run. If the run had exactly the tests
+ * of the recording, this includes the answers that only one of the two has.
+ */
+export function contradictions({ answers }: Recording, used: Answers, hasSameTests: boolean): string[] {
+  return Object.keys({ ...answers, ...used }).filter(title =>
+    title in answers && title in used ? !isDeepStrictEqual(answers[title], used[title]) : hasSameTests,
   )
 }
 
-/** Returns the file to which a live suite appends its peer's answers, one `[title, answer]` on each line. */
-export const liveAnswersPath = (scratch: string, suite: string) => join(scratch, encodeURIComponent(suite))
+/**
+ * Returns the file to which a suite appends the answers that it has used, one `[title, answer]` on each line.
+ */
+export const usedAnswersPath = (scratch: string, suite: string) => join(scratch, encodeURIComponent(suite))
 
-export function readLiveAnswers(scratch: string, suite: string): Answers {
-  const path = liveAnswersPath(scratch, suite)
+export function readUsedAnswers(scratch: string, suite: string): Answers {
+  const path = usedAnswersPath(scratch, suite)
   const lines = existsSync(path) ? readFileSync(path, 'utf8').trimEnd().split('\n') : []
   return Object.fromEntries(lines.map(line => JSON.parse(line)))
 }

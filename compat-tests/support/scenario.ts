@@ -4,11 +4,17 @@
  * part of the results.
  *
  * The results of Loggerhead must equal those of Apache Kafka, which normally come from a recording.
+ *
+ * Each file gets its own Loggerhead, so its results do not depend on which other suites run. With
+ * COMPAT_CLUSTER, that is a cluster of three nodes, of which the scenarios know the first. The clients must
+ * find the others, and must get the same answers as from a single broker.
  */
-import { describe, inject, test } from 'vitest'
-import type { BrokerKind, Endpoint } from './broker.ts'
+import { afterAll, beforeAll, describe, inject, test } from 'vitest'
+import { type BrokerKind, type BrokerProcess, type Endpoint, startBroker, stopAndRemove } from './broker.ts'
+import { startCluster } from './cluster.ts'
 import { compare, requireSuccess } from './comparison.ts'
 import { answerOfPeer } from './peer-answers.ts'
+import { warmUp } from './warm-up.ts'
 
 export interface Scene extends Endpoint {
   /** Returns a name for a topic or group. It is unique to the scenario, and the same on every broker. */
@@ -28,9 +34,20 @@ export interface ScenarioOptions {
 
 declare module 'vitest' {
   interface ProvidedContext {
-    endpoints: Partial<Record<BrokerKind, Endpoint>>
+    /** The Apache Kafka that all live suites share. */
+    kafka: Endpoint
   }
 }
+
+const isCluster = Boolean(process.env.COMPAT_CLUSTER)
+let nodes: readonly BrokerProcess[] = []
+
+beforeAll(async () => {
+  nodes = isCluster ? (await startCluster('loggerhead')).nodes : [await startBroker('loggerhead')]
+  if (!isCluster) await warmUp(nodes[0]!)
+})
+
+afterAll(() => Promise.all(nodes.map(stopAndRemove)))
 
 /**
  * Declares the scenarios of one client. If the client cannot run on this machine, `missing` contains the
@@ -84,10 +101,10 @@ const onlyOneBroker = new Set([
 function declareScenario(client: string, title: string, play: Play, options: ScenarioOptions = {}): void {
   const { timeoutMs = 60_000, only } = options
   const heading = only ? `${title} [${only.kind} only: ${only.reason}]` : title
-  const isCluster = Boolean(process.env.COMPAT_CLUSTER)
   const isCompared = !isCluster || !aboutOneBroker.has(title)
   test.skipIf(isCluster && onlyOneBroker.has(title))(heading, { timeout: timeoutMs }, async () => {
-    const playAgainst = async (kind: BrokerKind) => play(scene(client, title, inject('endpoints')[kind]!))
+    const playAgainst = async (kind: BrokerKind) =>
+      play(scene(client, title, kind === 'kafka' ? inject('kafka') : nodes[0]!))
     const plays = new Map<BrokerKind, Promise<unknown>>()
     if (!only)
       plays.set(
@@ -101,10 +118,10 @@ function declareScenario(client: string, title: string, play: Play, options: Sce
   })
 }
 
-function scene(client: string, title: string, endpoint: Endpoint): Scene {
+function scene(client: string, title: string, { kind, host, port, bootstrap }: Endpoint): Scene {
   const slug = `${client}-${title}`
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
     .slice(0, 80)
-  return { ...endpoint, name: suffix => (suffix ? `${slug}-${suffix}` : slug) }
+  return { kind, host, port, bootstrap, name: suffix => (suffix ? `${slug}-${suffix}` : slug) }
 }

@@ -47,9 +47,10 @@ export function identityOf(suite: string): SuiteIdentity {
     const isProgram =
       (/\.(?:java|ts)$/.test(path) && names(basename(path))) ||
       (has('python.ts') && /^compat-tests\/python\/.*\.(?:py|txt)$/.test(path)) ||
-      (has('go.ts') && /^compat-tests\/go\/.*\.(?:go|mod)$/.test(path))
+      (has('go.ts') && /^compat-tests\/(?:etcd\/)?go\/.*\.(?:go|mod)$/.test(path))
     if (isProgram) texts.push(read(path))
   }
+  if (has('scenario.ts')) texts.push(significantText(new SourceFile('compat-tests/support/global-setup.ts')))
   const packages = files.flatMap(({ imports }) => imports.map(({ specifier }) => specifier))
   const programs = [...(has('python.ts') ? pythonVersions() : []), ...(has('go.ts') ? goVersions() : [])]
   const versions: Version[] = [
@@ -62,10 +63,15 @@ export function identityOf(suite: string): SuiteIdentity {
   return { hash, versions: Object.fromEntries(versions) }
 }
 
-/** Returns the code of a file without comments, imports, indentation and empty lines. */
+/** Returns the code of a file without comments, indentation, empty lines, and imports that rename nothing. */
 export function significantText({ code }: Pick<SourceFile, 'code'>): string {
-  return code
-    .replaceAll(/^import [^']*'.*'$/gm, '')
+  const renamed: string[] = []
+  const rest = code.replaceAll(/^import ([^']*)'.*'$/gm, (_, names: string) => {
+    renamed.push(...(names.match(/[\w$*]+(?: as [\w$]+)?/g) ?? []).filter(name => name.includes(' as ')))
+    return ''
+  })
+  return [...renamed.sort(), rest]
+    .join('\n')
     .replaceAll(/\s*\n\s*/g, '\n')
     .trim()
 }
