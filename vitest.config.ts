@@ -7,10 +7,10 @@ import { byEffort } from './test/support/effort.ts'
 import { listFiles, root } from './test/support/source-files.ts'
 
 const files = [...listFiles('src'), ...listFiles('test')].filter(path => path.endsWith('.test.ts'))
-const having = (text: string) => files.filter(path => readFileSync(join(root, path), 'utf8').includes(text))
+const having = (pattern: RegExp) => files.filter(path => pattern.test(readFileSync(join(root, path), 'utf8')))
 
 /** Files of which all tests have the tag `system`. */
-const system = having('@module-tag system')
+const system = having(/^ \* @module-tag system$/m)
 
 /**
  * Files that need a process of their own, because they measure the process or check when a module is loaded.
@@ -25,12 +25,12 @@ const isolated = [
 ]
 
 /**
- * The files that have tests of the tier that runs. vitest would load the others, only to skip all their
+ * The files that may have tests of the tier that runs. vitest would load the others, only to skip all their
  * tests.
  */
 const tiers: Record<string, string[]> = {
   unit: files.filter(path => !system.includes(path)),
-  system: [...system, ...having("tags: 'system'")],
+  system: having(/@module-tag|\btags\b/),
 }
 const chosen = tiers[process.env.TEST_TIER ?? ''] ?? files
 
@@ -45,6 +45,7 @@ export default defineConfig({
     expect: { poll: { timeout: 15_000 } },
     // Node runs the sources itself. Vite's module runner calls a getter for each use of an imported name.
     experimental: { viteModuleRunner: false, nodeLoader: false },
+    unstubEnvs: true,
     pool: 'forks',
     // With a large young generation, the processes spend less time on garbage collection.
     execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],

@@ -28,6 +28,8 @@ const tests = await runVitest([`--tags-filter=${isSystem ? 'system' : '!system'}
 
 printSlowestFiles(tests.files)
 if (!isSystem && byEffort({ quick: true, ci: false, long: false })) printSlowTests()
+if (tests.passed === 0 && filters.length > 0)
+  console.log(`The tests may be in the other tier. This runs both: npm run unit -- ${filters.join(' ')}`)
 const broken = checked.filter(({ isGood }) => !isGood)
 for (const { name } of broken) console.log(`FAILED ${name}: its messages are at the top`)
 console.log(`\nin ${Math.round((performance.now() - beganMs) / 1_000)} s, with the seeds of commit ${commit}`)

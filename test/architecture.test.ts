@@ -415,6 +415,13 @@ test('a test takes no seed from the clock, and no size from a variable of its ow
   expect(findings).toEqual([])
 })
 
+test('only a test file names the tag of a tier, because vitest.config.ts looks for it nowhere else', () => {
+  const others = sources.filter(({ path }) => /^(?:src|test)\//.test(path) && !path.endsWith('.test.ts'))
+  expect(
+    others.flatMap(({ path }) => linesMatching(path, /\btags: .*system/g, 'would run in no tier')),
+  ).toEqual([])
+})
+
 test('what is to be done has an issue', () => {
   const word = ['TO', 'DO|FIX', 'ME'].join('')
   const pattern = new RegExp(`\\b(?:${word})\\b(?!\\(#\\d+\\))`, 'g')

@@ -1,25 +1,24 @@
 /** Runs vitest with its output on the terminal, and reads the results from its report. */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative } from 'node:path'
-import type { JsonTestResult, JsonTestResults } from 'vitest/node'
+import { join } from 'node:path'
+import type { TestState } from 'vitest/node'
 import { root } from './source-files.ts'
 
 export interface FileResult {
   /** The path from the root of the repository. */
   readonly path: string
   readonly seconds: number
-  /** The tests that ran. */
-  readonly tests: readonly { readonly name: string; readonly seconds: number }[]
-  /** The names of the failed tests. If the file could not be loaded or a hook failed, this is its path. */
-  readonly failures: readonly string[]
+  readonly tests: readonly { readonly name: string; readonly state: TestState; readonly seconds: number }[]
+  /** Whether the file could not be loaded, or a hook such as `afterAll` has failed. */
+  readonly hasError: boolean
 }
 
 export interface VitestResult {
   readonly files: readonly FileResult[]
   readonly passed: number
-  /** An error outside of all tests counts as one failure, for example a broker that has crashed. */
+  /** Besides the tests, each file with an error counts, and so does an error outside of all files. */
   readonly failed: number
   readonly skipped: number
 }
@@ -47,30 +46,30 @@ export function runNode(
 
 export async function runVitest(args: readonly string[], options?: RunOptions): Promise<VitestResult> {
   const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-vitest-'))
-  const path = join(scratch, 'report.json')
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`]
-  const isGood = await runNode(['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...args], options)
-  try {
-    const report = JSON.parse(readFileSync(path, 'utf8')) as JsonTestResults
-    const files = report.testResults.map(resultOf)
-    const failed = files.flatMap(({ failures }) => failures).length || Number(!isGood)
-    return { files, passed: report.numPassedTests, failed, skipped: report.numPendingTests }
-  } catch {
-    return { files: [], passed: 0, failed: 1, skipped: 0 }
-  } finally {
-    rmSync(scratch, { recursive: true, force: true })
-  }
+  const path = join(scratch, 'results.json')
+  const reporters = ['--reporter=default', `--reporter=${join(import.meta.dirname, 'vitest-reporter.ts')}`]
+  const env = { ...options?.env, TEST_RESULTS: path }
+  const isGood = await runNode(
+    ['node_modules/vitest/vitest.mjs', 'run', '--allowOnly=false', ...reporters, ...args],
+    {
+      ...options,
+      env,
+    },
+  )
+  const files: FileResult[] = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : []
+  rmSync(scratch, { recursive: true, force: true })
+  const count = (state: TestState) => files.flatMap(file => namesOf(file, state)).length
+  // A test that is still pending has lost its process.
+  const failed =
+    count('failed') + count('pending') + files.filter(({ hasError }) => hasError).length + Number(!isGood)
+  const isEmpty = failed === 0 && count('passed') === 0
+  if (isEmpty) console.log('FAILED no test has run')
+  return { files, passed: count('passed'), failed: failed + Number(isEmpty), skipped: count('skipped') }
 }
 
-function resultOf({ name, status, startTime, endTime, assertionResults }: JsonTestResult): FileResult {
-  const path = relative(root, name)
-  const failures = assertionResults.filter(test => test.status === 'failed').map(test => test.fullName)
-  if (failures.length === 0 && status === 'failed') failures.push(path)
-  const tests = assertionResults
-    .filter(test => test.status === 'passed' || test.status === 'failed')
-    .map(test => ({ name: test.fullName, seconds: (test.duration ?? 0) / 1_000 }))
-  return { path, seconds: (endTime - startTime) / 1_000, tests, failures }
-}
+/** Returns the names of the tests of a file that have a state. */
+export const namesOf = ({ tests }: FileResult, state: TestState) =>
+  tests.filter(test => test.state === state).map(({ name }) => name)
 
 /** Prints the ten slowest files. `.ci/run` collects these lines from all steps. */
 export function printSlowestFiles(files: readonly FileResult[]): void {
