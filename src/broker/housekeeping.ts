@@ -52,7 +52,7 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
     onReserve: () => void retention.run({ urgent: true }),
   })
   await space.start()
-  retention.start()
+  retention.start(config.value('loggerhead.retention.initial.delay.ms'))
   if (config.value('log.cleaner.enable')) cleaner.start()
   return {
     space,

@@ -286,6 +286,10 @@ export const loggerheadSettings = {
     min: 1,
     doc: 'Closes a connection if the client reads none of its responses for this long.',
   }),
+  'loggerhead.retention.initial.delay.ms': int(30_000, {
+    min: 0,
+    doc: 'Time from the start to the first search for segments to delete; at most log.retention.check.interval.ms.',
+  }),
   'loggerhead.tail.cache.bytes': long(83_886_080, {
     min: 0,
     doc: 'Memory for the newest records of all partitions.',

@@ -76,7 +76,7 @@ test('removes files after file.delete.delay.ms, or at once when the disk is near
 test('runs at its interval, and stops when it is closed', async () => {
   const one = await openHourly({ retentionMs: HOUR })
   const keeper = keeperOf(one)
-  keeper.start()
+  keeper.start(30_000)
   await one.clock.advance(29_999)
   expect(one.log.startOffset).toBe(0)
   await one.clock.advance(1)

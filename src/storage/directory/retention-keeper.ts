@@ -30,11 +30,6 @@ export interface RetentionOptions {
   intervalMs: number
 }
 
-/**
- * Delay between the start of the broker and the first check of retention, as in Kafka. During the startup,
- * the broker has more urgent work.
- */
-const FIRST_ROUND_MS = 30_000
 const SLICE_MS = 2
 
 export class RetentionKeeper {
@@ -52,8 +47,9 @@ export class RetentionKeeper {
     this.#options = options
   }
 
-  start(): void {
-    this.#schedule(Math.min(FIRST_ROUND_MS, this.#options.intervalMs))
+  /** Begins the rounds. The first one waits for `initialDelayMs`, but not for more than one interval. */
+  start(initialDelayMs: number): void {
+    this.#schedule(Math.min(initialDelayMs, this.#options.intervalMs))
   }
 
   /**
