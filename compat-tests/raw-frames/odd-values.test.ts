@@ -11,10 +11,17 @@ import { type Scene, suite } from '../support/scenario.ts'
 import { rightRequests, setStage } from './right-requests.ts'
 
 /**
- * APIs whose responses are about all topics, groups or settings on the broker. Other suites change these at
- * the same time, so the number of results is not compared.
+ * APIs, or single requests, whose responses are about all topics, groups or settings on the broker. Other
+ * suites change these at the same time, so the number of results is not compared.
  */
-const ABOUT_ALL = ['Metadata', 'ListGroups', 'DescribeLogDirs', 'ElectLeaders', 'ListConfigResources']
+const ABOUT_ALL = [
+  'Metadata',
+  'ListGroups',
+  'DescribeLogDirs',
+  'ElectLeaders',
+  'ListConfigResources',
+  'DescribeTopicPartitions topics = []',
+]
 
 const SILENCE = 'Apache Kafka never responds'
 /** Patterns for requests that are not sent, each with the reason. */
@@ -57,13 +64,13 @@ async function askAll(scene: Scene, { api, refusedBelow, versions }: Handler) {
   const stage = await setStage(scene)
   const answers = new Map<string, { from: number; to: number; answer: string }[]>()
   const right = rightRequests[api.name]!
-  const isAboutAll = ABOUT_ALL.includes(api.name)
   for (let version = refusedBelow; version <= versions[1]; version++) {
     const count = oddities(api.request.fields, version, await right(stage, version)).length
     for (let index = -1; index < count; index++) {
       const base = await right(stage, version)
       const odd = oddities(api.request.fields, version, base)[index] ?? { name: 'right', body: base }
       if (isSkipped(`${api.name} v${version} ${odd.name}`)) continue
+      const isAboutAll = ABOUT_ALL.some(start => `${api.name} ${odd.name}`.startsWith(start))
       const answer = outline(api, version, await stage.caller.ask(api, version, odd.body), isAboutAll)
       const told = answers.get(odd.name) ?? []
       answers.set(odd.name, told)

@@ -161,8 +161,16 @@ function loggerheadRecipe(
   const logFolder = join(folder, 'data')
   const controller = member ? `,CONTROLLER://127.0.0.1:${member.controllerPorts[member.nodeId - 1]}` : ''
   const listeners = [`PLAINTEXT://${bindHost}:${port}${controller}`, ...others].join(',')
-  // Several brokers run at the same time, and would compete for the default port of the key-value store.
-  const all = { 'loggerhead.http.port': '0', 'loggerhead.kv.listeners': '', ...settings, listeners }
+  const all = {
+    // Several brokers run at the same time, and would compete for the default ports.
+    'loggerhead.http.port': '0',
+    'loggerhead.kv.listeners': '',
+    // Scenarios write records with fixed timestamps, which have expired. Retention must wait until they are
+    // read.
+    'loggerhead.retention.initial.delay.ms': '300000',
+    ...settings,
+    listeners,
+  }
   const flags = Object.entries(all).flatMap(([name, value]) => ['--set', `${name}=${value}`])
   // The option --data also sets `log.dirs`, so it is left out if a test sets `log.dirs` itself.
   const data = settings['log.dirs'] === undefined ? ['--data', logFolder] : []
