@@ -7,6 +7,7 @@
  *     write 1 a b                  the leader appends records and sends them
  *     settle                       delivers messages and syncs disks until nothing is left to do
  *     deliver                      delivers the messages that are under way now, and no answers
+ *     deliver 5                    the same, but a follower that lags gets only the records below offset 5
  *     cut 1 2 | heal               messages from 1 to 2 are lost; no longer
  *     slow 2 | sync 2              the disk of 2 waits for `sync`; `sync 2` also ends that
  *     flush 2 | flushed 2          a sync of 2 begins, which contains nothing that comes later; it ends
@@ -69,7 +70,7 @@ export class RaftScript {
       return []
     },
     settle: () => this.#settle(),
-    deliver: () => this.#deliver(),
+    deliver: ([endOffset]) => this.#deliver(Number(endOffset ?? Infinity)),
     cut: ([from, to]) => {
       this.#cuts.add(`${from} ${to}`)
       return []
@@ -171,11 +172,11 @@ export class RaftScript {
     return lines
   }
 
-  #deliver(): string[] {
+  #deliver(endOffset = Infinity): string[] {
     const packets: Packet[] = []
     for (const replica of this.#replicas.values()) {
       for (const id of replica.lagging.splice(0)) {
-        replica.carryOut(replica.group.appendTo(id, replica.log.endOffset))
+        replica.carryOut(replica.group.appendTo(id, Math.min(endOffset, replica.log.endOffset)))
       }
       packets.push(...replica.outbox.splice(0))
     }
