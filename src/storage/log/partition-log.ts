@@ -490,6 +490,9 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   endRestart(): void {
     this.#restart = undefined
     this.#durableStart = this.#startOffset
+    // The last checkpoint may say that the restart is under way. If the next one repeated that, a start would
+    // empty the log again.
+    this.#isDirty = true
   }
 
   async rollBack(first: Flight, wasWritten: boolean): Promise<void> {

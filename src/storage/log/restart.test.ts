@@ -163,6 +163,21 @@ test('a checkpoint that ends during a restart does not make the old files part o
   expect((await segmentFiles(disk)).filter(name => name.endsWith('.log'))).toEqual(['30.log'])
 })
 
+test('records after a restart survive, although one checkpoint came during it and another before them', async () => {
+  const one = await openOld()
+  let during: Promise<void> | undefined
+  one.disk.beforeChange = ({ path }) => {
+    if (path.startsWith(FOLDER)) during ??= one.directory.checkpoint()
+  }
+  await one.log.restartAt(baseAt(30))
+  await during
+  // This checkpoint frees the notes of the restart, so it must no longer say that the restart is under way.
+  await one.directory.checkpoint()
+  await append(one, [{ key: 'new', value: '' }])
+  const { log } = await reopen(one.disk.crash())
+  expect(linesOf(await readAll(log))).toEqual(['30 new='])
+})
+
 test('a start that completes a restart can be interrupted at any disk change', async () => {
   const one = await openOld()
   one.disk.beforeChange = ({ path }) => {
