@@ -1,1 +1,1 @@
-export function currentBuild(root?: string): string
+export function currentBuild(): string

@@ -17,7 +17,7 @@ import { basename, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 
-const checkout = dirname(dirname(fileURLToPath(import.meta.url)))
+const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
 /** The files outside of `src` that determine a build. */
 const recipe = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts/bundle.mjs']
@@ -26,11 +26,11 @@ const recipe = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts/b
  * Returns the folder `dist` of a build of the current sources. The folder remains until this process ends.
  * Throws if the sources do not compile, or if this user may not write to the checkout.
  */
-export function currentBuild(root = checkout) {
+export function currentBuild() {
   const builds = join(root, '.build')
-  const build = join(builds, fingerprint(root))
+  const build = join(builds, fingerprint())
   if (!isComplete(build)) {
-    create(root, build)
+    create(build)
     removeUnused(builds, build)
   }
   hold(build)
@@ -55,7 +55,7 @@ function hold(build) {
 }
 
 /** Hashes the names, sizes and times of the sources. Reading their contents would delay every start. */
-function fingerprint(root) {
+function fingerprint() {
   const lines = [...recipe.map(name => join(root, name)), ...sourcesIn(join(root, 'src'))].map(path => {
     // Programs can set the time of the last modification back, but not that of the last change.
     const { size, mtimeMs, ctimeMs } = fs.statSync(path)
@@ -72,7 +72,7 @@ function sourcesIn(folder) {
   })
 }
 
-function create(root, build) {
+function create(build) {
   const partial = `${build}.${process.pid}`
   fs.mkdirSync(join(partial, 'users'), { recursive: true })
   try {
