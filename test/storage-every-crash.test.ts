@@ -84,7 +84,7 @@ test.each<[string, (number: number) => Crash]>([
     number => ({ order: 'strict', random: new SeededRandom(number) }),
   ],
   ['a power cut that keeps any part of it', number => ({ order: 'weak', random: new SeededRandom(number) })],
-])('every log survives %s before any disk change', async (_name, crash) => {
+])('every log survives %s before any disk change', { tags: 'system' }, async (_name, crash) => {
   for (let number = 1; ; number += CASE_STEP) {
     const changes = await runUpTo(number, crash(number)).catch(error => {
       throw new Error(`before change ${number}: ${error.message}`, { cause: error })

@@ -27,7 +27,7 @@ async function restore(snapshot: Buffer, ...options: string[]) {
   return runCommand(['kv', 'restore', file, '--data', join(folder, 'data'), ...options])
 }
 
-test('restores a snapshot once, and again only if it may replace the keys', async () => {
+test('restores a snapshot once, and again only if it may replace the keys', { tags: 'system' }, async () => {
   const first = await restore(saved)
   expect(first).toMatchObject({ code: 0, notes: [] })
   expect(first.lines[0]).toBe('3 keys and 1 lease at revision 9')
@@ -40,7 +40,7 @@ test('restores a snapshot once, and again only if it may replace the keys', asyn
     code: 0,
     lines: [expect.stringMatching(/^3 keys at revision 9, .* hash \d+$/)],
   })
-}, 90_000)
+})
 
 test('refuses a file that is damaged, has no checksum, or belongs to something else', async () => {
   const damaged = Buffer.from(saved)

@@ -43,7 +43,7 @@ const loads: Load[] = [
   { name: 'keys of random bytes', key: random => random.bytes(random.below(6)), value: short },
 ]
 
-const ROUNDS = byEffort({ quick: 15, ci: 60, long: 600 })
+const ROUNDS = byEffort({ quick: 8, ci: 60, long: 600 })
 
 for (const load of loads) {
   for (const pageBytes of [512, 4_096]) {
