@@ -107,6 +107,25 @@ describe('a broker whose disk was restored from a snapshot', () => {
     }),
   )
 
+  test('is noticed although it has run alone meanwhile, and its journal has gone on', () =>
+    OperatedCluster.play(async world => {
+      await world.stop(2)
+      const snapshot = takeSnapshot(world.host(2))
+      await world.start(2)
+      await world.whenWhole()
+      await world.write()
+      world.kill(1, 2, 3)
+      restoreSnapshot(world.host(2), snapshot)
+      for (let run = 0; run < 5; run++) {
+        world.start(2).catch(() => {}) // it never gets a majority
+        await world.cluster.pause(1_000)
+        world.kill(2)
+      }
+      await world.start(1, 2, 3)
+      expect(world.lines.filter(line => line.startsWith('warn log-dir-rolled-back'))).toHaveLength(1)
+      await world.expectNothingLost()
+    }))
+
   test('does not vote for a broker that lags, if that one has seen its newer state before both stopped', () =>
     OperatedCluster.play(async world => {
       await world.stop(2)

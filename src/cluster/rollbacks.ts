@@ -5,7 +5,10 @@
  * journals of its directories are. They repeat this when it connects the next time:
  *
  *     first run    ─► POSITIONS: journal at 100, … at 900
- *     second run   ◄─ INTRODUCTION: "you were at 900", but the journal began at 100: a rollback
+ *     second run   ◄─ INTRODUCTION: "you were at 900", but that run ended at 100: a rollback
+ *
+ * The checkpoint lists where the latest runs began, and so where each one ended. Comparing with the start of
+ * this run would not do: a restored directory may have run alone in between, and have passed 900.
  *
  * An introduction is the first frame on a connection. So a broker learns what another one knows before it
  * takes part in any election with it.
@@ -20,6 +23,7 @@ import { readIfExists, replaceFile } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
 import { decodeFrom } from '../protocol/codec.ts'
 import type { DecodedOf } from '../protocol/schema.ts'
+import type { Run } from '../storage/directory/checkpoint.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import { openSealedFile, sealFile } from '../storage/sealed-file.ts'
 import { encodeMessage, type Frame, FrameKind } from './links/peer-frame.ts'
@@ -42,11 +46,11 @@ const FILE = 'peer-positions'
 const MAGIC = 'LHPP'
 const VERSION = 1
 const INTERVAL_MS = 100
+/** A restored directory that starts this often without meeting a witness may stay unnoticed. */
+const RUNS_MAX = 100
 
 export class Rollbacks {
   readonly #options: RollbacksOptions
-  /** The position of each journal before this process has written to it. */
-  readonly #atStart: ReadonlyMap<LogDirectory, number>
   /** The number of appends that had bypassed each journal, and its position, at the last look. */
   readonly #seen = new Map<LogDirectory, { direct: number; sequence: number }>()
   #heard = new Map<number, PeerPositions>()
@@ -65,8 +69,11 @@ export class Rollbacks {
   /** Must be called before the directories have started. */
   constructor(options: RollbacksOptions) {
     this.#options = options
-    this.#atStart = new Map(options.directories.map(one => [one, one.journal.durableSequence]))
-    for (const directory of options.directories) if (directory.rollback.isPending) this.#renew(directory)
+    for (const directory of options.directories) {
+      const run = { processId: options.processId, sequence: directory.journal.durableSequence }
+      directory.runs = [...(directory.runs ?? []), run].slice(-RUNS_MAX)
+      if (directory.rollback.isPending) this.#renew(directory)
+    }
   }
 
   /** Random id of this process, under which the others remember its positions. */
@@ -109,13 +116,15 @@ export class Rollbacks {
 
   /** Compares the directories with what another broker says in its introduction. */
   compare(nodeId: number, witnessed: readonly PeerPositions[]): void {
-    const earlier = witnessed.filter(({ processId }) => processId !== this.#options.processId)
-    for (const { directoryId, generation, sequence } of earlier.flatMap(one => one.directories)) {
-      const directory = this.#options.directories.find(one => one.directoryId === directoryId)
-      if (!directory) continue
-      const own = directory.rollback.generation ?? 0
-      if (generation > own || (generation === own && sequence > this.#atStart.get(directory)!))
-        this.report(directory, nodeId, generation)
+    for (const { processId, directories } of witnessed) {
+      if (processId === this.#options.processId) continue
+      for (const { directoryId, generation, sequence } of directories) {
+        const directory = this.#options.directories.find(one => one.directoryId === directoryId)
+        if (!directory) continue
+        const own = directory.rollback.generation ?? 0
+        if (generation > own || (generation === own && sequence > endOfRun(directory.runs!, processId)))
+          this.report(directory, nodeId, generation)
+      }
     }
     this.#told.delete(nodeId)
     this.tell()
@@ -161,7 +170,9 @@ export class Rollbacks {
   }
 
   /** The clock helps if the directory has forgotten its last generation. */
-  #renew({ rollback }: LogDirectory, known = 0): void {
+  #renew(directory: LogDirectory, known = 0): void {
+    const { rollback } = directory
+    directory.runs = directory.runs!.slice(-1) // a journal that was lost counts from the beginning again
     const next = Math.max(rollback.generation ?? 0, known) + 1
     rollback.generation = Math.max(next, Math.floor(this.#options.clock.wall()))
   }
@@ -197,6 +208,14 @@ export class Rollbacks {
       this.#isSaved = false // perhaps the disk is full
     })
   }
+}
+
+/**
+ * Returns the position at which an earlier run has left a journal. If the list lacks the run, it must have
+ * ended before the first one of the list began.
+ */
+function endOfRun(runs: readonly Run[], processId: string): number {
+  return runs[runs.findIndex(run => run.processId === processId) + 1]!.sequence
 }
 
 /** Describes each broker of a file in one line, for `loggerhead dump`. */

@@ -41,7 +41,7 @@ const DIRECT_BYTES_BETWEEN = 1 << 30
 /** The facts about the directory itself that a checkpoint contains. */
 type DirectoryFacts = Pick<
   DirectoryCheckpoint,
-  'timeMs' | 'identity' | 'followedTo' | 'metadataIn' | 'metadataTerm' | 'rollback'
+  'timeMs' | 'identity' | 'followedTo' | 'metadataIn' | 'metadataTerm' | 'rollback' | 'runs'
 >
 
 /** The part of a catalogue entry that describes the files of a log. */

@@ -24,6 +24,13 @@ export interface RollbackState {
   voterId?: string | undefined
 }
 
+/** A run of a broker in a cluster on a directory. */
+export interface Run {
+  readonly processId: string
+  /** The position of the journal before the process has written to it. */
+  readonly sequence: number
+}
+
 export interface DirectoryCheckpoint {
   sequence: number
   /**
@@ -57,6 +64,11 @@ export interface DirectoryCheckpoint {
   /** Newest term of the metadata log when the broker started. Missing in checkpoints of early versions. */
   metadataTerm?: number
   rollback?: RollbackState | undefined
+  /**
+   * The latest runs, oldest first. It is not a part of `rollback`, because a version that does not add its
+   * own run must drop the list.
+   */
+  runs?: readonly Run[] | undefined
   replicas: ReplicaCheckpoint[]
 }
 

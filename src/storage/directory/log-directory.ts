@@ -45,7 +45,7 @@ import { folderName } from '../log/segment-names.ts'
 import type { TailCache } from '../log/tail-cache.ts'
 import { BackgroundWork } from './background-work.ts'
 import { Catalogue } from './catalogue.ts'
-import type { RollbackState } from './checkpoint.ts'
+import type { RollbackState, Run } from './checkpoint.ts'
 import { CheckpointWriter } from './checkpoint-writer.ts'
 import { closeCleanly } from './clean-close.ts'
 import { type DirectoryState, readDirectoryState } from './directory-state.ts'
@@ -140,6 +140,8 @@ export class LogDirectory {
   metadataTerm: number
   /** Stored in the checkpoint. */
   readonly rollback: RollbackState
+  /** Stored in the checkpoint. */
+  runs: readonly Run[] | undefined
   /** True if the checkpoint or the journal was missing at this start. Each replica then counts as lost. */
   readonly #hasForgotten: boolean
   /** True if the newest records of the metadata log may still have to arrive from other brokers. */
@@ -170,6 +172,7 @@ export class LogDirectory {
     this.metadataTerm = checkpoint?.metadataTerm ?? -1
     this.#hasForgotten = lacksJournal || (!checkpoint && options.wasUsed === true)
     this.rollback = { ...checkpoint?.rollback, ...(this.#hasForgotten && { isPending: true }) }
+    this.runs = checkpoint?.runs
     this.#entries = contents.entries
     this.#catalogue = new Catalogue(checkpoint, this.#entries)
     this.#files = new JournalFiles(disk, `${root}/${JOURNAL_FOLDER}`, {
@@ -221,6 +224,7 @@ export class LogDirectory {
         metadataIn: this.metadataIn,
         metadataTerm: this.metadataTerm,
         rollback: this.rollback,
+        runs: this.runs,
       }),
       this.journal,
       () => this.#logs.values(),
