@@ -86,7 +86,7 @@ export class TransactionHistory {
     for (const { broker } of this.#nodes.all)
       for (const topic of [WRITTEN, COPY, SOURCE])
         for (const partition of broker?.context.cluster.partitions.ofTopic(topic) ?? [])
-          yield [placeOf(topic, partition.index), partition]
+          if (!partition.log.damage) yield [placeOf(topic, partition.index), partition] // no client can read it
   }
 }
 
