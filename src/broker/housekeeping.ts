@@ -6,6 +6,7 @@ import type { Logger } from '../base/logger.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { FeatureLevel } from '../cluster/feature-level.ts'
 import type { Replica } from '../cluster/replica/replica.ts'
 import { SegmentRepairs } from '../cluster/segment-repairs.ts'
 import { Cleaner } from '../storage/directory/cleaner.ts'
@@ -47,6 +48,7 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
     backoffMs: config.value('log.cleaner.backoff.ms'),
     keyBytesMax: config.value('log.cleaner.dedupe.buffer.size'),
     floorOf: options.floorOf,
+    hasOldGuards: () => options.cluster.metadata.featureLevel < FeatureLevel.GUARD_END_OFFSET,
   })
   const space = new DiskSpace({
     disk,

@@ -41,6 +41,8 @@ export const FeatureLevel = {
   FLOW_CONTROL: 6,
   /** Leaders pause their appends for a moment, so that a backup gets a consistent cut. */
   CONSISTENT_CUT: 6,
+  /** The guard of a compacted segment has its end offset. */
+  GUARD_END_OFFSET: 7,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -51,10 +53,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   4: 'users of the key-value store cannot see or disturb the repeated writes of others',
   5: 'transactions',
   6: 'replicas repair themselves, and brokers refuse late requests and folders of other clusters',
+  7: 'brokers notice a segment that is missing after a compacted one',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 6
+export const NEWEST_LEVEL = 7
 
 /** The levels that a build supports. */
 export interface LevelRange {

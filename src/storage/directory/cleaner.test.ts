@@ -1,14 +1,16 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import {
   append,
   FOLDER,
   linesOf,
   type OneLog,
   openOneLog,
+  ROOT,
   readAll,
   readBatches,
   rollWith,
   segmentFiles,
+  writeIdentity,
 } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
@@ -18,8 +20,12 @@ import { Guard } from '../log/guard.ts'
 import type { LogSettings } from '../log/log-settings.ts'
 import { Segment } from '../log/segment.ts'
 import { segmentName } from '../log/segment-names.ts'
+import { verifySegment } from '../log/segment-verification.ts'
 import { findLargestTimestamp, findOffsetAtTimestamp } from '../log/timestamp-search.ts'
+import { openSealedFile } from '../sealed-file.ts'
+import { checkDirectory } from './check.ts'
 import { Cleaner, type CleanerOptions } from './cleaner.ts'
+import { repairPartition } from './repair.ts'
 
 const DAY = 86_400_000
 const COMPACTED: Partial<LogSettings> = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0 }
@@ -419,4 +425,56 @@ test('reading continues after a part without remaining records, even if the next
   }
   await cleanerOf(one).run()
   expect(seen).toEqual(['1 a=2', '2 b=3'])
+})
+
+test('guards have version 1 while the broker may go back to an older build', async () => {
+  const one = await openTyped()
+  await cleanerOf(one, { hasOldGuards: () => true }).run()
+  const bytes = await readWhole(one.disk, `${FOLDER}/${segmentName(0, '.guard')}`)
+  expect(openSealedFile('LHGD', 1, bytes, 'guard').version).toBe(1)
+  expect(linesOf(await readAll((await reopen(one)).log))).toEqual(CLEANED)
+})
+
+describe('a segment that is missing after a compacted one', () => {
+  /** Returns a log whose first segment is compacted up to offset 6, and whose second one begins at 7. */
+  async function openWithGap(): Promise<OneLog> {
+    const one = await openTyped()
+    await writeIdentity(one.disk)
+    await cleanerOf(one).run()
+    for (const key of ['f', 'g']) await rollWith(one, { key, value: '7' })
+    await one.close()
+    expect(await Array.fromAsync(checkDirectory(one.disk, ROOT))).toEqual([])
+    for (const suffix of ['.log', '.index', '.timeindex'] as const)
+      await one.disk.remove(`${FOLDER}/${segmentName(6, suffix)}`)
+    await one.disk.syncDirectory(FOLDER)
+    return reopen(one)
+  }
+
+  test.each([0, 5, 6])('stops a reader that begins at %i', async offset => {
+    await expect(readAll((await openWithGap()).log, offset)).rejects.toThrow('offset 6 is missing')
+  })
+
+  test('is found by the scrubber', async () => {
+    const { log, directory } = await openWithGap()
+    const damage = await verifySegment(log, directory.environment, log.segments[0]!, () => undefined)
+    expect(damage).toMatchObject({ offset: 6, reason: 'the file ends early' })
+  })
+
+  test('is not hidden by the next compaction', async () => {
+    const one = await openWithGap()
+    await cleanerOf(one).run()
+    await expect(readAll(one.log)).rejects.toThrow('offset 6 is missing')
+  })
+
+  test('is reported by check, and repair cuts only before it', async () => {
+    const { disk, clock, close } = await openWithGap()
+    await close()
+    const findings = await Array.fromAsync(checkDirectory(disk, ROOT))
+    expect(findings).toMatchObject([{ reason: 'the segment should begin at offset 6' }])
+    const cut = (segment: number) =>
+      repairPartition({ disk, clock, root: ROOT, folder: 'events-0', cutAt: { segment, position: 1_000 } })
+    await expect(cut(7)).rejects.toThrow('it should begin at offset 6')
+    expect(await cut(0)).toMatchObject({ endOffset: 6 })
+    expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toEqual([])
+  })
 })

@@ -40,6 +40,8 @@ export interface CleanerOptions {
    * replica.
    */
   floorOf?: (log: PartitionLog) => number
+  /** Returns true while the feature level allows only guards of version 1. */
+  hasOldGuards?: () => boolean
 }
 
 const SLICE_MS = 1
@@ -213,6 +215,7 @@ export class Cleaner {
       floor: floorOf(log),
       pause: bytes => this.#pause(bytes),
       isStopped: () => this.#isClosed,
+      hasOldGuards: this.#options.hasOldGuards?.(),
     })
     this.#count(cleaned)
     logger.info(

@@ -156,7 +156,10 @@ class PartitionCheck {
       const mayHaveGaps = guard !== undefined || !this.#replica
       const end = await this.#checkSegment(base, guard, mayHaveGaps, known, epochs)
       if (end?.reason) this.#reportEnd(base, end, isLast, known)
-      due = end?.reason || mayHaveGaps ? undefined : end?.offset
+      if (end?.reason) due = undefined
+      else if (guard?.endOffset === undefined) due = mayHaveGaps ? undefined : end?.offset
+      // After a crash, segments may be left that compaction has merged into this one.
+      else due = Math.min(guard.endOffset, sorted[i + 1]!)
     }
   }
 

@@ -12,10 +12,10 @@
  * If the repair is interrupted before the checkpoint is durable, it can be repeated.
  */
 import type { Clock } from '../../base/clock.ts'
-import { CorruptionError, type Disk, readWhole, replaceFile } from '../../base/disk.ts'
+import { CorruptionError, type Disk, readIfExists, readWhole, replaceFile } from '../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { readBase } from '../log/base-file.ts'
-import { GuardBuilder } from '../log/guard.ts'
+import { Guard, GuardBuilder } from '../log/guard.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { makePartitionFolder } from '../log/partition-metadata.ts'
 import { withoutEnded } from '../log/producers/producer-snapshot.ts'
@@ -216,8 +216,8 @@ class Repair {
     this.#producers.load(withoutEnded(base?.producers ?? [], cleanedTo), base?.logStart ?? first)
     let due = first
     for (const segment of bases.filter(one => one <= target)) {
-      const mayHaveGaps =
-        isUnread || (await this.#disk.exists(`${this.#path}/${segmentName(segment, '.guard')}`))
+      const guard = await readIfExists(this.#disk, `${this.#path}/${segmentName(segment, '.guard')}`)
+      const mayHaveGaps = isUnread || guard !== undefined
       const limit =
         segment === target
           ? (this.#options.cutAt?.position ?? Number.MAX_SAFE_INTEGER)
@@ -228,7 +228,7 @@ class Repair {
         throw new CorruptionError(file, 0, `it should begin at offset ${due}; cut before it`)
       if (segment === target) return end
       if (end.reason) throw new CorruptionError(file, end.position, `${end.reason}; cut there or earlier`)
-      due = mayHaveGaps ? bases[bases.indexOf(segment) + 1]! : end.offset
+      due = mayHaveGaps ? Math.min(bases[bases.indexOf(segment) + 1]!, endOffsetOf(guard)) : end.offset
     }
     throw new Error('the target is one of the segments')
   }
@@ -330,6 +330,15 @@ function jumpAfterCut(
  * Ignores a CorruptionError, and throws any other error. If the partition's file `base` is damaged, the rest
  * of the partition can still be repaired.
  */
+/** Returns the end offset of a segment according to its guard, or Infinity if that does not say. */
+function endOffsetOf(guard: Buffer | undefined): number {
+  try {
+    return (guard && Guard.parse(guard, 'guard').endOffset) ?? Infinity
+  } catch (error) {
+    return ignoreDamage(error) ?? Infinity
+  }
+}
+
 function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof CorruptionError)) throw error
 }

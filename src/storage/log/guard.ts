@@ -6,7 +6,8 @@
  * reveal that a whole block of the file was lost or swapped. In most segments, readers find such damage in
  * other ways, for example because an offset does not follow the previous one. In a compacted segment, offsets
  * may be missing anyway. Such a segment therefore has a guard, which covers every byte. Readers of the
- * segment read whole blocks of 64 KiB, and check them. `docs/formats/guard.md` describes the bytes.
+ * segment read whole blocks of 64 KiB, and check them. It also says where the segment ends, so that a missing
+ * successor does not look like a gap. `docs/formats/guard.md` describes the bytes.
  */
 import { assert } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
@@ -16,8 +17,10 @@ import { openSealedFile, sealFile } from '../sealed-file.ts'
 
 export const GUARD_BLOCK_BYTES = 64 * 1024
 const MAGIC = 'LHGD'
-const VERSION = 1
+/** Version 2 adds the end offset after the checksums. */
+const VERSION = 2
 const HEADER_BYTES = 20
+const END_BYTES = 8
 
 /** Computes the guard (the checksums) of a segment. The caller must add all bytes of the segment in order. */
 export class GuardBuilder {
@@ -47,16 +50,18 @@ export class GuardBuilder {
 
   /**
    * Returns the content of the `.guard` file for the bytes that were added so far. The caller may add more
-   * bytes after this call.
+   * bytes after this call. With `endOffset`, the base offset of the next segment, the file has version 2.
    */
-  format(): Buffer {
+  format(endOffset?: number): Buffer {
     const isOpen = this.#segmentBytes % GUARD_BLOCK_BYTES !== 0
     const sums = isOpen ? [...this.#sums, this.#openSum] : this.#sums
-    const body = Buffer.alloc(HEADER_BYTES + sums.length * 4)
+    const body = Buffer.alloc(HEADER_BYTES + sums.length * 4 + (endOffset === undefined ? 0 : END_BYTES))
     writeInt64(body, 0, this.#baseOffset)
     writeInt64(body, 8, this.#segmentBytes)
     body.writeUInt32BE(GUARD_BLOCK_BYTES, 16)
     for (const [i, sum] of sums.entries()) body.writeUInt32BE(sum, HEADER_BYTES + i * 4)
+    if (endOffset === undefined) return sealFile(MAGIC, 1, body)
+    writeInt64(body, body.length - END_BYTES, endOffset)
     return sealFile(MAGIC, VERSION, body)
   }
 
@@ -70,10 +75,19 @@ export class GuardBuilder {
 export class Guard {
   readonly baseOffset: number
   readonly segmentBytes: number
+  /** Base offset of the next segment. Undefined in version 1. */
+  readonly endOffset: number | undefined
   readonly #sums: Buffer
   readonly #blockBytes: number
 
-  private constructor(baseOffset: number, segmentBytes: number, blockBytes: number, sums: Buffer) {
+  private constructor(
+    baseOffset: number,
+    segmentBytes: number,
+    blockBytes: number,
+    sums: Buffer,
+    endOffset?: number,
+  ) {
+    this.endOffset = endOffset
     this.baseOffset = baseOffset
     this.segmentBytes = segmentBytes
     this.#blockBytes = blockBytes
@@ -89,15 +103,17 @@ export class Guard {
   }
 
   static parse(bytes: Buffer, file: string): Guard {
-    const { body } = openSealedFile(MAGIC, VERSION, bytes, file)
-    if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
+    const { version, body } = openSealedFile(MAGIC, VERSION, bytes, file)
+    const sumsEnd = body.length - (version === 1 ? 0 : END_BYTES)
+    if (sumsEnd < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
     const segmentBytes = readInt64(body, 8, file)
     const blockBytes = body.readUInt32BE(16)
-    const sums = body.subarray(HEADER_BYTES)
+    const sums = body.subarray(HEADER_BYTES, sumsEnd)
     if (blockBytes === 0 || segmentBytes < 0 || sums.length !== Math.ceil(segmentBytes / blockBytes) * 4) {
       throw new CorruptionError(file, HEADER_BYTES, 'its table does not match the size of its segment')
     }
-    return new Guard(readInt64(body, 0, file), segmentBytes, blockBytes, sums)
+    const endOffset = version === 1 ? undefined : readInt64(body, sumsEnd, file)
+    return new Guard(readInt64(body, 0, file), segmentBytes, blockBytes, sums, endOffset)
   }
 
   get blockCount(): number {
@@ -138,7 +154,8 @@ export class Guard {
 
 export function* describeGuard(bytes: Buffer, file: string): Generator<string> {
   const guard = Guard.parse(bytes, file)
-  yield `version: ${VERSION} baseOffset: ${guard.baseOffset} segmentBytes: ${guard.segmentBytes} blocks: ${guard.blockCount}`
+  const [version, end] = guard.endOffset === undefined ? [1, ''] : [VERSION, ` endOffset: ${guard.endOffset}`]
+  yield `version: ${version} baseOffset: ${guard.baseOffset}${end} segmentBytes: ${guard.segmentBytes} blocks: ${guard.blockCount}`
   for (let block = 0; block < guard.blockCount; block++) {
     const { start, end } = guard.rangeAround(block * GUARD_BLOCK_BYTES, 1)
     yield `position: ${start} size: ${end - start} crc: ${guard.sumOf(block)}`

@@ -257,9 +257,10 @@ async function atEnd(
   offset: number,
   empty: FileSlice,
 ): Promise<FileSlice> {
-  const isDue = fileEnd === segment.sizeBytes && offset < (segment.endOffset ?? 0)
-  if (!isDue || (await segment.mayHaveGaps())) return empty
-  throw new CorruptionError(segment.path, fileEnd, `offset ${offset} is missing`)
+  if (fileEnd !== segment.sizeBytes) return empty
+  const end = await segment.expectedEnd(offset)
+  if (end >= (segment.endOffset ?? 0)) return empty
+  throw new CorruptionError(segment.path, fileEnd, `offset ${end} is missing`)
 }
 
 interface PieceBounds {

@@ -129,7 +129,7 @@ export async function findFirstDamage(
     }
     const { reason } = await walkSegment({ read: readAll }, walk)
     if (reason) return { position, offset, reason }
-    return mayHaveGaps || offset === to.offset
+    return (await segment.expectedEnd(offset)) >= to.offset
       ? undefined
       : { position, offset, reason: 'the file ends early' }
   } catch (error) {

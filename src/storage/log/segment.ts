@@ -262,6 +262,15 @@ export class Segment {
     return (await this.#findGuard()) !== undefined
   }
 
+  /**
+   * Returns the offset at which the next segment must begin, if the batches of this one end at `offset`.
+   * Compaction may have removed the last ones. Returns Infinity if any later offset would be right.
+   */
+  async expectedEnd(offset: number): Promise<number> {
+    const guard = await this.#findGuard()
+    return guard ? Math.max(offset, guard.endOffset ?? Infinity) : offset
+  }
+
   async hasDamagedGuard(): Promise<boolean> {
     return (await this.#findGuard())?.blockCount === 0 && this.sizeBytes > 0
   }

@@ -50,6 +50,8 @@ export interface CleaningOptions {
   pause: (bytes: number) => Promise<void> | undefined
   /** Returns true if the broker is stopping. The compaction then ends early. */
   isStopped: () => boolean
+  /** True if guards must have version 1, so that the broker can go back to an older build. */
+  hasOldGuards?: boolean | undefined
 }
 
 /** The result of a round of compaction. */
@@ -193,8 +195,9 @@ class CleaningRound {
       await file.close()
     }
     await cleaned.writeIndexes({ final: true, sync: true, stage: '.cleaned' })
-    await this.#writeSynced(`${cleaned.file('.guard')}.cleaned`, guard.format())
     cleaned.endOffset = group.at(-1)!.endOffset
+    const bytes = guard.format(this.#options.hasOldGuards ? undefined : cleaned.endOffset)
+    await this.#writeSynced(`${cleaned.file('.guard')}.cleaned`, bytes)
     return endOffset
   }
 
@@ -290,8 +293,9 @@ class CleaningRound {
       yield batch
       await this.#options.pause(batchBytesOf(buffer, at))
     }
-    if (!hasGuard && Math.max(next, this.#log.startOffset) < (segment.endOffset ?? 0))
-      throw new CorruptionError(segment.path, segment.sizeBytes, `offset ${next} is missing`)
+    const end = await segment.expectedEnd(next)
+    if (Math.max(end, this.#log.startOffset) < (segment.endOffset ?? 0))
+      throw new CorruptionError(segment.path, segment.sizeBytes, `offset ${end} is missing`)
   }
 
   /** Checks the fields of a batch that its checksum does not cover. */
