@@ -4,6 +4,7 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
+import { restoreSnapshot, takeSnapshot } from '../../test/simulation/operator.ts'
 import { BackupWitness } from '../../test/support/backup-witness.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
 import {
@@ -81,6 +82,16 @@ async function backUpUnderLoad(cluster: SimulatedCluster, nodeId: number) {
   expect(backup).toMatchObject({ flaws: [], damaged: [] })
   expect(promised.transactions.length).toBeGreaterThan(2)
   return { witness, promised, backup }
+}
+
+/** Lets a witness write to all kinds of logs, and waits until all replicas have that. */
+async function writeForAWhile(cluster: SimulatedCluster): Promise<BackupWitness> {
+  const witness = new BackupWitness(cluster.client, REST_MS)
+  await witness.start()
+  await drawOwnNumbers(cluster.brokers.get(1)!)
+  await witness.stop()
+  await cluster.pause(1_000)
+  return witness
 }
 
 /** Uses numbers of all kinds, which the next restore forgets. */
@@ -265,11 +276,7 @@ describe('a cluster', () => {
 
   test('numbers jump after the snapshot of a stopped broker was declared with repair --copy', () =>
     SimulatedCluster.play(async cluster => {
-      const witness = new BackupWitness(cluster.client, REST_MS)
-      await witness.start()
-      await drawOwnNumbers(cluster.brokers.get(1)!)
-      await witness.stop()
-      await cluster.pause(1_000)
+      const witness = await writeForAWhile(cluster)
       for (const broker of cluster.brokers.values()) await broker.close()
       const snapshot = await snapshotOf(cluster.hosts.get(1)!.disk, ROOTS)
       await Promise.all(NODES.map(id => cluster.start(id)))
@@ -283,11 +290,7 @@ describe('a cluster', () => {
 
   test('no number is used twice after a forced recovery from a broker that had fallen behind', () =>
     SimulatedCluster.play(async cluster => {
-      const witness = new BackupWitness(cluster.client, REST_MS)
-      await witness.start()
-      await drawOwnNumbers(cluster.brokers.get(1)!)
-      await witness.stop()
-      await cluster.pause(1_000)
+      const witness = await writeForAWhile(cluster)
       await cluster.brokers.get(3)!.close()
       await loseTime(cluster, witness, 1)
       for (const id of [1, 2]) cluster.hosts.get(id)!.loseDisk()
@@ -332,6 +335,32 @@ describe('a cluster', () => {
       await restoreCluster(cluster, 1, await backUpHost(cluster.hosts.get(1)!, ROOTS))
       const keys = (await read(cluster, 'latest')).map(({ key }) => String(key))
       expect(keys).toEqual(['0', '9', '18', '27', '36', 'often', 'last'])
+    }, settingsFor(3)))
+
+  test('all log directories are restored from a broker that has had its metadata replaced', () =>
+    SimulatedCluster.play(async cluster => {
+      const names = ['a', 'b', 'c', 'd']
+      for (const name of names) await createTopic(cluster, name)
+      const old = takeSnapshot(cluster.hosts.get(1)!)
+      for (const name of names) await write(cluster, name, 'key', name)
+      await cluster.pause(500)
+      restoreSnapshot(cluster.hosts.get(1)!, old)
+      await cluster.start(1)
+      await cluster.pause(10_000)
+      const backup = await backUpHost(cluster.hosts.get(1)!, ROOTS)
+      expect(backup.flaws).toEqual([])
+      await restoreCluster(cluster, 1, backup)
+      for (const name of names) expect(await read(cluster, name)).toHaveLength(1)
+    }, settingsFor(3)))
+
+  test('a backup names a replica that is lost, even if it is as long as its leader', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[2, 3, 1]])
+      const { log } = cluster.brokers.get(1)!.context.cluster.partitions.require('t', 0)
+      for (const directory of cluster.brokers.get(1)!.context.directories)
+        if (directory.root === log.root) directory.markLost(log)
+      const { flaws } = await backUpHost(cluster.hosts.get(1)!, ROOTS)
+      expect(flaws).toEqual(['t-0 is being opened, moved or replaced'])
     }, settingsFor(3)))
 
   test('a backup names the partitions that have no leader', () =>

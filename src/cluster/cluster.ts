@@ -443,7 +443,7 @@ export class Cluster {
       if (this.#quorum) directory.journal.onRound = () => this.#quorum!.replicas.replicate()
       directory.journal.onFailed = () => this.announceDirectories()
       if (!isLate) directory.metadataIn = this.metadataDirectoryId
-      await directory.settle(one => (isLate ? 'keep' : fateOf(this, one, directory, knownTopics)))
+      await directory.settle(one => (isLate ? 'wait' : fateOf(this, one, directory, knownTopics)))
     }
     if (!isNew) this.#quorum?.awaitWitnesses()
     const leading = Promise.all([

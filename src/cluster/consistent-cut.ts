@@ -98,8 +98,9 @@ function ownMoment({ cluster, directories, isPinned }: CutOptions): Moment {
       const directory = log && holderOf(log)
       const isListed = directory && (log.damage || partitions.isListed(log.identity, directory))
       if (isListed) add(log, directory, log.committedEnd, true)
-      if (isWanted && !(isListed && isPinned(log)))
-        flaws.push(`${name}-${index} is being opened, moved or replaced`)
+      // A lost replica may have records that were never committed, and so it can seem to have caught up.
+      const isSettled = isListed && isPinned(log) && (log.damage || !directory.lossOf(log.identity))
+      if (isWanted && !isSettled) flaws.push(`${name}-${index} is being opened, moved or replaced`)
     }
   }
   return { entries, followedTo: directories.map(({ followedTo }) => followedTo), flaws }

@@ -88,9 +88,10 @@ export interface LogDirectoryOptions {
 
 /**
  * The decision about a replica at startup. `serve`: the metadata lists it here. `remove`: the metadata has
- * recorded that it no longer belongs here. `keep`: the metadata is too old to know.
+ * recorded that it no longer belongs here. `keep`: the metadata is too old to know. `wait`: the
+ * broker has yet to get the metadata from the others.
  */
-export type Fate = 'serve' | 'keep' | 'remove'
+export type Fate = 'serve' | 'keep' | 'remove' | 'wait'
 
 const JOURNAL_FILES_MAX = 8
 const SWEEP_MS = 500
@@ -436,7 +437,8 @@ export class LogDirectory {
       one => !this.findLog(one) && !this.#catalogue.isRemoved(one),
     )
     for (const one of unopened) if (fateOf(one) === 'remove') this.#catalogue.markRemoved(one)
-    const kept = this.#isRestored ? [] : unopened.filter(one => fateOf(one) === 'keep')
+    const isKept = (fate: Fate) => fate === 'wait' || (fate === 'keep' && !this.#isRestored)
+    const kept = unopened.filter(one => isKept(fateOf(one)))
     await inLanes(OPEN_LANES, kept, replica => this.#keepUnknown(replica))
   }
 
