@@ -197,7 +197,7 @@ function describe({ lagging, leaderless, lost }: Waiting): string | undefined {
   if (lost.count > 0)
     return (
       `this node has lost its copy of ${lost}, and no leader can send it again. ` +
-      'Start the brokers that have the other copies. If they are lost for good, run: loggerhead cluster recover. ' +
+      'Start the brokers that have the other copies. If they are lost for good, run: loggerhead cluster recover (with --empty if no copy is left). ' +
       `To be ready without these records, set ${IGNORE_LOST} to true`
     )
   if (lagging.count > 0) return `this node is catching up in ${lagging}`

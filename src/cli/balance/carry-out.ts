@@ -83,7 +83,11 @@ export async function carryOut(
 
 /** Removes the first `count` moves that can begin, and returns them. */
 function take(moves: Set<Move>, count: number, canBegin: (move: Move) => boolean): Move[] {
-  const taken = [...moves].filter(canBegin).slice(0, count)
+  const taken: Move[] = []
+  for (const move of moves) {
+    if (taken.length === count) break
+    if (canBegin(move)) taken.push(move)
+  }
   for (const move of taken) moves.delete(move)
   return taken
 }

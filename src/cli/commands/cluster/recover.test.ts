@@ -98,6 +98,7 @@ test('cluster health and recover --yes name the partitions that need --empty', {
   const { code, lines, notes } = await cli('cluster recover --yes')
   expect(code).toBe(1)
   expect(lines[0]).toMatch(/^2 partitions can be read/)
+  expect(lines.at(-1)).toBe('  loggerhead cluster balance --replicas 2 --topic two')
   expect
     .soft(notes)
     .toEqual(['one-0 is skipped: none of its brokers can be reached', expect.stringContaining('add --empty')])
@@ -204,7 +205,9 @@ test('a cluster is restored from the backup of one broker, as docs/backup.md sho
   await expect(alone()).rejects.toThrow('If it is a backup, docs/backup.md shows how to restore it.')
 
   const restored = await start({ dataDir })
-  expect((await restored.cli('cluster recover --yes')).code).toBe(0)
+  const { code, lines } = await restored.cli('cluster recover --yes')
+  expect(code).toBe(0)
+  expect((await restored.cli(`${lines.at(-1)!.replace('  loggerhead ', '')} --yes`)).code).toBe(0)
   expect((await restored.cli('cluster balance --replicas 3 --yes')).code).toBe(0)
   await restored.cluster.kill(1)
   expect((await restored.cluster.records('orders')).map(({ value }) => value)).toEqual(values)

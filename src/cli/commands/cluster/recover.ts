@@ -8,6 +8,7 @@ import type { Command } from 'commander'
 import { ElectionType, electLeaders } from '../../../client/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { KV_TOPIC } from '../../../kv/region-log.ts'
 import { lacksMajority, seeNodes, votersLeft } from '../../cluster-health.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../../cluster-options.ts'
 import { isConfirmed } from '../../confirm.ts'
@@ -98,18 +99,32 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
   if (skipped.length > 0 || failures.some(({ error }) => error!.error === 'ELIGIBLE_LEADERS_NOT_AVAILABLE'))
     terminal.note(NO_COPY)
   const recovered = results.filter(one => !failures.includes(one))
-  // The lost brokers no longer have replicas, so `balance` must be told how many there were.
-  const replicas = Math.max(...recoverable.map(({ left, lost }) => left.length + lost.length))
   const lines = [
     `${partitionsText(recovered.length)} can be read and written again. Brokers that are running get their replicas back.`,
+    ...balanceLines(recoverable),
   ]
-  // `--replicas 1` would bring nothing back, and would take replicas away from all other topics.
-  if (replicas > 1)
-    lines.push(
-      `If others were left out, run this when there are enough brokers again: loggerhead cluster balance --replicas ${replicas}`,
-    )
   await print(recovered, recovered.length > 0 ? lines : [])
   if (recovered.length < stuck.length) terminal.exit(1)
+}
+
+/**
+ * Returns the commands that bring back the replicas of lost brokers. They name their topics, because
+ * `--replicas` alone would change all others too.
+ */
+function balanceLines(recovered: readonly StuckPartition[]): string[] {
+  const counts = new Map<string, number>()
+  for (const { topic, left, lost } of recovered)
+    if (topic !== KV_TOPIC) counts.set(topic, Math.max(counts.get(topic) ?? 0, left.length + lost.length))
+  const byCount = Map.groupBy(counts.keys(), topic => counts.get(topic)!)
+  byCount.delete(1)
+  const commands = Array.from(
+    byCount,
+    ([count, topics]) =>
+      `  loggerhead cluster balance --replicas ${count} --topic ${topics.join(' --topic ')}`,
+  )
+  return commands.length > 0
+    ? ['If others were left out, run this when there are enough brokers again:', ...commands]
+    : []
 }
 
 /** Finds the partitions without a leader that have too few brokers to elect one. */
@@ -148,7 +163,7 @@ function linesOf(stuck: readonly StuckPartition[], { empty }: RecoverOptions): s
     '',
     'Each partition goes on from the best copy on a running broker, even if that copy is old or was cut.',
     'Records that it lacks are gone after that, even if producers got an answer.',
-    'If a lost broker comes back later, it deletes its copies of these partitions and fetches them again.',
+    'If a lost broker comes back later, it sets its copies of these partitions aside, as NAME-stray.',
     ...(empty ? ['A partition of which no running broker has a copy loses all its records.'] : []),
     ...(!empty && stuck.some(({ isReached }) => !isReached) ? [NO_COPY] : []),
   ]
