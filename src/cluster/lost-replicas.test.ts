@@ -386,16 +386,20 @@ describe('if too few voters are left', () => {
       await world.append('t', 'new')
     }))
 
-  test('a broker that returns after a recovery keeps the records that only it has', () =>
-    OperatedCluster.play(async world => {
-      await world.cluster.createTopic('alone', [[2]])
-      await world.append('alone', 'one')
-      await world.stop(2)
-      expect(await recover(world, 'alone', true)).toBeUndefined()
-      await world.start(2)
-      await world.cluster.pause(3_000)
-      expect(await foldersOf(world, 2, '-stray')).toEqual([expect.stringMatching(/^alone-0/)])
-    }))
+  test.each(['with', 'without'])(
+    'a broker that returns after a recovery, %s its metadata, keeps the records that only it has',
+    way =>
+      OperatedCluster.play(async world => {
+        await world.cluster.createTopic('alone', [[2]])
+        await world.append('alone', 'one')
+        await world.stop(2)
+        expect(await recover(world, 'alone', true)).toBeUndefined()
+        if (way === 'without') world.host(2).disk.lose('/data/__cluster_metadata-0')
+        await world.start(2)
+        await world.cluster.pause(3_000)
+        expect(await foldersOf(world, 2, '-stray')).toEqual([expect.stringMatching(/^alone-0/)])
+      }),
+  )
 
   test('a partition without any copy begins again only if the user says so', () =>
     OperatedCluster.play(

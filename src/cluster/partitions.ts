@@ -167,6 +167,12 @@ export class Partitions {
     return own !== undefined && isAbandoned(voters.version, own)
   }
 
+  /** Returns whether a forced recovery has continued a partition from another copy than this one. */
+  isPassedOver({ topicId, partition, voters }: ReplicaCheckpoint): boolean {
+    const image = this.#metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition]
+    return image !== undefined && image.votersVersion - voters.version >= FORCED_STEP
+  }
+
   /**
    * Opens every partition in the metadata. Called at startup, before any other operation. The returned
    * promises resolve when the partitions can serve clients, which is after the log directories have started.

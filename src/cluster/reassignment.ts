@@ -109,7 +109,7 @@ function isSpare({ voters }: PartitionImage, one: ReplicaImage, { leaderId, caug
 
 /**
  * Lets one replica go on without the others, after a majority was lost for good. Records that only the others
- * have are gone, and their brokers delete their copies. Those in `refilled` then get new ones.
+ * have are gone, and their brokers set their copies aside. Those in `refilled` then get new ones.
  *
  * This is the only step to which the voters have not agreed. The version grows by more than any number of
  * steps that the lost brokers may have recorded.

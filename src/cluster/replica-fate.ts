@@ -20,11 +20,12 @@ export function fateOf(
   const { addedAt, topicId } = replica
   // Early versions did not store `addedAt`. The metadata log still has the id of a deleted topic.
   const isKnown = addedAt ? metadataLog.includes(addedAt) : knownTopics.has(topicId.toString('base64url'))
-  return isKnown ? 'remove' : 'keep'
+  if (!isKnown) return 'keep'
+  return partitions.isPassedOver(replica) ? 'stray' : 'remove'
 }
 
 /** Decides about a replica that the metadata did not know at the start. */
 export function fateOfUnknown(node: Knowing, replica: ReplicaCheckpoint, directory: LogDirectory): Fate {
   const fate = fateOf(node, replica, directory, new Set())
-  return fate === 'serve' && node.partitions.isOutdated(replica) ? 'remove' : fate
+  return fate === 'serve' && node.partitions.isOutdated(replica) ? 'stray' : fate
 }

@@ -89,9 +89,10 @@ export interface LogDirectoryOptions {
 /**
  * The decision about a replica at startup. `serve`: the metadata lists it here. `remove`: the metadata has
  * recorded that it no longer belongs here. `keep`: the metadata is too old to know. `wait`: the
- * broker has yet to get the metadata from the others.
+ * broker has yet to get the metadata from the others. `stray`: it no longer belongs here, but may have
+ * records that no other replica has.
  */
-export type Fate = 'serve' | 'keep' | 'remove' | 'wait'
+export type Fate = 'serve' | 'keep' | 'remove' | 'wait' | 'stray'
 
 const JOURNAL_FILES_MAX = 8
 const SWEEP_MS = 500
@@ -422,9 +423,9 @@ export class LogDirectory {
     for (const [name, replica] of [...this.#unknown]) {
       const fate = fateOf(replica)
       if (fate === 'keep') this.#folders.warnOfUnknown(replica)
-      if (fate !== 'remove') continue
+      if (fate !== 'remove' && fate !== 'stray') continue
       this.#unknown.delete(name)
-      await this.removeLog(replica)
+      await this.removeLog(replica, undefined, fate === 'stray' ? fate : undefined)
     }
   }
 
@@ -437,7 +438,8 @@ export class LogDirectory {
       one => !this.findLog(one) && !this.#catalogue.isRemoved(one),
     )
     for (const one of unopened) if (fateOf(one) === 'remove') this.#catalogue.markRemoved(one)
-    const isKept = (fate: Fate) => fate === 'wait' || (fate === 'keep' && !this.#isRestored)
+    const isKept = (fate: Fate) =>
+      fate === 'wait' || fate === 'stray' || (fate === 'keep' && !this.#isRestored)
     const kept = unopened.filter(one => isKept(fateOf(one)))
     await inLanes(OPEN_LANES, kept, replica => this.#keepUnknown(replica))
   }
