@@ -125,6 +125,7 @@ const testsByFolder = {
   'src/storage/lsm/': ['src/storage/lsm'],
   'src/storage/btree/': ['src/storage/btree'],
   'src/storage/log/producers/': ['src/storage/log/producers'],
+  'src/storage/log/segment.ts': ['src/storage/directory/cleaner.test.ts'],
   'src/storage/log/': [
     'src/storage/log/truncation.test.ts',
     'src/storage/log/restart.test.ts',
@@ -143,11 +144,20 @@ const testsByFolder = {
   'src/cluster/reassignment.ts': ['src/cluster/reassignment.test.ts'],
   'src/cluster/reassignments.ts': ['src/cluster/reassignments.test.ts'],
   'src/cluster/transaction-gate.ts': ['src/cluster/transaction-gate.test.ts'],
+  'src/cluster/lost-replicas.ts': ['src/cluster/lost-replicas.test.ts'],
+  'src/cluster/metadata-repair.ts': ['src/cluster/lost-replicas.test.ts'],
+  'src/cluster/rollbacks.ts': ['src/cluster/lost-replicas.test.ts'],
+  'src/cluster/readiness.ts': ['src/cluster/readiness.test.ts'],
+  'src/cluster/links/peer-admission.ts': ['src/cluster/cluster-uuid.test.ts'],
+  'src/cluster/consistent-cut.ts': ['src/broker/backup-requests.test.ts'],
   'src/cluster/': ['src/cluster/partition.test.ts'],
   'src/coordinator/': ['src/coordinator'],
   'src/kv/': ['src/kv'],
   'src/broker/kv/': ['src/broker/kv'],
-  'src/broker/transactions/': ['src/broker/transactions/participants.test.ts'],
+  'src/broker/transactions/': [
+    'src/broker/transactions/participants.test.ts',
+    'src/broker/late-requests.test.ts',
+  ],
   'src/': ['src/storage/wal', 'src/storage/engine/logged-engine.test.ts'],
 }
 

@@ -1,0 +1,68 @@
+/** Defects with which a cluster loses records to its operators, or does not repair itself. */
+import type { Mutant } from './mutant.ts'
+
+export const repairMutants: readonly Mutant[] = [
+  {
+    breaks: 'a replica that was cut keeps its vote',
+    file: 'src/cluster/lost-replicas.ts',
+    text: ' && !directory.lossOf(log.identity)) return true',
+    instead: ') return true',
+  },
+  {
+    breaks: 'a lost replica goes on alone although others have the partition',
+    file: 'src/cluster/lost-replicas.ts',
+    text: 'replicasOf(image).length === 1 && ',
+  },
+  {
+    breaks: 'a copy that a recovery has passed over is deleted',
+    file: 'src/cluster/lost-replicas.ts',
+    text: "    if (steps >= FORCED_STEP && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'\n",
+  },
+  {
+    breaks: 'a metadata log that was cut keeps its vote',
+    file: 'src/cluster/metadata-repair.ts',
+    text: 'holder.lossOf(METADATA_LOG) || hasLostVotes || followedTo >= log.endOffset',
+    instead: 'false',
+  },
+  {
+    breaks: 'a restored folder that has run alone is not noticed',
+    file: 'src/cluster/rollbacks.ts',
+    text: 'runs[runs.findIndex(run => run.processId === processId) + 1]!',
+    instead: 'runs.at(-1)!',
+  },
+  {
+    breaks: 'a rollback is not noticed after appends that bypass the journal',
+    file: 'src/cluster/rollbacks.ts',
+    text: 'now.direct > last.direct && now.sequence === last.sequence',
+    instead: 'false',
+  },
+  {
+    breaks: 'a node is ready while its replicas are being filled again',
+    file: 'src/cluster/readiness.ts',
+    text: "((isWanted || wasThere) && lacksVoter)) return 'lost'",
+    instead: "((isWanted || wasThere) && lacksVoter)) return 'none'",
+  },
+  {
+    breaks: 'the folder of another cluster with the same id is admitted',
+    file: 'src/cluster/links/peer-admission.ts',
+    text: 'return folder.clusterUuid !== own.uuid',
+    instead: 'return false',
+  },
+  {
+    breaks: 'a late marker ends the next transaction',
+    file: 'src/broker/transactions/participants.ts',
+    text: 'end, leaderEpochs[i])',
+    instead: 'end)',
+  },
+  {
+    breaks: 'a backup has the ends of a follower that lags',
+    file: 'src/cluster/consistent-cut.ts',
+    text: 'endOffset: end.endOffset,',
+  },
+  {
+    breaks: 'readers skip a segment that is missing after a compacted one',
+    file: 'src/storage/log/segment.ts',
+    text: 'guard.endOffset ?? Infinity',
+    instead: 'Infinity',
+  },
+]
