@@ -109,7 +109,9 @@ export async function findCluster(disk: Disk, folder: string): Promise<ClusterId
   const clusterId = values.get('cluster.id')
   const secret = values.get('secret')
   if (nodes > 0 && clusterId && secret) return { nodes, clusterId, secret }
-  throw new InputError(`${path} is damaged: restore it from a backup, or choose another folder with --data`)
+  throw new InputError(
+    `${path} is damaged: move it away, and start with the same --nodes as before. The nodes keep their data`,
+  )
 }
 
 function otherCluster(folder: string, { nodes }: ClusterIdentity): string {

@@ -135,6 +135,23 @@ test('a node that has lost the only copy of a partition is not ready until the o
   await command.exit
 })
 
+test('the nodes keep their data after a damaged cluster.properties was moved away, as advised', async () => {
+  const data = join(folder, 'damaged')
+  const start = () => new Command('--nodes', '3', '--port', '0', '--http-port', '-1', '--data', data)
+  const runOnce = async (...args: string[]) => {
+    const command = start()
+    const { host, port } = (await command.find('ready')).listeners![0]!
+    expect(await runCommand([...args, '-b', `${host}:${port}`])).toMatchObject({ code: 0 })
+    command.child.kill('SIGTERM')
+    await command.exit
+  }
+  await runOnce('topic', 'create', 'kept')
+  writeFileSync(join(data, 'cluster.properties'), 'nodes=')
+  await expect(start().find('ready')).rejects.toThrow('move it away, and start with the same --nodes')
+  rmSync(join(data, 'cluster.properties'))
+  await runOnce('topic', 'describe', 'kept')
+})
+
 test('the nodes stop when the command that started them is killed', async () => {
   const data = join(folder, 'orphans')
   const command = new Command('--nodes', '2', '--port', '0', '--http-port', '-1', '--data', data)
