@@ -6,7 +6,7 @@
 import { describe, expect, test } from 'vitest'
 import { cutLog, recoverFolder, restoreSnapshot, takeSnapshot } from '../../test/simulation/operator.ts'
 import { copyFolder } from '../../test/support/copied-folder.ts'
-import { OperatedCluster } from '../../test/support/operated-cluster.ts'
+import { forgetWhileAnotherLags, OperatedCluster } from '../../test/support/operated-cluster.ts'
 import { ElectionType, electLeaders } from '../client/elections.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
 import { requireIdentity } from '../storage/directory/data-folder.ts'
@@ -24,25 +24,6 @@ async function recover({ cluster }: OperatedCluster, topic: string, mayBeEmpty =
 
 async function foldersOf(world: OperatedCluster, id: number, suffix: string): Promise<string[]> {
   return (await world.host(id).disk.list('/data')).filter(name => name.endsWith(suffix))
-}
-
-/**
- * Lets brokers 1 and 2 confirm records that 3 lacks. Then `forget` handles the folder of 2, which starts
- * together with 3. If the two elected a leader, the records would be gone.
- */
-function forgetWhileAnotherLags(forget: (world: OperatedCluster) => unknown): Promise<void> {
-  return OperatedCluster.play(async world => {
-    await world.stop(3)
-    await world.write()
-    await world.stop(2, 1)
-    await forget(world)
-    const started = world.start(2, 3)
-    await world.cluster.pause(5_000)
-    await Promise.all([started, world.start(1)])
-    await world.expectNothingLost()
-    await world.write()
-    await world.expectNothingLost()
-  })
 }
 
 describe('a replica does not help to elect a leader that lacks its records', () => {

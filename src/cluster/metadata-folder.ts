@@ -65,9 +65,10 @@ export async function findMetadataDirectory(
 ): Promise<LogDirectory> {
   const [holder, second] = directories.filter(directory => directory.holds(identity))
   if (holder && second) {
-    throw new DataFolderError(
-      `${holder.root} and ${second.root} both contain cluster metadata, so they belong to two brokers. List only one of them in log.dirs.`,
-    )
+    const rest = hasOthers
+      ? '. They belong to two brokers, or one was left out of log.dirs for a while. List only one of them in log.dirs. Keep the other folder if it has partitions with one replica: they are served only while it is the listed one.'
+      : ', so they belong to two brokers. List only one of them in log.dirs.'
+    throw new DataFolderError(`${holder.root} and ${second.root} both contain cluster metadata${rest}`)
   }
   if (holder) return holder
   const used: LogDirectory[] = []

@@ -138,7 +138,7 @@ export class MetadataRepair {
    */
   stop(reason: string): void {
     const { holder, onFailure } = this.#options
-    const text = `${holder.root} ${reason}. Start the node again: it then gets the metadata from the others`
+    const text = `${holder.root} ${reason}. Start the node again: it then gets the metadata from the others. If the cluster has no controller then, see loggerhead cluster recover --help`
     const fail = () => onFailure(new DataFolderError(text))
     holder.checkpoint().then(fail, fail)
   }

@@ -23,6 +23,8 @@ export class OperatedCluster {
   readonly cluster: SimulatedCluster
   /** The lines that brokers have logged since their first restart. */
   readonly lines: string[]
+  /** The settings in which a broker differs from the others, from its next start on. */
+  readonly ownSettings = new Map<number, BrokerSettings>()
   readonly #running = new Set([1, 2, 3])
   /** Number of times that `write` has written to every log. */
   #rounds = 0
@@ -80,7 +82,19 @@ export class OperatedCluster {
 
   /** Resolves when the brokers have joined their cluster. */
   async start(...ids: number[]): Promise<void> {
-    await Promise.all(ids.map(id => this.cluster.start(id).then(() => this.#running.add(id))))
+    const start = (id: number) => this.cluster.start(id, this.ownSettings.get(id))
+    await Promise.all(ids.map(id => start(id).then(() => this.#running.add(id))))
+  }
+
+  /** Checks that a broker refuses to start, and what it says. */
+  async expectRefusal(id: number, message: RegExp): Promise<void> {
+    await expect(this.start(id)).rejects.toThrow(message)
+    this.kill(id)
+  }
+
+  /** Waits until a broker has logged such a line. */
+  whenLogged(line: RegExp): Promise<void> {
+    return this.cluster.until(() => this.lines.some(one => line.test(one)))
   }
 
   /** Appends a record to the first partition of a topic, and waits until it is committed. */
@@ -149,4 +163,27 @@ export class OperatedCluster {
     }
     expect(await fetchCommitted(this.cluster.client, 'g')).toMatchObject([{ offset: rounds }])
   }
+}
+
+/**
+ * Lets brokers 1 and 2 confirm records that 3 lacks. Then `forget` handles the folder of 2, which starts
+ * together with 3. If the two elected a leader, the records would be gone. `prepare` runs before all that.
+ */
+export function forgetWhileAnotherLags(
+  forget: (world: OperatedCluster) => unknown,
+  { prepare, settings }: { prepare?: (world: OperatedCluster) => unknown; settings?: BrokerSettings } = {},
+): Promise<void> {
+  return OperatedCluster.play(async world => {
+    await prepare?.(world)
+    await world.stop(3)
+    await world.write()
+    await world.stop(2, 1)
+    await forget(world)
+    const started = world.start(2, 3)
+    await world.cluster.pause(5_000)
+    await Promise.all([started, world.start(1)])
+    await world.expectNothingLost()
+    await world.write()
+    await world.expectNothingLost()
+  }, settings)
 }
