@@ -14,6 +14,7 @@ export function takeSnapshot({ disk }: SimulatedHost): MemoryDisk {
 /** Kills the process, and lets the machine continue with a snapshot. */
 export function restoreSnapshot(host: SimulatedHost, snapshot: MemoryDisk): void {
   host.kill()
+  snapshot.quotaBytes = host.disk.quotaBytes // the disk may have been full when it was taken
   host.disk = snapshot
   host.kill()
 }
