@@ -31,7 +31,7 @@ export function checkHistory(
       `the metadata log ends at ${log.endOffset}, but ${directory.root} has seen record ${directory.followedTo}: the latest changes of topics and settings are lost`,
     )
   }
-  holder.skipTermsTo(log.identity, newestTerm)
+  holder.catalogue.skipTermsTo(log.identity, newestTerm)
   const nextTerm = holder.hardStateOf(log.identity).term + 1
   for (const directory of directories) directory.metadataTerm = nextTerm
 }

@@ -117,6 +117,12 @@ export class Catalogue {
     this.#replicas.set(identityKey(replica), replica)
   }
 
+  /** Ensures that the next term of a replica is higher than `term`. The next checkpoint makes it durable. */
+  skipTermsTo(identity: LogIdentity, term: number): void {
+    const replica = this.find(identity)
+    if (replica && replica.term < term) this.set({ ...replica, term })
+  }
+
   /** Stores whether a replica is lost. The next checkpoint makes it durable. */
   setLoss(identity: LogIdentity, lost: Loss | undefined): void {
     const replica = this.find(identity)

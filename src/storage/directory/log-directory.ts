@@ -271,7 +271,7 @@ export class LogDirectory {
   }
 
   /** The entries of the replicas. They describe the files as of the last checkpoint. */
-  get catalogue(): Pick<Catalogue, 'find' | 'changeJump' | 'confirmMove'> {
+  get catalogue(): Pick<Catalogue, 'find' | 'changeJump' | 'confirmMove' | 'skipTermsTo'> {
     return this.#catalogue
   }
 
@@ -305,15 +305,6 @@ export class LogDirectory {
     const termStart = { term, offset: log.endOffset }
     log.beginTerm(term)
     await this.changeHardState(log.identity, { ...state, term, vote: null, termStart })
-  }
-
-  /**
-   * Ensures that the next term of a replica is higher than `term`. Called before `start`, whose first
-   * checkpoint makes the change durable.
-   */
-  skipTermsTo(identity: LogIdentity, term: number): void {
-    const replica = this.#catalogue.find(identity)
-    if (replica && replica.term < term) this.#catalogue.set({ ...replica, term })
   }
 
   /** Returns how much a replica still has, if it may have forgotten something; see `ReplicaCheckpoint`. */
