@@ -161,7 +161,7 @@ export class Membership {
   }
 
   supportsAny(protocols: readonly MemberProtocol[]): boolean {
-    return protocols.some(({ name }) => this.#supporters.get(name) === this.#members.size)
+    return protocols.some(({ name }) => (this.#supporters.get(name) ?? 0) === this.#members.size)
   }
 
   /**
