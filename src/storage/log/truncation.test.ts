@@ -90,3 +90,18 @@ test('a log that is removed while its truncation waits for the disk does no harm
   expect(await truncated).toContain('is closed')
   expect(one.directory.isOffline).toBe(false)
 })
+
+test.each(['.index', '.timeindex'])(
+  'a truncation that finds no room for the %s can be repeated, and the directory stays online',
+  async path => {
+    const one = await openOneLog({ indexIntervalBytes: 1 })
+    one.log.onLanded = () => {}
+    for (const key of ['a', 'b', 'c']) await put(one, key).landed
+    one.disk.fail({ on: 'write', path, code: 'ENOSPC' })
+    await expect(one.log.truncateTo(2)).rejects.toThrow('ENOSPC')
+    expect(one.directory.isOffline).toBe(false)
+    await one.log.truncateTo(2)
+    one.log.commitTo(2)
+    expect(await keysOf(one)).toEqual(['a', 'b'])
+  },
+)

@@ -58,6 +58,8 @@ export async function truncateLog(
   const old = log.segments.findLast(({ baseOffset }) => baseOffset <= endOffset)!
   const position = endOffset === old.baseOffset ? 0 : await findCut(log, old, endOffset)
   const place = { segment: old.baseOffset, position, offset: endOffset, epoch: log.term }
+  // The new object loads them. A full disk must fail here, while the truncation can still be repeated.
+  await old.writeIndexes({ final: false, sync: false })
   await journal.write(log.identity, { ...place, kind: EntryKind.CUT })
   await log.whileReplacing(() => truncateFiles(log, environment, old, position, endOffset))
 }
@@ -79,7 +81,6 @@ async function truncateFiles(
   endOffset: number,
 ): Promise<void> {
   const gone = log.segments.filter(({ baseOffset }) => baseOffset > old.baseOffset)
-  await old.writeIndexes({ final: false, sync: false }) // the new object loads them
   await old.retire()
   const last = new Segment(environment, log.path, old.baseOffset)
   last.sizeBytes = position
