@@ -232,6 +232,20 @@ describe('a broker alone', () => {
       expect(partitions).toContainEqual(expect.objectContaining({ name: 'events-0', endOffset: 1 }))
     }))
 
+  test('the backup of a directory that is offline has the records that are only in its journal', () =>
+    playAlone(async cluster => {
+      await createTopic(cluster, 'events')
+      await write(cluster, 'events', 'a', '1')
+      const { cluster: node, directories } = cluster.brokers.get(1)!.context
+      const { log } = node.partitions.require('events', 0)
+      expect(log.unwrittenBytes).toBeGreaterThan(0)
+      directories.find(({ root }) => root === log.root)!.environment.fail(new Error('EIO'))
+      const { flaws, damaged, partitions } = await backUpHost(cluster.hosts.get(1)!, ROOTS)
+      expect(damaged).toEqual([])
+      expect(flaws).toEqual([expect.stringContaining(`${log.root} is offline`)])
+      expect(partitions).toContainEqual(expect.objectContaining({ name: 'events-0', endOffset: 1 }))
+    }))
+
   test('after repair has cut a partition, the removed offsets are not used again', () =>
     playAlone(async cluster => {
       await createTopic(cluster, 'events')

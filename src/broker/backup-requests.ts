@@ -120,6 +120,9 @@ export class BackupRequests {
         pinned.add(log)
       }
       const moment = await findMoment(options)
+      // Its newest records are only in its journal, which the command copies if it gets no cut.
+      const offline = directories.find(({ isOffline }) => isOffline)
+      if (offline) throw new Error(`${offline.root} is offline`)
       if (moment.flaws.length === 0 || attempt === ATTEMPTS || this.#isClosed)
         return { timeMs: Math.floor(time.read()), ...(await completeCut(moment, options)) }
       await pause(clock, RETRY_MS, 'backup-cut')
