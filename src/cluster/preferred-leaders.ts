@@ -73,9 +73,16 @@ export class PreferredLeaders {
       await pause(clock, STEP_MS, 'await-preferred-leader')
   }
 
-  /** Returns the id of the broker that is preferred; −1 for the metadata log and for deleted topics. */
-  #preferredOf({ group: { topicId, partition } }: Claim): number {
-    const image = this.#options.metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition]
-    return (image && nodesOf(image)[0]) ?? -1
+  /**
+   * Returns the id of the broker that is preferred. Returns −1 for the metadata log, for deleted topics, and
+   * if the replica of that broker waits to be replaced.
+   */
+  #preferredOf({ group }: Claim): number {
+    const { metadata } = this.#options
+    const topicId = group.topicId.toString('base64url')
+    const image = metadata.findTopicById(topicId)?.partitions[group.partition]
+    const nodeId = image && nodesOf(image)[0]
+    const voter = image?.voters.find(one => one.nodeId === nodeId)
+    return voter && !metadata.isDamaged(voter, topicId, group.partition) ? voter.nodeId : -1
   }
 }

@@ -10,6 +10,12 @@ import type { Voters } from './raft/voters.ts'
 const NODES = [1, 2, 3]
 const END = 35
 const NO_SCRUBBER = { ...UNCACHED, 'loggerhead.scrub.interval.ms': 0 }
+const COMPACTED = {
+  ...UNCACHED,
+  'log.cleanup.policy': 'compact',
+  'log.cleaner.backoff.ms': 500,
+  'log.cleaner.min.cleanable.ratio': 0.01,
+}
 
 /** Waits until the files of all brokers have these bytes, and no broker reports damage. */
 async function untilWhole(cluster: SimulatedCluster, partition: DamagedPartition, files: string) {
@@ -206,32 +212,43 @@ test(
   'a compacted replica votes until the others can do without it, and is then replaced',
   { tags: 'system' },
   () =>
-    SimulatedCluster.play(
-      async cluster => {
-        const partition = await DamagedPartition.create(cluster, END, 20)
-        await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
-        await cluster.pause(1_000)
-        const old = partition.on(1).replica.id
-        await partition.flip(1, 15)
-        await cluster.brokers.get(3)!.close()
-        expect(await partition.consume(END)).toBeLessThan(1_000)
-        await cluster.pause(10_000)
-        expect(partition.on(1).replica.id).toBe(old) // the other replicas are no majority
-        await partition.append('needs the vote of the damaged replica')
+    SimulatedCluster.play(async cluster => {
+      const partition = await DamagedPartition.create(cluster, END, 20)
+      await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
+      await cluster.pause(1_000)
+      const old = partition.on(1).replica.id
+      await partition.flip(1, 15)
+      await cluster.brokers.get(3)!.close()
+      expect(await partition.consume(END)).toBeLessThan(1_000)
+      await cluster.pause(10_000)
+      expect(partition.on(1).replica.id).toBe(old) // the other replicas are no majority
+      await partition.append('needs the vote of the damaged replica')
 
-        await cluster.start(3)
-        await cluster.until(() => partition.isReplaced(1, old))
-        await partition.settle()
-        expect((await entriesOf(partition.on(1))).at(-1)).toMatchObject({ offset: END })
-        expect(partition.on(1).log.damagedSegments.isEmpty).toBe(true)
-      },
-      {
-        ...UNCACHED,
-        'log.cleanup.policy': 'compact',
-        'log.cleaner.backoff.ms': 500,
-        'log.cleaner.min.cleanable.ratio': 0.01,
-      },
-    ),
+      await cluster.start(3)
+      await cluster.until(() => partition.isReplaced(1, old))
+      await partition.settle()
+      expect((await entriesOf(partition.on(1))).at(-1)).toMatchObject({ offset: END })
+      expect(partition.on(1).log.damagedSegments.isEmpty).toBe(true)
+    }, COMPACTED),
+)
+
+test('a replica that no patch fits is replaced although it leads, and nobody reads', { tags: 'system' }, () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const partition = await DamagedPartition.create(cluster, END, 20)
+      await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
+      await cluster.pause(1_000)
+      const old = partition.on(1).replica.id
+      await partition.flip(1, 15)
+      await cluster.brokers.get(3)!.close()
+      await partition.consume(END)
+      await cluster.until(() => partition.leader === 1) // it is the preferred one
+      await cluster.pause(5_000)
+      await cluster.start(3)
+      await cluster.until(() => partition.isReplaced(1, old))
+    },
+    { ...COMPACTED, 'leader.imbalance.check.interval.seconds': 1 },
+  ),
 )
 
 test('damage in the metadata log is found and repaired', () =>

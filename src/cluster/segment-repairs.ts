@@ -206,7 +206,10 @@ export class SegmentRepairs {
     const obstacle = isUncommitted ? 'no fit' : left.obstacle
     // Until then, a peer may turn up with the batch, or retention may remove it.
     const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
-    if (obstacle === 'no fit' && isLastResort) this.#options.replace(replica)
+    if (obstacle === 'no fit' && isLastResort) {
+      this.#options.replace(replica)
+      this.#handOver(repair) // a leader cannot leave the voters
+    }
     return this.#postpone(repair, obstacle)
   }
 
