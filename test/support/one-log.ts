@@ -1,4 +1,5 @@
 /** Opens a log directory that contains a single log. The test controls the disk and the clock. */
+
 import { BufferPool } from '../../src/base/buffer-pool.ts'
 import { replaceFile } from '../../src/base/disk.ts'
 import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.ts'
@@ -6,6 +7,7 @@ import { MemoryDisk } from '../../src/base/memory-disk.ts'
 import { RetentionClock } from '../../src/base/retention-clock.ts'
 import { type BatchOptions, type BatchRecord, buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'
+import { Cleaner, type CleanerOptions } from '../../src/storage/directory/cleaner.ts'
 import { LogDirectory } from '../../src/storage/directory/log-directory.ts'
 import { DEFAULT_LOG_SETTINGS, type LogSettings } from '../../src/storage/log/log-settings.ts'
 import type { PartitionLog } from '../../src/storage/log/partition-log.ts'
@@ -162,4 +164,17 @@ export function linesOf(records: readonly BatchRecord[]): string[] {
 export async function segmentFiles(disk: MemoryDisk): Promise<string[]> {
   const names = await disk.list(FOLDER)
   return names.filter(name => /^\d{20}\./.test(name)).map(name => name.replace(/^0+(?=\d)/, ''))
+}
+
+export function cleanerOf({ directory, clock }: OneLog, more: Partial<CleanerOptions> = {}): Cleaner {
+  const time = new RetentionClock(clock)
+  return new Cleaner({
+    directories: [directory],
+    clock,
+    time,
+    logger: silentLogger,
+    backoffMs: 15_000,
+    keyBytesMax: 1 << 20,
+    ...more,
+  })
 }

@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { copyFolder } from '../../../test/support/copied-folder.ts'
 import {
   append,
+  cleanerOf,
   linesOf,
   type OneLog,
   openOneLog,
@@ -18,6 +19,7 @@ import { segmentName } from '../log/segment-names.ts'
 import { type BackedUp, backUp } from './backup.ts'
 import { checkDirectory } from './check.ts'
 import { openDataFolders, requireIdentity, writeIdentity } from './data-folder.ts'
+import { repairCopy } from './restore-copy.ts'
 
 const COPY = '/copy'
 
@@ -30,7 +32,7 @@ async function openFolder(topic = 'events'): Promise<OneLog> {
 
 function backUpOf(
   { disk, clock }: OneLog,
-  more: { to?: string; onBytes?: () => void } = {},
+  more: { to?: string; onBytes?: () => void; onCheck?: () => void } = {},
 ): Promise<BackedUp> {
   return backUp({ disk, clock, from: [ROOT], to: COPY, onBytes() {}, onCheck() {}, ...more })
 }
@@ -86,6 +88,56 @@ test('a partition that is damaged in the original is damaged in the backup, and 
   one.disk.flip(file, (await readWhole(one.disk, file)).length / 3 + 30)
   const { partitions } = await backUpOf(one)
   expect(partitions).toMatchObject([{ name: 'events-0', damage: expect.stringMatching(/is damaged at/) }])
+})
+
+describe('the backup of a compacted log', () => {
+  const fileOf = (base: number, suffix: '.log' | '.guard' = '.log') =>
+    `${ROOT}/events-0/${segmentName(base, suffix)}`
+
+  /** Returns a stopped log with a compacted segment up to offset 3, and three more with one record each. */
+  async function closedFolder(): Promise<OneLog> {
+    const one = await openFolder()
+    one.log.configure({ ...one.log.settings, isCompacted: true, minCleanableDirtyRatio: 0 })
+    for (const key of ['a', 'a', 'b']) await append(one, [{ key, value: '1' }])
+    await rollWith(one, { key: 'c', value: '1' })
+    await cleanerOf(one).run()
+    for (const key of ['d', 'e']) await rollWith(one, { key, value: '1' })
+    await one.close()
+    return one
+  }
+
+  test('names the offsets of a segment that is missing, and so does the repair of a copy', async () => {
+    const one = await closedFolder()
+    await one.disk.remove(fileOf(3))
+    const reported = [{ name: 'events-0', missing: [{ from: 3, to: 4 }] }]
+    expect((await backUpOf(one)).damaged).toMatchObject(reported)
+    expect((await repairCopy({ ...one, root: ROOT, isSurelyCopy: true }))!.partitions).toMatchObject(reported)
+    expect(await Array.fromAsync(checkDirectory(one.disk, ROOT))).toEqual([])
+  })
+
+  test('has damage that only the guard shows, and reports it', async () => {
+    const one = await closedFolder()
+    one.disk.flip(fileOf(0), 15) // the leader epoch
+    expect((await backUpOf(one)).damaged).toMatchObject([{ damage: expect.stringContaining('guard') }])
+  })
+
+  test('keeps the end offsets of the guards, and so does the repair of a copy', async () => {
+    const one = await closedFolder()
+    const guard = await readWhole(one.disk, fileOf(0, '.guard'))
+    expect((await backUpOf(one)).damaged).toEqual([])
+    expect(await readWhole(one.disk, fileOf(0, '.guard').replace(ROOT, COPY))).toEqual(guard)
+    await repairCopy({ ...one, root: ROOT, isSurelyCopy: true })
+    expect(await readWhole(one.disk, fileOf(0, '.guard'))).toEqual(guard)
+  })
+})
+
+test('damage is reported although the original is replaced before the backup ends', async () => {
+  const one = await openFolder()
+  for (const key of ['a', 'b', 'c']) await append(one, [{ key, value: '1' }])
+  await one.close()
+  one.disk.flip(`${ROOT}/events-0/${segmentName(0, '.log')}`, 100)
+  const { damaged } = await backUpOf(one, { onCheck: () => one.disk.lose(`${ROOT}/events-0`) })
+  expect(damaged).toMatchObject([{ name: 'events-0' }])
 })
 
 test('a backup has the state of the key-value store that has replaced the beginning of its log', async () => {

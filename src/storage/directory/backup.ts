@@ -267,7 +267,10 @@ async function finish(
   done: BackedUp,
 ): Promise<void> {
   await forgetDeleted(disk, root)
-  const partitions = await restoreCopy({ disk, clock, root, identity }, onCheck)
+  const partitions = await restoreCopy(
+    { disk, clock, root, identity },
+    { onPartition: onCheck, keepsGuards: true },
+  )
   const damaged: RestoredPartition[] = []
   for (const partition of partitions) {
     const { name, damage, missing, safeEnd } = partition
@@ -275,7 +278,8 @@ async function finish(
     const owner = await readPartitionMetadata(disk, `${from}/${name}`)
     const copiedOwner = await readPartitionMetadata(disk, `${root}/${name}`)
     const isDeleted = copiedOwner !== undefined && !owner?.equals(copiedOwner)
-    if (!isDeleted) damaged.push(partition)
+    // A deletion can tear only a backup with flaws. Otherwise, the broker has replaced a damaged original.
+    if (!isDeleted || done.flaws.length === 0) damaged.push(partition)
   }
   // If no partition is damaged, the folder `copy-remains` has only records that arrived after the backup
   // began. They are not needed.

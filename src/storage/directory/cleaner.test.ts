@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import {
   append,
+  cleanerOf,
   FOLDER,
   linesOf,
   type OneLog,
@@ -14,7 +15,6 @@ import {
 } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
-import { RetentionClock } from '../../base/retention-clock.ts'
 import { hasDeleteHorizon, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { Guard } from '../log/guard.ts'
 import type { LogSettings } from '../log/log-settings.ts'
@@ -24,24 +24,10 @@ import { verifySegment } from '../log/segment-verification.ts'
 import { findLargestTimestamp, findOffsetAtTimestamp } from '../log/timestamp-search.ts'
 import { openSealedFile } from '../sealed-file.ts'
 import { checkDirectory } from './check.ts'
-import { Cleaner, type CleanerOptions } from './cleaner.ts'
 import { repairPartition } from './repair.ts'
 
 const DAY = 86_400_000
 const COMPACTED: Partial<LogSettings> = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0 }
-
-function cleanerOf({ directory, clock }: OneLog, more: Partial<CleanerOptions> = {}): Cleaner {
-  const time = new RetentionClock(clock)
-  return new Cleaner({
-    directories: [directory],
-    clock,
-    time,
-    logger: silentLogger,
-    backoffMs: 15_000,
-    keyBytesMax: 1 << 20,
-    ...more,
-  })
-}
 
 /**
  * Opens a log with three finished segments and an active segment. The first segment has records with the keys
@@ -471,9 +457,17 @@ describe('a segment that is missing after a compacted one', () => {
     await close()
     const findings = await Array.fromAsync(checkDirectory(disk, ROOT))
     expect(findings).toMatchObject([{ reason: 'the segment should begin at offset 6' }])
-    const cut = (segment: number) =>
-      repairPartition({ disk, clock, root: ROOT, folder: 'events-0', cutAt: { segment, position: 1_000 } })
-    await expect(cut(7)).rejects.toThrow('it should begin at offset 6')
+    const cut = (position: number) =>
+      repairPartition({
+        disk,
+        clock,
+        root: ROOT,
+        folder: 'events-0',
+        cutAt: { segment: undefined, position },
+      })
+    await expect(cut(1_000)).rejects.toThrow(
+      'it should begin at offset 6; use --cut-at 00000000000000000007.log:0',
+    )
     expect(await cut(0)).toMatchObject({ endOffset: 6 })
     expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toEqual([])
   })

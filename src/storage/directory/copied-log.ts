@@ -13,11 +13,11 @@
  * because retention deleted the segments in it, the log begins after the gap. All other invalid bytes are
  * damage, as in a folder that was not copied.
  */
-import type { Disk, File } from '../../base/disk.ts'
+import { type Disk, type File, readIfExists } from '../../base/disk.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { EntryKind, type JournalEntry } from '../journal/journal-entry.ts'
 import { readBase } from '../log/base-file.ts'
-import { GuardBuilder } from '../log/guard.ts'
+import { endOffsetOf, GuardBuilder } from '../log/guard.ts'
 import { applyCuts } from '../log/recovery/cut-entries.ts'
 import { knownPlaceOf } from '../log/recovery/known-place.ts'
 import { findLaterBatch } from '../log/recovery/recovery-bytes.ts'
@@ -268,8 +268,21 @@ class Survey {
         return undefined
       },
     })
-    if (guard && !end.reason) this.#log.guards.set(base, guard.format())
+    if (guard && !end.reason) await this.#renewGuard(base, guard)
     return end
+  }
+
+  /** Keeps a copied guard that matches its segment, unless it shows that the next segment is missing. */
+  async #renewGuard(base: number, builder: GuardBuilder): Promise<void> {
+    const { segments, startOffset, guards, gaps } = this.#log
+    const copied = await readIfExists(this.#disk, `${this.#path}/${segmentName(base, '.guard')}`)
+    const endOffset = endOffsetOf(copied)
+    if (endOffset !== undefined && builder.format(endOffset).equals(copied!)) {
+      const [from, to = 0] = [Math.max(endOffset, startOffset), segments[segments.indexOf(base) + 1]]
+      if (from >= to) return
+      gaps.push({ from, to })
+    }
+    guards.set(base, builder.format())
   }
 
   /**

@@ -15,7 +15,7 @@ import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk, readIfExists, readWhole, replaceFile } from '../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { readBase } from '../log/base-file.ts'
-import { Guard, GuardBuilder } from '../log/guard.ts'
+import { endOffsetOf, GuardBuilder } from '../log/guard.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { makePartitionFolder } from '../log/partition-metadata.ts'
 import { withoutEnded } from '../log/producers/producer-snapshot.ts'
@@ -99,9 +99,9 @@ class Repair {
     if (!replica?.hasFolder) throw new DataFolderError(`${root} has no partition ${folder} to repair.`)
     await this.#replaceMissing(replica)
     const bases = await this.#listSegments()
-    const target = await this.#chooseSegment(bases, replica)
+    const chosen = await this.#chooseSegment(bases, replica)
     await this.#refuseOtherFormats(bases)
-    const end = await this.#readUpTo(bases, target, replica)
+    const { target, end } = await this.#readUpTo(bases, chosen, replica)
     if (end.reason && !this.#options.cutAt) {
       const file = `${this.#path}/${segmentName(target, '.log')}`
       throw new CorruptionError(file, end.position, `${end.reason}; use --cut-at to say where to cut`)
@@ -204,18 +204,25 @@ class Repair {
 
   /**
    * Verifies every batch before the cut. Throws if there is damage before the cut, because the operator must
-   * then cut at the damage or earlier.
+   * then cut at the damage or earlier. A cut directly after a missing segment moves to the segment before it.
    */
   async #readUpTo(
     bases: readonly number[],
     target: number,
     { startOffset, cleanedTo = 0, isUnread = false }: ReplicaCheckpoint,
-  ): Promise<WalkEnd> {
+  ): Promise<{ target: number; end: WalkEnd }> {
     const base = await readBase(this.#disk, this.#path).catch(ignoreDamage)
     const first = bases[0]!
     this.#producers.load(withoutEnded(base?.producers ?? [], cleanedTo), base?.logStart ?? first)
     let due = first
+    let last: { target: number; end: WalkEnd } | undefined
     for (const segment of bases.filter(one => one <= target)) {
+      const name = segmentName(segment, '.log')
+      const file = `${this.#path}/${name}`
+      if (segment !== due && segment > startOffset) {
+        if (segment === target && this.#options.cutAt?.position === 0) break
+        throw new CorruptionError(file, 0, `it should begin at offset ${due}; use --cut-at ${name}:0`)
+      }
       const guard = await readIfExists(this.#disk, `${this.#path}/${segmentName(segment, '.guard')}`)
       const mayHaveGaps = isUnread || guard !== undefined
       const limit =
@@ -223,14 +230,14 @@ class Repair {
           ? (this.#options.cutAt?.position ?? Number.MAX_SAFE_INTEGER)
           : Number.MAX_SAFE_INTEGER
       const end = await this.#readSegment(segment, limit, mayHaveGaps)
-      const file = `${this.#path}/${segmentName(segment, '.log')}`
-      if (segment !== due && segment > startOffset)
-        throw new CorruptionError(file, 0, `it should begin at offset ${due}; cut before it`)
-      if (segment === target) return end
+      last = { target: segment, end }
+      if (segment === target) break
       if (end.reason) throw new CorruptionError(file, end.position, `${end.reason}; cut there or earlier`)
-      due = mayHaveGaps ? Math.min(bases[bases.indexOf(segment) + 1]!, endOffsetOf(guard)) : end.offset
+      due = mayHaveGaps
+        ? Math.min(bases[bases.indexOf(segment) + 1]!, endOffsetOf(guard) ?? Infinity)
+        : end.offset
     }
-    throw new Error('the target is one of the segments')
+    return last!
   }
 
   async #readSegment(segment: number, limit: number, mayHaveGaps: boolean): Promise<WalkEnd> {
@@ -330,15 +337,6 @@ function jumpAfterCut(
  * Ignores a CorruptionError, and throws any other error. If the partition's file `base` is damaged, the rest
  * of the partition can still be repaired.
  */
-/** Returns the end offset of a segment according to its guard, or Infinity if that does not say. */
-function endOffsetOf(guard: Buffer | undefined): number {
-  try {
-    return (guard && Guard.parse(guard, 'guard').endOffset) ?? Infinity
-  } catch (error) {
-    return ignoreDamage(error) ?? Infinity
-  }
-}
-
 function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof CorruptionError)) throw error
 }

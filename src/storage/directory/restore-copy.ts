@@ -21,6 +21,7 @@ import { DEFAULT_LOG_SETTINGS } from '../log/log-settings.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { makePartitionFolder } from '../log/partition-metadata.ts'
 import { newReplica, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
+import { folderName } from '../log/segment-names.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { type CopiedPartition, isLiveCopy, readCopiedJournal, surveyDirectory } from './copied-directory.ts'
 import { type CopiedLog, describeRanges, type OffsetRange } from './copied-log.ts'
@@ -97,23 +98,32 @@ export async function repairCopy({
   }
 }
 
+export interface RestoreOptions {
+  /** Called with the folder of a partition before each step of the work on it. */
+  onPartition?: (folder: string) => void
+  /** True if each guard was copied together with its segment. A difference is then damage. */
+  keepsGuards?: boolean
+}
+
 /**
  * Restores a directory that no other process uses. `onPartition` is called before each partition is read. If
  * it throws an error, the work is cancelled.
  */
 export async function restoreCopy(
   offline: OfflineDirectory,
-  onPartition: (folder: string) => void = () => {},
+  { onPartition = () => {}, keepsGuards = false }: RestoreOptions = {},
 ): Promise<RestoredPartition[]> {
   const { disk, root } = offline
   // Removes the key-value engines, because the next start rebuilds them from the logs.
   for (const name of await disk.list(root))
     if (isEngineFolder(name)) await disk.removeDirectory(`${root}/${name}`)
-  const copied = await settleAll(offline, onPartition)
+  const copied = await settleAll(offline, { onPartition, keepsGuards })
   const partitions = await withDirectory(offline, async directory => {
     const logs: PartitionLog[] = []
-    for (const { topic, ...identity } of [...directory.replicas])
+    for (const { topic, ...identity } of [...directory.replicas]) {
+      onPartition(folderName(topic, identity.partition))
       logs.push(await directory.openLog(identity, topic, DEFAULT_LOG_SETTINGS))
+    }
     directory.rollback.isPending = true
     await directory.start()
     return Promise.all(
@@ -136,7 +146,7 @@ export async function restoreCopy(
  */
 async function settleAll(
   { disk, clock, root, identity }: OfflineDirectory,
-  onPartition: (folder: string) => void,
+  { onPartition, keepsGuards }: Required<RestoreOptions>,
 ): Promise<Map<string, CopiedLog>> {
   const checkpoint = await readCheckpoint(disk, root)
   const copiedAtMs = checkpoint?.timeMs ?? clock.wall()
@@ -150,6 +160,7 @@ async function settleAll(
     const { folder, replica, log } = partition
     if (log.patches.size > 0) await makePartitionFolder(disk, `${root}/${folder}`, replica.topicId)
     const hasFolder = await disk.exists(`${root}/${folder}`)
+    if (keepsGuards) log.guards.clear()
     if (hasFolder) await settleCopy(disk, root, folder, log)
     const lostSinceMs = Math.min(copiedAtMs, replica.jump?.lostSinceMs ?? copiedAtMs)
     replicas.push({ ...unreadReplica(partition, hasFolder), jump: { lostSinceMs } })

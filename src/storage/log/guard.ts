@@ -152,6 +152,16 @@ export class Guard {
   }
 }
 
+/** Returns the end offset in a `.guard` file. Returns undefined if there is none, or the file is damaged. */
+export function endOffsetOf(bytes: Buffer | undefined): number | undefined {
+  try {
+    return bytes && Guard.parse(bytes, 'guard').endOffset
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+    return undefined
+  }
+}
+
 export function* describeGuard(bytes: Buffer, file: string): Generator<string> {
   const guard = Guard.parse(bytes, file)
   const [version, end] = guard.endOffset === undefined ? [1, ''] : [VERSION, ` endOffset: ${guard.endOffset}`]

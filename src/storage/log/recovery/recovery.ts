@@ -440,7 +440,13 @@ class Recovery {
   async #guardGaps(): Promise<void> {
     const last = this.#segments.at(-1)
     if (last && this.#withGaps.has(last)) await this.#beginSegment()
-    for (const segment of this.#withGaps) if (!segment.isDeleted) await segment.writeGuard()
+    for (const segment of this.#withGaps) {
+      if (segment.isDeleted) continue
+      // A guard that has just confirmed its segment is kept, because it may know the end offset.
+      const isGuarded =
+        segment !== last && (await segment.mayHaveGaps()) && !(await segment.hasDamagedGuard())
+      if (!isGuarded) await segment.writeGuard()
+    }
   }
 
   /**
