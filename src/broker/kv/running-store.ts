@@ -291,7 +291,7 @@ export class RunningStore {
     this.#opening ??= this.#openRegion().catch(error => {
       this.#opening = undefined
       const text = `the key-value store cannot be opened: ${String(error)}`
-      if (!this.#closing.signal.aborted)
+      if (!this.#closing.signal.aborted && !this.#replaced.signal.aborted)
         this.#options.logger.limited('kv', { event: 'kv-unavailable', error: String(error) }, text)
       throw error
     })
