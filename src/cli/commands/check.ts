@@ -38,7 +38,9 @@ async function* lines(disk: NodeDisk, dir: string, ownCommand: string): AsyncGen
   const counts = { damage: 0, missing: 0, note: 0 }
   const isEngine = (await findEngine(disk, dir)) !== undefined
   const findings = isEngine ? checkEngine(disk, dir) : checkDirectory(disk, dir)
+  let hasDamagedLog = false
   for await (const { kind, file, position, reason } of findings) {
+    hasDamagedLog ||= !isEngine && kind === 'damage' && file.endsWith('.log')
     yield `${kind}: ${file} at ${position}: ${reason}`
     counts[kind]++
   }
@@ -49,6 +51,10 @@ async function* lines(disk: NodeDisk, dir: string, ownCommand: string): AsyncGen
   if (damage > 0) yield `${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`
   if (damage + missing === 0) yield `no damage in ${dir}`
   else process.exitCode = 1
+  if (hasDamagedLog && !isCopy) {
+    yield `if a majority of the partition's replicas is whole on other brokers: move its folder out of ${dir}, and start`
+    yield `if there are no others, cut it at the damage: ${ownCommand} repair ${dir} --topic-partition NAME --cut-at POSITION`
+  }
   if (damage > 0 && !isEngine && !isCopy)
     yield `if ${dir} was copied while its broker was running: ${ownCommand} repair ${dir} --copy`
 }

@@ -2,8 +2,10 @@
  * `loggerhead cluster recover --data DIR`: lets a stopped broker continue the cluster alone, after the
  * majority of the brokers was lost for good. The others join it with empty folders, or with `--follow`.
  */
+import type { Disk } from '../../../base/disk.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import type { Random } from '../../../base/random.ts'
+import { METADATA_TOPIC } from '../../../cluster/metadata-log.ts'
 import {
   followRecovery,
   formatRecoveryPoint,
@@ -27,8 +29,9 @@ interface FolderOptions {
   yes?: boolean
 }
 
-export async function recoverFolder(root: string, terminal: Terminal, options: FolderOptions): Promise<void> {
+export async function recoverFolder(data: string, terminal: Terminal, options: FolderOptions): Promise<void> {
   const { disk, clock, random } = nodeWorld()
+  const root = await findMetadataRoot(disk, data)
   const identity = await requireIdentity(disk, root)
   const [lock] = await lockFolders(disk, [root], 'loggerhead cluster recover')
   try {
@@ -40,6 +43,12 @@ export async function recoverFolder(root: string, terminal: Terminal, options: F
   } finally {
     await lock!.release()
   }
+}
+
+/** Returns the folder with the metadata, if `data` lists several, as `log.dirs` does. */
+async function findMetadataRoot(disk: Disk, data: string): Promise<string> {
+  for (const root of data.split(',')) if (await disk.exists(`${root}/${METADATA_TOPIC}-0`)) return root
+  return data
 }
 
 async function continueAlone(

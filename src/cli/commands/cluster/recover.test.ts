@@ -201,7 +201,9 @@ test('a cluster is restored from the backup of one broker, as docs/backup.md sho
 
   const alone = () => createBroker({ dataDir: `${dataDir}/1` })
   await expect(alone()).rejects.toThrow('If it is a backup, docs/backup.md shows how to restore it.')
-  expect((await runCommand(['cluster', 'recover', '--data', `${dataDir}/1`, '--yes'])).code).toBe(0)
+  expect(
+    (await runCommand(['cluster', 'recover', '--data', `${dataDir}/other,${dataDir}/1`, '--yes'])).code,
+  ).toBe(0)
   await expect(alone()).rejects.toThrow('If it is a backup, docs/backup.md shows how to restore it.')
 
   const restored = await start({ dataDir })
