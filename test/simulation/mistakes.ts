@@ -5,6 +5,7 @@
 import { pause } from '../../src/base/clock.ts'
 import { CorruptionError, hasCode, parentOf, readWhole } from '../../src/base/disk.ts'
 import type { Random } from '../../src/base/random.ts'
+import { METADATA_TOPIC } from '../../src/cluster/metadata-log.ts'
 import { describePositions } from '../../src/cluster/rollbacks.ts'
 import { DataFolderError, listPartitionFolders } from '../../src/storage/directory/data-folder.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
@@ -38,7 +39,9 @@ export async function makeMistake(
   else if (fault.kind === 'removed partition') node.host.disk.lose(`${root}/${folder}`)
   else if (fault.kind === 'removed journal') {
     node.host.disk.lose(`${root}/journal`)
-    if (random.below(2) === 0) node.host.disk.lose(`${root}/loggerhead-checkpoint`)
+    // A broker refuses to start if only the journal had its metadata, and the checkpoint is gone too.
+    const mayGo = root !== roots[0] || folders.includes(`${METADATA_TOPIC}-0`)
+    if (random.below(2) === 0 && mayGo) node.host.disk.lose(`${root}/loggerhead-checkpoint`)
   } else await cutLog(node.host, root, folder, random.below(2_000)).catch(ignoreRefusal)
   node.host.kill()
   await pause(nodes.clock, fault.forMs)
