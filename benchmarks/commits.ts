@@ -6,6 +6,9 @@
  * neither broker is always the second. The brokers are compared by their CPU time per request. On a shared
  * machine, CPU time varies far less than the number of requests per second. The exit code is 1 if the median
  * CPU time per request has increased by more than `--percent` percent in any load.
+ *
+ * Two starts of the same build can differ by 5 % for their whole life. More rounds do not average that out,
+ * but `--starts` does.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -25,6 +28,7 @@ import { cpuSeconds, createTopic, open } from './three-nodes.ts'
 const usage = `npm run bench -- commits --base REF [options]
   --loads a,b     small, wide, batches, bulk, fetch, tail (small,wide,batches,bulk,tail)
   --rounds N      pairs of runs (10)
+  --starts N      repeats all rounds this often, each time with new processes (1)
   --seconds N     seconds of a run (3)
   --percent N     the allowed increase in CPU time per request (3)
   --unsynced      acknowledge records before they are synced, as Kafka does
@@ -37,6 +41,7 @@ const { values } = parseArgs({
     base: { type: 'string' },
     loads: { type: 'string', default: 'small,wide,batches,bulk,tail' },
     rounds: { type: 'string', default: '10' },
+    starts: { type: 'string', default: '1' },
     seconds: { type: 'string', default: '3' },
     percent: { type: 'string', default: '3' },
     unsynced: { type: 'boolean', default: false },
@@ -47,6 +52,8 @@ const { values } = parseArgs({
 })
 
 type Loads = ReturnType<typeof chooseLoads>
+/** The CPU time per request in microseconds, in each round. */
+type Samples = [now: number[], base: number[]]
 
 /** One of the two builds that are compared. */
 interface Side {
@@ -69,8 +76,9 @@ async function startOne(parent: string): Promise<Side> {
 
 async function startThree(parent: string): Promise<Side> {
   const command = commandIn(parent)
+  const folder = await mkdtemp(join(parent, 'nodes-'))
   const cluster = await createLoggerhead({
-    folder: parent,
+    folder,
     count: 3,
     hasDisk: false,
     hasProxies: false,
@@ -89,6 +97,7 @@ async function startThree(parent: string): Promise<Side> {
     async remove() {
       client.close()
       await cluster.end()
+      await rm(folder, { recursive: true })
     },
   }
 }
@@ -102,12 +111,16 @@ async function main(base: string): Promise<number> {
     await buildLoad()
     await runOrThrow('git', ['worktree', 'add', '--detach', checkout, base], { cwd: repository })
     await runOrThrow('node', ['scripts/setup.mjs'], { cwd: checkout, timeoutMs: 300_000 })
-    for (const [name, source] of Object.entries({ now: repository, base: checkout })) {
-      const parent = join(folder, name)
-      await installPackage(parent, source)
-      brokers.push(await (values.cluster ? startThree : startOne)(parent))
+    const sources = { now: repository, base: checkout }
+    for (const [name, source] of Object.entries(sources)) await installPackage(join(folder, name), source)
+    const samples = new Map(chosen.map(({ name }) => [name, [[], []] as Samples]))
+    for (let start = 0; start < Number(values.starts); start++) {
+      for (const name of Object.keys(sources))
+        brokers.push(await (values.cluster ? startThree : startOne)(join(folder, name)))
+      for (const one of chosen) await alternate(one, brokers, folder, samples.get(one.name)!)
+      for (const broker of brokers.splice(0)) await broker.remove()
     }
-    return await compareLoads(chosen, brokers, folder)
+    return compareLoads(samples)
   } finally {
     for (const broker of brokers) await broker.remove()
     await runOrThrow('git', ['worktree', 'remove', '--force', checkout], { cwd: repository }).catch(() => {})
@@ -119,30 +132,27 @@ async function main(base: string): Promise<number> {
  * Prints the comparison for each load. Returns the number of loads whose median CPU time per request has
  * increased by more than `--percent` percent.
  */
-async function compareLoads(chosen: Loads, brokers: readonly Side[], folder: string): Promise<number> {
+function compareLoads(samples: ReadonlyMap<string, Samples>): number {
   console.log(`| load | CPU µs a request, now | ${values.base} | ratio | its quartiles |`)
   console.log('| --- | --- | --- | --- | --- |')
   let costlier = 0
-  for (const chosenLoad of chosen) {
-    const [now, base] = (await alternate(chosenLoad, brokers, folder)) as [number[], number[]]
+  for (const [name, [now, base]] of samples) {
     const ratios = now.map((value, round) => value / base[round]!).sort((a, b) => a - b)
     const quartiles = [0.25, 0.75].map(share => ratios[Math.round((ratios.length - 1) * share)]!.toFixed(3))
     const figures = [median(now).toFixed(1), median(base).toFixed(1), median(ratios).toFixed(3)]
-    console.log(`| ${chosenLoad.name} | ${figures.join(' | ')} | ${quartiles.join('–')} |`)
+    console.log(`| ${name} | ${figures.join(' | ')} | ${quartiles.join('–')} |`)
     if (median(ratios) > 1 + Number(values.percent) / 100) costlier++
   }
   return costlier
 }
 
-/**
- * Measures one load on both brokers. Returns a list for each broker: its CPU time per request in
- * microseconds, in each round.
- */
+/** Measures one load on both brokers, and adds the rounds to `samples`. */
 async function alternate(
   { name, mode, shape }: Loads[number],
   brokers: readonly Side[],
   folder: string,
-): Promise<number[][]> {
+  samples: Samples,
+): Promise<void> {
   const topic = name
   const partitions = shape.partitions ?? 1
   for (const broker of brokers) {
@@ -151,7 +161,6 @@ async function alternate(
     // Warms up the broker, so that V8 has compiled the code before the first measurement.
     for (let slice = 0; slice < 3; slice++) await broker.run(mode, { ...shape, topic, seconds: 3 })
   }
-  const samples: number[][] = brokers.map(() => [])
   for (let round = 0; round < Number(values.rounds); round++) {
     const order = round % 2 === 0 ? [0, 1] : [1, 0]
     for (const index of order) {
@@ -161,7 +170,6 @@ async function alternate(
       )
     }
   }
-  return samples
 }
 
 if (values.help) console.log(usage)
