@@ -141,7 +141,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     this.#cleanedTo = state.cleanedTo
     this.#hasFolder = state.hasFolder
     this.#durable = {
-      segment: this.active?.baseOffset ?? 0,
+      segment: this.active?.baseOffset ?? state.endOffset, // the first append creates this segment
       position: this.active?.sizeBytes ?? 0,
       endOffset: state.endOffset,
     }

@@ -233,7 +233,7 @@ class Recovery {
   #committedPlace(): Place {
     const active = this.#segments.at(-1)
     const end = {
-      segment: active?.baseOffset ?? 0,
+      segment: active?.baseOffset ?? this.#endOffset,
       position: active?.sizeBytes ?? 0,
       endOffset: this.#endOffset,
     }
