@@ -57,6 +57,7 @@ export class FlippedBits {
     const { broker } = node
     const offset = log.startOffset + this.#random.below(this.#sharedEnd(log) - log.startOffset)
     // After the checkpoint, a start would have to give up the replica, and two lost ones stop a partition.
+    log.markDirty() // a checkpoint skips a log of which only the committed end has moved
     await directoryOf(node, log).checkpoint()
     await log.writeOut()
     const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)!
