@@ -64,6 +64,7 @@ test('every part of the kafkajs API is used or listed', () => {
     entry.endsWith('*') ? name.startsWith(entry.slice(0, -1)) : name === entry
   const entries = Object.keys(leftOut)
   expect(untouched.filter(name => !entries.some(entry => isMeant(name, entry)))).toEqual([])
-  const idle = entries.filter(entry => !untouched.some(name => isMeant(name, entry)))
+  // It depends on the timing whether kafkajs creates an inner error.
+  const idle = entries.filter(one => leftOut[one] !== inner && !untouched.some(name => isMeant(name, one)))
   expect(idle, 'listed as unused, but used').toEqual([])
 })
