@@ -193,10 +193,18 @@ export class TransactionalClient {
       v3AndBelowProducerEpoch: this.#producer.producerEpoch,
       v3AndBelowTopics: [{ name: topic, partitions: [partition] }],
     }
-    await this.#ask(AddPartitionsToTxn, request, 3, ({ resultsByTopicV3AndBelow: results }) => {
-      return results[0]!.resultsByPartition[0]!.partitionErrorCode
-    })
-    this.#added.add(key)
+    const pauses = this.#client.pauses()
+    for (;;) {
+      try {
+        await this.#ask(AddPartitionsToTxn, request, 3, ({ resultsByTopicV3AndBelow: results }) => {
+          return results[0]!.resultsByPartition[0]!.partitionErrorCode
+        })
+        this.#added.add(key)
+        return
+      } catch (error) {
+        if (!passing.has((error as KafkaError).error) || !(await pauses.next())) throw error
+      }
+    }
   }
 
   /** Sends a request to the coordinator of the transactional id until it succeeds. */
