@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { append, openOneLog } from '../../../test/support/one-log.ts'
 import { DeadDiskError } from '../../base/memory-disk.ts'
 import type { HardState } from '../log/replica-checkpoint.ts'
+import { emptyJournal } from './offline-directory.ts'
 
 const VOTERS = { version: 3, members: ['1.0', '2.0', '3.1'], learners: [] }
 
@@ -81,4 +82,22 @@ test('a replica without records keeps its vote while the metadata does not know 
   await one.directory.checkpoint()
   const again = await openOneLog({}, { disk: one.disk.crash(), followsOthers: true })
   expect(again.directory.hardStateOf(other)).toMatchObject(state)
+})
+
+test('an offline tool does not revive a removed replica, whose folder name a newer topic has', async () => {
+  const one = await openOneLog()
+  const [old, next] = [8, 9].map(byte => ({ topicId: Buffer.alloc(16, byte), partition: 0, incarnation: 0 }))
+  await one.directory.openLog(old!, 'other', one.log.settings)
+  await one.directory.removeLog(old!)
+  const log = await one.directory.openLog(next!, 'other', one.log.settings)
+  await one.directory.beginTerm(log)
+  await append({ ...one, log }, [{ key: 'a', value: '1' }])
+  await log.sync()
+  const disk = one.disk.crash()
+  const identity = { clusterId: 'c', nodeId: 1, directoryId: one.directory.directoryId }
+  expect(await emptyJournal({ disk, clock: one.clock, root: '/data', identity })).toEqual([])
+  expect((await disk.list('/data')).filter(name => name.startsWith('other'))).toEqual(['other-0'])
+  const again = await openOneLog({}, { disk, followsOthers: true })
+  expect(again.directory.holds(old!)).toBe(false)
+  expect(again.directory.findLog(next!)?.endOffset).toBe(1)
 })

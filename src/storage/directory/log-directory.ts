@@ -275,9 +275,9 @@ export class LogDirectory {
     return this.#catalogue
   }
 
-  /** All replicas in the catalogue, whether or not their logs are open. */
+  /** The replicas in the catalogue that are not being removed, whether or not their logs are open. */
   get replicas(): Iterable<ReplicaCheckpoint> {
-    return this.#catalogue.replicas
+    return [...this.#catalogue.replicas].filter(one => !this.#catalogue.isRemoved(one))
   }
 
   /** Offset of the newest metadata record that this directory has followed; see `Catalogue`. */
