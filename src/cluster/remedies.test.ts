@@ -12,7 +12,6 @@ import { backUpHost, recoverPartitions } from '../../test/support/simulated-rest
 import { type Disk, readWhole, replaceFile } from '../base/disk.ts'
 import { AlterPartitionReassignments } from '../protocol/messages/alter-partition-reassignments.ts'
 import { buildBatch } from '../protocol/record.ts'
-import { repairPartition } from '../storage/directory/repair.ts'
 import { repairCopy } from '../storage/directory/restore-copy.ts'
 
 const META = '/data/meta.properties'
@@ -150,35 +149,25 @@ describe('a replica whose producers are in no file', () => {
     )
   }
 
-  test.each(['the files are restored from a copy', 'repair runs without a cut'])(
-    'is served again after %s',
-    way =>
-      forgetWhileAnotherLags(
-        async world => {
-          const names = (await folderOf(world).disk.list('/data/p-0')).filter(name =>
-            /\.snapshot$|^base$/.test(name),
-          )
-          const paths = names.map(name => `/data/p-0/${name}`)
-          const saved = takeSnapshot(world.host(2))
-          remove(world, ...paths)
-          await world.start(1, 2)
-          await world.whenLogged(/Restore the file from a copy, or run `loggerhead repair` without --cut-at/)
-          await world.stop(1, 2)
-          const folder = folderOf(world)
-          if (way.startsWith('repair')) await repairPartition({ ...folder, folder: 'p-0', cutAt: undefined })
-          else for (const path of paths) await replaceFile(folder.disk, path, await readWhole(saved, path))
+  test('is replaced without an operator', () =>
+    forgetWhileAnotherLags(
+      async world => {
+        const names = await folderOf(world).disk.list('/data/p-0')
+        remove(
+          world,
+          ...names.filter(name => /\.snapshot$|^base$/.test(name)).map(name => `/data/p-0/${name}`),
+        )
+      },
+      {
+        prepare,
+        settings: {
+          'log.segment.bytes': 1 << 20,
+          'log.retention.bytes': 1 << 20,
+          'log.retention.ms': -1,
+          'log.retention.check.interval.ms': 1_000,
         },
-        {
-          prepare,
-          settings: {
-            'log.segment.bytes': 1 << 20,
-            'log.retention.bytes': 1 << 20,
-            'log.retention.ms': -1,
-            'log.retention.check.interval.ms': 1_000,
-          },
-        },
-      ),
-  )
+      },
+    ))
 })
 
 describe('a folder that was left out of log.dirs', () => {

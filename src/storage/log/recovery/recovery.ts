@@ -347,7 +347,15 @@ class Recovery {
     const { checkpoint, isCatalogued } = this.#input
     const { snapshotOffset } = checkpoint
     if (!isCatalogued || snapshotOffset < 0) return this.#producers.load([], from.endOffset)
-    const producers = await readProducers(this.#environment, this.#durable, checkpoint)
+    const producers = await readProducers(this.#environment, this.#durable, checkpoint).catch(error => {
+      // A refused replica waits for an operator. A damaged one is replaced by the others.
+      if (!(error instanceof LogRefusedError) || this.#input.isAlone) throw error
+      throw new CorruptionError(
+        error.file,
+        0,
+        'it is damaged or missing, and cannot be restored from the log',
+      )
+    })
     this.#producers.load(producers, from.endOffset)
   }
 
