@@ -22,11 +22,36 @@ export const CLIENT_HOST = 'client host'
 /** Returns what a client has sent along with a call, which gRPC calls metadata. Names are in lower case. */
 export type RpcHeaders = (name: string) => string | undefined
 
+/** A response that is made part by part, while the client reads it. */
+export interface StreamedBytes {
+  /** Resolves with the length of the response. Called once, before `parts`. It may keep a megabyte. */
+  measure(): Promise<number>
+  /** Yields the bytes. A part has up to about 2 MB, and may be empty. */
+  parts(): AsyncIterable<Buffer>
+  /** Frees what the response holds. The server calls it in any case, and at once if the client has gone. */
+  release(): void
+}
+
+export type RpcMessage = Buffer | StreamedBytes
+
+/** Returns a whole response, for a caller in this process. */
+export async function bytesOf(message: RpcMessage): Promise<Buffer> {
+  if (Buffer.isBuffer(message)) return message
+  try {
+    const length = await message.measure()
+    const parts: Buffer[] = []
+    for await (const part of message.parts()) parts.push(part)
+    return Buffer.concat(parts, length)
+  } finally {
+    message.release()
+  }
+}
+
 export interface RpcStream {
   readonly headers: RpcHeaders
   readonly requests: AsyncIterable<Buffer>
   /** Sends a response. Resolves when the client is ready for more. */
-  send(response: Buffer): Promise<void>
+  send(response: RpcMessage): Promise<void>
   /** Aborted when the client has gone or has cancelled the call. */
   readonly signal: AbortSignal
 }
@@ -41,7 +66,7 @@ export interface RpcCaller {
 
 /** A procedure has either one request and one response, or a stream of both. */
 export type RpcMethod =
-  | { readonly unary: (request: Buffer, headers: RpcHeaders, caller?: RpcCaller) => Promise<Buffer> }
+  | { readonly unary: (request: Buffer, headers: RpcHeaders, caller?: RpcCaller) => Promise<RpcMessage> }
   | { readonly stream: (stream: RpcStream) => Promise<void> }
 
 /** The procedures by path, such as `/etcdserverpb.KV/Range`. */

@@ -6,9 +6,11 @@
  *
  * Others compete for a counter. Each change must find the number that the one before it has written.
  */
+
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { RpcHeaders } from '../../src/base/rpc.ts'
+import { bytesOf } from '../../src/base/rpc.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import type { KvError } from '../../src/kv/errors.ts'
 import {
@@ -243,7 +245,7 @@ export class StoreClients {
     const answered = async () => {
       const method = (await broker.context.store.services()).get(`/etcdserverpb.${name}`)!
       if (!('unary' in method)) throw new Error(`${name} has a stream`)
-      return decodeMessage(response, await method.unary(encodeMessage(request, body), headers))
+      return decodeMessage(response, await bytesOf(await method.unary(encodeMessage(request, body), headers)))
     }
     // A broker that dies never answers.
     const silence = pause(this.#nodes.clock, PATIENCE_MS).then(() => undefined)

@@ -1,9 +1,10 @@
 /** Starts brokers with a key-value store, and sends requests to it as a client of etcd does. */
+
 import { afterEach } from 'vitest'
 import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
-import type { RpcStream } from '../../src/base/rpc.ts'
+import { bytesOf, type RpcStream } from '../../src/base/rpc.ts'
 import { type Broker, startBroker } from '../../src/broker/broker.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
@@ -65,7 +66,10 @@ export class StoreBroker {
   ): Promise<DecodedMessage<Response>> {
     const method = (await this.broker.context.store.services()).get(`/etcdserverpb.${path}`)!
     if (!('unary' in method)) throw new Error(`${path} has a stream`)
-    return decodeMessage(response, await method.unary(encodeMessage(request, body), () => undefined))
+    return decodeMessage(
+      response,
+      await bytesOf(await method.unary(encodeMessage(request, body), () => undefined)),
+    )
   }
 
   async put(key: string, value = ''): Promise<void> {
@@ -136,7 +140,7 @@ class WatchStream {
     void serve({
       headers: () => undefined,
       requests: this.#requests.readable,
-      send: response => writer.write(response),
+      send: async response => writer.write(await bytesOf(response)),
       signal: this.#ended.signal,
     })
   }

@@ -8,6 +8,7 @@ import type { Clock, Timer } from '../clock.ts'
 import type { Connection } from '../network.ts'
 import { Queue } from '../queue.ts'
 import {
+  bytesOf,
   CERTIFICATE_SUBJECT,
   CLIENT_HOST,
   type RpcCaller,
@@ -119,7 +120,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   async #serveUnary({ unary }: Extract<RpcMethod, { unary: unknown }>): Promise<void> {
     if (this.#requests.length !== 1) this.#refuseCount()
     const response = await unary(this.#requests.shift()!, name => this.#header(name), this)
-    this.#send(response)
+    this.#send(Buffer.isBuffer(response) ? response : await bytesOf(response))
     this.#finish(RESPONSE_END)
   }
 
@@ -139,8 +140,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     await serve({
       headers: name => this.#header(name),
       requests: this.#readRequests(),
-      send: response => {
-        this.#send(response)
+      send: async response => {
+        this.#send(Buffer.isBuffer(response) ? response : await bytesOf(response))
         return stream.whenReady()
       },
       signal: this.#gone.signal,

@@ -4,6 +4,7 @@ import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
 import { pause } from '../../base/clock.ts'
 import type { RpcHeaders } from '../../base/rpc.ts'
+import { bytesOf } from '../../base/rpc.ts'
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { Restore } from '../../kv/restore.ts'
 import {
@@ -26,7 +27,7 @@ async function ask<Request extends ProtobufFields, Response extends ProtobufFiel
   const services = await cluster.brokers.get(nodeId)!.context.store.services()
   const method = services.get(`/etcdserverpb.KV/${name}`)!
   if (!('unary' in method)) throw new Error(`${name} has a stream`)
-  return decodeMessage(response, await method.unary(encodeMessage(request, body), headers))
+  return decodeMessage(response, await bytesOf(await method.unary(encodeMessage(request, body), headers)))
 }
 
 const put = (cluster: SimulatedCluster, nodeId: number, key: string, value: string) =>

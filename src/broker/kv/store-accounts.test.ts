@@ -3,6 +3,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
+import { bytesOf } from '../../base/rpc.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { Metadata } from '../../cluster/metadata.ts'
 import { RangeRequest, RangeResponse } from '../../kv/messages.ts'
@@ -36,7 +37,7 @@ async function ask<Request extends ProtobufFields, Response extends ProtobufFiel
   const method = services.get(`/etcdserverpb.${name}`)!
   if (!('unary' in method)) throw new Error(`${name} has a stream`)
   const headers = (header: string) => (header === 'token' ? token : undefined)
-  return decodeMessage(response, await method.unary(encodeMessage(request, body), headers))
+  return decodeMessage(response, await bytesOf(await method.unary(encodeMessage(request, body), headers)))
 }
 
 test('users and roles are the same on all brokers, and a login on one is valid on the others', () =>

@@ -10,6 +10,7 @@ import {
   encodeMessage,
   type ProtobufFields,
 } from '../../protocol/protobuf/protobuf-message.ts'
+import { type AnyMessage, encodeStreamed, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 
 /** The messages of a call that can have several requests, or several responses. */
 export interface MessageStream<
@@ -19,7 +20,7 @@ export interface MessageStream<
   readonly headers: RpcHeaders
   readonly requests: AsyncIterable<DecodedMessage<Request>>
   /** Sends a response. Resolves when the client is ready for more. */
-  send(response: EncodableMessage<Response>): Promise<void>
+  send(response: AnyMessage<Response>): Promise<void>
   /** Aborted when the client has gone or has cancelled the call. */
   readonly signal: AbortSignal
 }
@@ -28,7 +29,7 @@ type Serve<Request extends ProtobufFields, Response extends ProtobufFields> = (
   request: DecodedMessage<Request>,
   headers: RpcHeaders,
   caller?: RpcCaller,
-) => Promise<EncodableMessage<Response>>
+) => Promise<AnyMessage<Response>>
 
 interface Schemas {
   readonly request: ProtobufFields
@@ -104,11 +105,12 @@ export function rpcMethodOf(method: EtcdMethod): RpcMethod {
   const { request: requestFields, response: responseFields } = method
   if ('unary' in method) {
     return {
-      unary: async (request, headers, caller) =>
-        encodeMessage(
-          responseFields,
-          await method.unary(decodeMessage(requestFields, request), headers, caller),
-        ),
+      unary: async (request, headers, caller) => {
+        const response = await method.unary(decodeMessage(requestFields, request), headers, caller)
+        return response instanceof StreamedMessage
+          ? encodeStreamed(responseFields, response)
+          : encodeMessage(responseFields, response)
+      },
     }
   }
   if ('wait' in method) {
@@ -123,7 +125,8 @@ export function rpcMethodOf(method: EtcdMethod): RpcMethod {
   }
   // Many watchers get the same response, which is encoded only once.
   const encodings = new WeakMap<object, Buffer>()
-  const encode = (response: EncodableMessage<ProtobufFields>) => {
+  const encode = (response: AnyMessage<ProtobufFields>) => {
+    if (response instanceof StreamedMessage) return encodeStreamed(responseFields, response)
     const known = encodings.get(response)
     if (known) return known
     const encoded = encodeMessage(responseFields, response)

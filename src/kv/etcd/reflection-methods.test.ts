@@ -28,7 +28,7 @@ async function answerTo(version: string, field: number, text: string) {
     requests: (async function* () {
       yield request
     })(),
-    send: async answer => void answers.push(answer),
+    send: async answer => void answers.push(answer as Buffer),
     signal: new AbortController().signal,
   })
   return answers[0]!

@@ -24,7 +24,7 @@ async function callSnapshot(send: (response: Response) => Promise<void>, signal:
   const requests = (async function* () {
     yield {}
   })()
-  await Snapshot.stream({ headers: () => undefined, requests, send, signal })
+  await Snapshot.stream({ headers: () => undefined, requests, send: part => send(part as Response), signal })
   expect(machine.engine.stats().openSnapshots).toBe(0)
 }
 

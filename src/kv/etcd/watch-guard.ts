@@ -21,7 +21,11 @@ const FIRST_KEY = Buffer.of(0)
 /** Returns a stream without the requests and events that its client has no right to. */
 export function guardWatches(stream: Stream, gate: Gate, node: StoreNode): Stream {
   const guard = new WatchGuard(stream, gate, node)
-  return { ...stream, requests: guard.readRequests(), send: response => guard.send(response) }
+  return {
+    ...stream,
+    requests: guard.readRequests(),
+    send: response => guard.send(response as WatchResponse),
+  }
 }
 
 /** A watch with the rights of the client that has created it. */

@@ -6,6 +6,8 @@
 import type { WebAnswer, WebRequest, WritePart } from '../../base/web.ts'
 import { messageFromJson, messageToJson } from '../../protocol/protobuf/json-message.ts'
 import { JsonError, JsonParser } from '../../protocol/protobuf/json-parser.ts'
+import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
+import { type AnyMessage, StreamedMessage, streamJson } from '../../protocol/protobuf/streamed-message.ts'
 import { KvError, Status } from '../errors.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from '../etcd/method.ts'
 import { failureOf, httpStatusOf, json } from './answers.ts'
@@ -83,6 +85,8 @@ const streams: ReadonlySet<string> = new Set(['Watch', 'LeaseKeepAlive', 'Snapsh
 /** Maximum size of their bodies, which may stay in memory for days. The server does not count them. */
 const STREAM_BODY_BYTES_MAX = 128 << 10
 
+const JSON_TYPE = { 'content-type': 'application/json' }
+
 const routes: ReadonlyMap<string, { readonly service: string; readonly name: string }> = new Map(
   Object.entries(services).flatMap(([service, paths]) =>
     Object.entries(paths).map(([path, name]) => [`/v3/${path}`, { service, name }] as const),
@@ -117,10 +121,38 @@ export async function answerGateway(
     const response = await ('wait' in method
       ? method.wait(message, request.signal, request.header)
       : method.unary(message, request.header, callerOf(request)))
-    return json(200, messageToJson(method.response, response))
+    return answerWith(method.response, response, request.signal)
   } catch (error) {
     const failure = failureOf(error)
     return json(httpStatusOf(failure.code), failure)
+  }
+}
+
+function answerWith(
+  fields: ProtobufFields,
+  response: AnyMessage<ProtobufFields>,
+  gone: AbortSignal,
+): WebAnswer {
+  if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
+  // The server does not ask for the body if the client has gone.
+  if (gone.aborted) response.release()
+  gone.addEventListener('abort', () => response.release(), { once: true })
+  return { status: 200, headers: JSON_TYPE, body: write => writeStreamed(fields, response, write, gone) }
+}
+
+async function writeStreamed(
+  fields: ProtobufFields,
+  response: StreamedMessage,
+  write: WritePart,
+  gone: AbortSignal,
+): Promise<void> {
+  try {
+    for await (const text of streamJson(fields, response)) {
+      if (gone.aborted) return
+      await write(text)
+    }
+  } finally {
+    response.release()
   }
 }
 
@@ -143,12 +175,12 @@ async function answerStream(
   for (const _ of messagesOf(method, text));
   const serve = (send: MessageStream['send']) =>
     method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
-  if (hasManyAnswers) return answerInLines(method, serve)
+  if (hasManyAnswers) return answerInLines(method, serve, signal)
   let answer: Parameters<MessageStream['send']>[0] = {}
   await serve(async response => {
     answer = response
   })
-  return json(200, messageToJson(method.response, answer))
+  return answerWith(method.response, answer, signal)
 }
 
 function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof messageFromJson>> {
@@ -164,13 +196,18 @@ async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
 async function answerInLines(
   method: Streaming,
   serve: (send: MessageStream['send']) => Promise<void>,
+  gone: AbortSignal,
 ): Promise<WebAnswer> {
   const writer = Promise.withResolvers<WritePart>()
   const started = Promise.withResolvers<void>()
   const served = serve(async response => {
     started.resolve()
     const write = await writer.promise
-    await write(`${JSON.stringify({ result: messageToJson(method.response, response) })}\n`)
+    if (!(response instanceof StreamedMessage))
+      return write(`${JSON.stringify({ result: messageToJson(method.response, response) })}\n`)
+    await write('{"result":')
+    await writeStreamed(method.response, response, write, gone)
+    await write('}\n')
   })
   try {
     await Promise.race([started.promise, served])
@@ -180,7 +217,7 @@ async function answerInLines(
   }
   return {
     status: 200,
-    headers: { 'content-type': 'application/json' },
+    headers: JSON_TYPE,
     body: async write => {
       writer.resolve(write)
       await served.catch(error => write(`${JSON.stringify({ error: failureOf(error) })}\n`))

@@ -197,6 +197,14 @@ export function encodeMessage<F extends ProtobufFields>(fields: F, value: Encoda
   return writer.finish()
 }
 
+/** Returns what precedes a nested message of some length in a field: the tag and the length. */
+export function bytesHeadOf({ number }: ProtobufField, length: number): Buffer {
+  const writer = new ProtobufWriter()
+  writer.integer(length)
+  writer.integer(number * 8 + WireType.BYTES)
+  return writer.finish()
+}
+
 function write(
   fields: ProtobufFields,
   value: Readonly<Record<string, unknown>>,
