@@ -6,6 +6,7 @@
  * the end of a session, therefore costs nothing.
  */
 import type { Clock, Timer } from '../base/clock.ts'
+import { Heap } from '../base/heap.ts'
 
 /**
  * An object with a deadline. `wakeAt` may increase at any time. If `wakeAt` decreases, `Deadlines.watch` must
@@ -17,10 +18,17 @@ export interface Sleeper {
   wake(): void
 }
 
+interface Entry {
+  readonly at: number
+  readonly sleeper: Sleeper
+}
+
+const byTime = (a: Entry, b: Entry) => a.at - b.at
+
 /** A set of watched deadlines. */
 export class Deadlines {
   readonly #clock: Clock
-  #heap: { at: number; sleeper: Sleeper }[] = []
+  #heap = new Heap(byTime)
   /**
    * For each watched object, the time of its valid heap entry. The heap may also have outdated entries of the
    * object, which are ignored.
@@ -36,7 +44,7 @@ export class Deadlines {
 
   /** Number of entries in the heap, including outdated ones. */
   get size(): number {
-    return this.#heap.length
+    return this.#heap.size
   }
 
   watch(sleeper: Sleeper): void {
@@ -47,24 +55,24 @@ export class Deadlines {
 
   forget(sleeper: Sleeper): void {
     this.#placedAt.delete(sleeper)
-    if (this.#heap.length > 2 * this.#placedAt.size + OUTDATED_MAX) this.#sweep()
+    if (this.#heap.size > 2 * this.#placedAt.size + OUTDATED_MAX) this.#sweep()
   }
 
   close(): void {
     this.#timer?.cancel()
     this.#timer = null
-    this.#heap.length = 0
+    this.#heap = new Heap(byTime)
     this.#placedAt.clear()
   }
 
   /** Removes the outdated entries. They would keep forgotten objects in memory until their old deadlines. */
   #sweep(): void {
     const valid = Array.from(this.#placedAt, ([sleeper, at]) => ({ at, sleeper }))
-    this.#heap = valid.sort((a, b) => a.at - b.at) // a sorted array is a heap
+    this.#heap = new Heap(byTime, valid.sort(byTime))
   }
 
   #arm(): void {
-    const first = this.#heap[0]?.at ?? Number.POSITIVE_INFINITY
+    const first = this.#heap.first?.at ?? Number.POSITIVE_INFINITY
     if (this.#timer !== null && this.#timerAt <= first) return
     this.#timer?.cancel()
     this.#timer = null
@@ -90,8 +98,8 @@ export class Deadlines {
     }
     this.#isGranted = false
     const due: Sleeper[] = []
-    while (this.#heap.length > 0 && this.#heap[0]!.at <= now) {
-      const { at, sleeper } = this.#take()
+    while (this.#heap.size > 0 && this.#heap.first!.at <= now) {
+      const { at, sleeper } = this.#heap.pop()!
       if (this.#placedAt.get(sleeper) !== at) continue
       this.#placedAt.delete(sleeper)
       due.push(sleeper)
@@ -102,36 +110,9 @@ export class Deadlines {
   }
 
   #place(sleeper: Sleeper): void {
-    const heap = this.#heap
     const at = sleeper.wakeAt
     this.#placedAt.set(sleeper, at)
-    let index = heap.length
-    heap.push({ at, sleeper })
-    while (index > 0) {
-      const parent = (index - 1) >> 1
-      if (heap[parent]!.at <= at) break
-      heap[index] = heap[parent]!
-      index = parent
-    }
-    heap[index] = { at, sleeper }
-  }
-
-  #take(): { at: number; sleeper: Sleeper } {
-    const heap = this.#heap
-    const first = heap[0]!
-    const moved = heap.pop()!
-    if (heap.length === 0) return first
-    let index = 0
-    for (;;) {
-      let child = 2 * index + 1
-      if (child >= heap.length) break
-      if (child + 1 < heap.length && heap[child + 1]!.at < heap[child]!.at) child++
-      if (heap[child]!.at >= moved.at) break
-      heap[index] = heap[child]!
-      index = child
-    }
-    heap[index] = moved
-    return first
+    this.#heap.push({ at, sleeper })
   }
 }
 
