@@ -25,30 +25,52 @@ export async function inLanes<T>(
   if (failures.length > 0) throw failures[0]
 }
 
-/** Limits the number of tasks that run at the same time. Further tasks wait in order of arrival. */
+/**
+ * A semaphore: limits the number of tasks that run at the same time. Further tasks wait in order of arrival.
+ * A task may take several lanes, for example one for each byte.
+ */
 export class Lanes {
   readonly #count: number
-  #free: number
-  readonly #waiting = new Queue<() => void>()
+  #taken = 0
+  readonly #waiting = new Queue<{ readonly lanes: number; readonly resolve: () => void }>()
 
   constructor(lanes: number) {
     this.#count = lanes
-    this.#free = lanes
   }
 
   get isBusy(): boolean {
-    return this.#free < this.#count
+    return this.#taken > 0
   }
 
   async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free > 0) this.#free--
-    else await new Promise<void>(resolve => this.#waiting.push(resolve))
+    const waiting = this.enter()
+    if (waiting) await waiting
     try {
       return await work()
     } finally {
-      const next = this.#waiting.shift()
-      if (next) next()
-      else this.#free++
+      this.leave()
     }
+  }
+
+  /** Takes lanes. Returns a promise if they are not free yet. The caller must call `leave` afterwards. */
+  enter(lanes = 1): Promise<void> | undefined {
+    if (this.#waiting.length > 0 || !this.#hasRoomFor(lanes))
+      return new Promise(resolve => this.#waiting.push({ lanes, resolve }))
+    this.#taken += lanes
+    return undefined
+  }
+
+  leave(lanes = 1): void {
+    this.#taken -= lanes
+    while (this.#waiting.length > 0 && this.#hasRoomFor(this.#waiting.peek()!.lanes)) {
+      const next = this.#waiting.shift()!
+      this.#taken += next.lanes
+      next.resolve()
+    }
+  }
+
+  /** A task that needs more lanes than there are runs alone. */
+  #hasRoomFor(lanes: number): boolean {
+    return this.#taken === 0 || this.#taken + lanes <= this.#count
   }
 }
