@@ -43,6 +43,8 @@ export const FeatureLevel = {
   CONSISTENT_CUT: 6,
   /** The guard of a compacted segment has its end offset. */
   GUARD_END_OFFSET: 7,
+  /** A transaction of the key-value store is written in parts, and its large reads are deferred. */
+  LARGE_KV_TRANSACTIONS: 8,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -54,10 +56,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   5: 'transactions',
   6: 'replicas repair themselves, and brokers refuse late requests and folders of other clusters',
   7: 'brokers notice a segment that is missing after a compacted one',
+  8: 'transactions of the key-value store can read and delete any number of keys, in little memory',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 7
+export const NEWEST_LEVEL = 8
 
 /** The levels that a build supports. */
 export interface LevelRange {

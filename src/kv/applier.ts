@@ -26,8 +26,6 @@ export interface ApplierOptions {
 
 /** Time until the next attempt if the disk was full, or if the log could not be read. */
 const RETRY_MS = 200
-/** Number of changes from which on they are written, even if the part of the log has more commands. */
-const TOGETHER = 1_000
 /** Time after which the broker serves others before more is applied. */
 const SLICE_MS = 10
 
@@ -155,7 +153,8 @@ export class Applier {
         applied.push([command, outcome, logged])
         const resting = this.#rest()
         if (resting) await resting
-        if (machine.waitingCount < TOGETHER) continue
+        // Deferred reads need the store as it is now.
+        if (!machine.isBatchFull && outcome.reads.length === 0) continue
         await machine.flush()
         report()
       }

@@ -225,6 +225,7 @@ test('a checkpoint is passed over if the log lacks a command that came after its
     if (++reads > 100) throw new Error('this has no end')
     return read(from)
   }
+  log.isLeading = false // or the new replica would write a checkpoint, too
   const other = await openReplica(clock, log)
   expect(await entriesOf(other.engine)).toEqual(await entriesOf(leader.engine))
 })

@@ -13,7 +13,7 @@
  */
 import {
   bytes,
-  decodeMessage,
+  decodeStored,
   encodeMessage,
   message,
   repeated,
@@ -99,7 +99,7 @@ export class Restoration {
       this.#nextPart = 0
     }
     if (!this.#id?.equals(id) || number !== this.#nextPart) return false
-    const loaded = decodeMessage(Entries, entries).entries
+    const loaded = decodeStored(Entries, entries).entries
     await this.#machine.engine.write(loaded.map(entry => ({ type: 'put', ...entry })))
     this.#nextPart++ // not earlier: if the disk was full, the part comes again
     // After a crash, a leader may write a checkpoint of a state that is between an earlier checkpoint and

@@ -2,13 +2,15 @@
  * The commands in the log of the store. One record has one command, and the record's key names its origin.
  *
  * Every replica applies the same commands in the same order. So a command contains everything that could
- * differ between replicas, such as the id of a new lease.
+ * differ between replicas, such as the id of a new lease, and the feature level whose rules it follows. A
+ * replica that does not know a command must stop: if it skipped the command, it would differ from the others.
  */
+import { NEWEST_LEVEL } from '../cluster/feature-level.ts'
 import {
   bool,
   bytes,
   type DecodedMessage,
-  decodeMessage,
+  decodeKnown,
   type EncodableMessage,
   encoded,
   encodeMessage,
@@ -16,6 +18,7 @@ import {
   int64,
   message,
 } from '../protocol/protobuf/protobuf-message.ts'
+import { DecodeError } from '../protocol/reader.ts'
 import { TxnRequest } from './messages.ts'
 import { Restore } from './restore.ts'
 import { Session } from './sessions.ts'
@@ -47,7 +50,7 @@ export type Alarm = DecodedMessage<typeof Alarm>
 const AlarmChange = { ...Alarm, isRaised: bool(4) }
 export type AlarmChange = DecodedMessage<typeof AlarmChange>
 
-/** A command has one of these fields. A transaction may also have a session. */
+/** A command has one of these fields. A transaction may also have a session and a level. */
 const Command = {
   txn: message(1, TxnRequest),
   /** Grants a lease. `ttl` is in seconds. */
@@ -59,6 +62,10 @@ const Command = {
   session: message(5, Session),
   checkpoint: message(6, CheckpointPart),
   alarm: message(7, AlarmChange),
+  /**
+   * The last feature level that has changed the rules of transactions, if the cluster has it; otherwise 0.
+   */
+  level: int64(8),
   /** Adds a part of a snapshot. */
   restore: message(20, Restore),
 }
@@ -69,6 +76,14 @@ export function encodeCommand(command: NewCommand): Buffer {
   return encodeMessage(Command, command)
 }
 
+/** Throws if this build does not know the command. */
 export function decodeCommand(bytes: Buffer): Command {
-  return decodeMessage(Command, bytes)
+  try {
+    const command = decodeKnown(Command, bytes)
+    if (command.level <= NEWEST_LEVEL) return command
+    throw new DecodeError('command', `it needs feature level ${command.level}`, 0)
+  } catch (cause) {
+    const remedy = 'start the version of Loggerhead that the other brokers have, or a newer one'
+    throw new Error(`its log has a command that this version does not know (${cause}); ${remedy}`, { cause })
+  }
 }

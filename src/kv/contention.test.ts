@@ -79,7 +79,13 @@ test('a transaction waits only if it competes for a contended key', async () => 
   }
   const compare = [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: 1 })]
   const put = completeMessage(RequestOp, { put: completeMessage(PutRequest, { key }) })
-  const failed = Promise.resolve({ revision: 1, events: [], firstChange: 0, txn: { succeeded: false } })
+  const failed = Promise.resolve({
+    revision: 1,
+    events: [],
+    reads: [],
+    firstChange: 0,
+    txn: { succeeded: false },
+  })
   for (let failures = 0; failures < 5; failures++) await run('failure', { compare, success: [put] }, failed)
   proposed.length = 0
   const never = new Promise<never>(() => {})

@@ -2,7 +2,7 @@
  * Estimates how much a command adds to the store. What adds nothing is allowed when the store is full, so
  * that its users can make room.
  */
-import { decodeMessage } from '../protocol/protobuf/protobuf-message.ts'
+import { decodeStored } from '../protocol/protobuf/protobuf-message.ts'
 import type { NewCommand } from './command.ts'
 import { TxnRequest } from './messages.ts'
 
@@ -17,6 +17,15 @@ type Operations = NonNullable<Txn['success']>
 export function costOf({ txn, grant }: NewCommand): number {
   if (grant) return LEASE_COST
   return txn ? costOfTxn(txn) : 0
+}
+
+/** Returns the number of puts in a command that may copy a value. `costOf` does not know their sizes. */
+export function copiesOf({ txn }: NewCommand): number {
+  const { success = [], failure = [] } = txn ?? {}
+  let copies = 0
+  for (const list of [success, failure])
+    for (const { put, txn } of list) copies += put?.ignoreValue ? 1 : txn ? copiesOf({ txn: nested(txn) }) : 0
+  return copies
 }
 
 /** Returns whether a command can change no key and no lease, and forgets nothing. */
@@ -44,5 +53,5 @@ function readsOnly({ success = [], failure = [] }: Txn): boolean {
 }
 
 function nested(txn: Uint8Array): TxnRequest {
-  return decodeMessage(TxnRequest, Buffer.from(txn.buffer, txn.byteOffset, txn.length))
+  return decodeStored(TxnRequest, Buffer.from(txn.buffer, txn.byteOffset, txn.length))
 }

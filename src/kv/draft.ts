@@ -1,16 +1,19 @@
 /**
- * The changes of one command, before they are written.
+ * The changes of one command, before they are written: its write set.
  *
  * Later operations of a transaction see what earlier ones have changed. All changes have the same revision.
- * They are written together, or not at all if an operation fails.
  *
- * A command that deletes very many keys would need too much memory for that. Its changes are taken from here
- * in parts.
+ * A small command can delete or replace any amount of data. So the machine takes its changes from here in
+ * parts, and a draft remembers only the keys that it has put and the spans that it has deleted.
  */
-import type { Operation } from '../storage/engine.ts'
-import { eventKey, historyKey, isIn, latestKey, leasedKey, type Span } from './keys.ts'
+import { operationBytes } from '../storage/engine/operation-sizes.ts'
+import { BATCH_BYTES_MAX, type Operation } from '../storage/engine.ts'
+import { KvError } from './errors.ts'
+import { eventKey, historyKey, latestKey, leasedKey, nameOf, type Span } from './keys.ts'
+import { mergeByKey } from './merge-by-key.ts'
 import { EventType, type KeyValue } from './messages.ts'
-import { encodeVersion, type Version, type View } from './view.ts'
+import { namesOf, SpanSet } from './span-set.ts'
+import { type ChunkOptions, countOf, encodeVersion, type Version, type View } from './view.ts'
 
 /** A change of one key, as watches see it. */
 export interface KvEvent {
@@ -24,78 +27,75 @@ const NO_VALUE = Buffer.alloc(0)
 const DELETED = Buffer.alloc(0)
 /** A part has about this many changes, */
 const PART_CHANGES = 500
-/** or values of about this size. */
-const PART_BYTES = 1 << 20
+/** or replaces values of about this size. */
+const PART_BYTES = 2 << 20
+/** Room in a batch of the engine for the state of the machine. */
+const STATE_BYTES_MAX = 4 << 10
+
+/** Throws if the engine could not write this many bytes together. */
+export function requireBatchSize(bytes: number): void {
+  if (bytes > BATCH_BYTES_MAX - STATE_BYTES_MAX) throw new KvError('CHANGE_TOO_LARGE')
+}
 
 export class Draft implements View {
   readonly #view: View
   /** Revision of the changes. */
   readonly revision: number
   operations: Operation[] = []
+  /** Size of the operations. */
+  bytes = 0
   events: KvEvent[] = []
-  /** Number of changes that were taken before those in `events`. */
+  /** Number of changes that are written already. They come before those in `events`. */
   firstChange: number
-  /** Size of the deleted values in `events`. */
-  #deletedBytes = 0
-  /** The changes that are not in `#found` yet. Most commands have only one, and never look for it. */
-  #changes: { readonly key: Buffer; readonly version: Version | null }[] = []
-  /** The changed keys, as latin1 strings; null if a key was deleted. */
-  #found: Map<string, Version | null> | undefined
+  /** Number of changes so far. An interrupted command begins again at 0, and skips what it has written. */
+  changeCount = 0
+  /** Size of the replaced values in `events`. */
+  #replacedBytes = 0
+  /** The keys that were put, and not deleted since. */
+  readonly #puts = new Map<string, Version>()
+  readonly #deleted = new SpanSet()
 
-  /** `view` shows the state before the command, or before the change with the number `firstChange`. */
-  constructor(view: View, revision: number, firstChange = 0) {
+  /** `view` shows the state before the command. It may also show the parts that are taken from here. */
+  constructor(view: View, revision: number, writtenChanges = 0) {
     this.#view = view
     this.revision = revision
-    this.firstChange = firstChange
-  }
-
-  /** Number of changes so far. */
-  get changeCount(): number {
-    return this.firstChange + this.events.length
+    this.firstChange = writtenChanges
   }
 
   get isEmpty(): boolean {
     return this.changeCount === 0
   }
 
-  /** Whether there are enough deletions for a part. */
+  /** Whether there are enough changes for a part. */
   get hasPart(): boolean {
-    return this.events.length >= PART_CHANGES || this.#deletedBytes >= PART_BYTES
+    return this.events.length >= PART_CHANGES || this.#replacedBytes >= PART_BYTES
   }
 
-  /** Forgets the changes, because they are written. The view must show them from now on. */
+  /** Forgets the changes, because they are written. */
   dropPart(): void {
     this.firstChange = this.changeCount
     this.operations = []
+    this.bytes = 0
     this.events = []
-    this.#deletedBytes = 0
-    this.#changes = []
-    this.#found = undefined
+    this.#replacedBytes = 0
   }
 
   async get(key: Buffer): Promise<Version | undefined> {
     if (this.isEmpty) return this.#view.get(key)
-    const changed = this.#changed.get(nameOf(key))
-    return changed === undefined ? this.#view.get(key) : (changed ?? undefined)
+    const name = nameOf(key)
+    return this.#puts.get(name) ?? (this.#deleted.has(name) ? undefined : this.#view.get(key))
   }
 
-  get #changed(): ReadonlyMap<string, Version | null> {
-    this.#found ??= new Map()
-    for (const { key, version } of this.#changes.splice(0)) this.#found.set(nameOf(key), version)
-    return this.#found
+  scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+    if (this.isEmpty) return this.#view.scan(span, options)
+    const puts = this.#putsIn(span).sort()
+    if (options.reverse) puts.reverse()
+    const versions = puts.map(name => this.#puts.get(name)!)
+    return mergeByKey(this.#unchangedIn(span, options), [versions], options.reverse)
   }
 
-  async *scan(span: Span): AsyncIterable<readonly Version[]> {
-    if (this.isEmpty) {
-      yield* this.#view.scan(span)
-      return
-    }
-    const changed = this.#changed
-    const found: Version[] = []
-    for await (const versions of this.#view.scan(span))
-      found.push(...versions.filter(({ key }) => !changed.has(nameOf(key))))
-    for (const version of changed.values()) if (version && isIn(version.key, span)) found.push(version)
-    yield found.sort((a, b) => a.key.compare(b.key))
+  count(span: Span, max?: number): Promise<number> {
+    return countOf(this.scan(span), max)
   }
 
   /** Puts a key, and returns its previous version. */
@@ -110,47 +110,62 @@ export class Draft implements View {
       lease,
       change: this.changeCount,
     }
-    this.#note(version, EventType.PUT, previous)
-    this.operations.push({ type: 'put', key: latestKey(key), value: encodeVersion(version) })
+    this.#puts.set(nameOf(key), version)
+    if (this.changeCount++ < this.firstChange) return previous
+    this.#note({ type: EventType.PUT, kv: version, prevKv: previous }, version.change)
+    this.#add({ type: 'put', key: latestKey(key), value: encodeVersion(version) })
     if (lease !== 0n && previous?.lease !== lease)
-      this.operations.push({ type: 'put', key: leasedKey(lease, key), value: NO_VALUE })
-    this.#changes.push({ key, version })
-    this.events.push({ type: EventType.PUT, kv: version, prevKv: previous })
+      this.#add({ type: 'put', key: leasedKey(lease, key), value: NO_VALUE })
     return previous
   }
 
-  /** Deletes a key that exists. */
+  /** Deletes a key that exists. Later operations see that after `hide`. */
   delete(previous: Version): void {
     const { key } = previous
     const place = { modRevision: this.revision, change: this.changeCount }
-    this.#deletedBytes += previous.value.length
-    this.#note({ key, ...place, lease: 0n }, EventType.DELETE, previous)
-    this.operations.push(
-      { type: 'delete', key: latestKey(key) },
-      { type: 'put', key: historyKey(key, place), value: DELETED },
-    )
-    this.#changes.push({ key, version: null })
-    const kv = { key, modRevision: this.revision, createRevision: 0, version: 0, value: NO_VALUE, lease: 0n }
-    this.events.push({ type: EventType.DELETE, kv, prevKv: previous })
+    if (this.changeCount++ < this.firstChange) return
+    const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
+    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
+    this.#add({ type: 'delete', key: latestKey(key) })
+    this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
   }
 
-  /** Keeps the previous version for readers of older revisions, and the change for watches. */
-  #note(
-    { key, modRevision, change, lease }: Pick<Version, 'key' | 'modRevision' | 'change' | 'lease'>,
-    type: number,
-    previous: Version | undefined,
-  ): void {
-    const event = Buffer.allocUnsafe(1 + key.length)
-    event[0] = type
-    key.copy(event, 1)
-    this.operations.push({ type: 'put', key: eventKey({ modRevision, change }), value: event })
+  /** Notes that all keys of a span are deleted. */
+  hide(span: Span): void {
+    for (const name of this.#putsIn(span)) this.#puts.delete(name)
+    this.#deleted.add(...namesOf(span))
+  }
+
+  #putsIn(span: Span): string[] {
+    const [from, to] = namesOf(span)
+    return [...this.#puts.keys()].filter(name => name >= from && name < to)
+  }
+
+  async *#unchangedIn(span: Span, options: ChunkOptions): AsyncIterable<readonly Version[]> {
+    const isChanged = (name: string) => this.#puts.has(name) || this.#deleted.has(name)
+    for await (const versions of this.#view.scan(span, options))
+      yield versions.filter(({ key }) => !isChanged(nameOf(key)))
+  }
+
+  /** Keeps the change for watches, and the previous version for readers of older revisions. */
+  #note(event: KvEvent & { readonly prevKv: Version | undefined }, change: number): void {
+    const { type, kv, prevKv: previous } = event
+    const { key, modRevision, lease } = kv
+    this.events.push(event)
+    const value = Buffer.allocUnsafe(1 + key.length)
+    value[0] = type
+    value.set(key, 1)
+    this.#add({ type: 'put', key: eventKey({ modRevision, change }), value })
     if (!previous) return
-    this.operations.push({ type: 'put', key: historyKey(key, previous), value: encodeVersion(previous) })
+    this.#replacedBytes += previous.value.length
+    this.#add({ type: 'put', key: historyKey(key, previous), value: encodeVersion(previous) })
     if (previous.lease !== 0n && previous.lease !== lease)
-      this.operations.push({ type: 'delete', key: leasedKey(previous.lease, key) })
+      this.#add({ type: 'delete', key: leasedKey(previous.lease, key) })
   }
-}
 
-function nameOf(key: Buffer): string {
-  return key.toString('latin1')
+  #add(operation: Operation): void {
+    this.operations.push(operation)
+    this.bytes += operationBytes(operation)
+    requireBatchSize(this.bytes)
+  }
 }

@@ -59,7 +59,7 @@ export class EngineBatch implements EngineReader {
   }
 
   /** Returns what was collected, and begins again. */
-  take(): readonly Operation[] {
+  take(): Operation[] {
     const operations = this.#operations
     this.#operations = []
     this.#values.clear()

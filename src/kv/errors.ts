@@ -39,6 +39,18 @@ const errors = {
     Status.INVALID_ARGUMENT,
     'etcdserver: request is too large: a transaction can delete 10,000 keys besides other operations',
   ],
+  TOO_MANY_COMPARISONS: [
+    Status.INVALID_ARGUMENT,
+    'etcdserver: request is too large: a transaction can compare 1,000,000 keys, or 256 MiB',
+  ],
+  CHANGE_TOO_LARGE: [
+    Status.INVALID_ARGUMENT,
+    'etcdserver: request is too large: it copies or replaces too many large values; change fewer keys at once',
+  ],
+  RESULT_COMPACTED: [
+    Status.OUT_OF_RANGE,
+    'this write was carried out before, but the keys of its response have been compacted since',
+  ],
   NO_SPACE: [Status.RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded'],
   CORRUPT: [Status.DATA_LOSS, 'etcdserver: corrupt cluster'],
   LEASE_NOT_FOUND: [Status.NOT_FOUND, 'etcdserver: requested lease not found'],

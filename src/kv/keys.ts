@@ -54,6 +54,16 @@ export function isIn(key: Buffer, { from, to }: Span): boolean {
   return key.compare(from) >= 0 && (!to || key.compare(to) < 0)
 }
 
+/** Returns the part of a span that a scan reaches after a key. */
+export function restOf(span: Span, key: Buffer, isReverse: boolean): Span {
+  return isReverse ? { from: span.from, to: key } : { ...span, from: Buffer.concat([key, Buffer.of(0)]) }
+}
+
+/** Returns a key as a latin1 string, for maps and comparisons. Such strings have the order of their keys. */
+export function nameOf(key: Buffer): string {
+  return key.toString('latin1')
+}
+
 export function latestKey(key: Buffer): Buffer {
   return prefixed(LATEST, key)
 }
@@ -112,9 +122,20 @@ export function historyOf(key: Buffer, newest: ChangePlace): Required<KeyRange> 
 /** Returns the key and the change in an engine key that `historyKey` has made. */
 export function parseHistoryKey(engineKey: Buffer): { key: Buffer } & ChangePlace {
   const keyEnd = engineKey.length - CHANGE_BYTES - KEY_END.length
-  const bytes = Buffer.from(engineKey.subarray(-CHANGE_BYTES))
-  for (let i = 0; i < bytes.length; i++) bytes[i] = ~bytes[i]!
-  return { key: parseEscaped(engineKey.subarray(1, keyEnd)), ...parseChange(bytes) }
+  return { key: parseEscaped(engineKey.subarray(1, keyEnd)), ...placeOfHistory(engineKey) }
+}
+
+export function placeOfHistory(engineKey: Buffer): ChangePlace {
+  const word = (fromEnd: number) => ~engineKey.readInt32BE(engineKey.length - fromEnd) >>> 0
+  return { modRevision: word(12) * 2 ** 32 + word(8), change: word(4) }
+}
+
+/** Returns whether two engine keys that `historyKey` has made belong to the same key. */
+export function isSameHistory(one: Buffer, other: Buffer): boolean {
+  if (one.length !== other.length) return false
+  // Neighbours have long common prefixes, so they differ at the end.
+  for (let at = one.length - CHANGE_BYTES - 1; at > 0; at--) if (one[at] !== other[at]) return false
+  return true
 }
 
 export function eventKey(place: ChangePlace): Buffer {
@@ -128,6 +149,11 @@ export function eventKey(place: ChangePlace): Buffer {
 export function eventRange(fromRevision: number, toRevision: number): Required<KeyRange> {
   const at = (modRevision: number) => eventKey({ modRevision, change: 0 })
   return { from: at(fromRevision), to: at(toRevision) }
+}
+
+/** Returns the range of all changes that have followed one. */
+export function eventsAfter(place: ChangePlace): Required<KeyRange> {
+  return { from: Buffer.concat([eventKey(place), Buffer.of(0)]), to: Buffer.of(EVENT + 1) }
 }
 
 export function placeOfEvent(engineKey: Buffer): ChangePlace {

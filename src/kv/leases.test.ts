@@ -6,16 +6,18 @@ function openLeases() {
   const clock = new ManualClock()
   const state: { term: number | undefined; hasFailed: boolean } = { term: 1, hasFailed: false }
   const ended: bigint[] = []
+  const batches: number[] = []
   const leases = new Leases({
     clock,
     leadingTerm: () => state.term,
-    revoke: async lease => {
+    revoke: async ids => {
       if (state.hasFailed) throw new Error('no leader')
-      ended.push(lease)
-      leases.remove(lease)
+      batches.push(ids.length)
+      for (const lease of ids) leases.remove(lease)
+      ended.push(...ids)
     },
   })
-  return { clock, state, leases, ended }
+  return { clock, state, leases, ended, batches }
 }
 
 test('a lease ends when its time is over, unless it is renewed', async () => {
@@ -35,6 +37,8 @@ test('a lease ends when its time is over, unless it is renewed', async () => {
 test('a leap of the wall clock ends no lease', async () => {
   const { clock, leases, ended } = openLeases()
   leases.add(1n, 10)
+  await clock.advance(5_000)
+  await leases.renew(1n)
   clock.leap(3_600_000)
   await clock.advance(8_000)
   expect(ended).toEqual([])
@@ -102,4 +106,11 @@ test('a new leader renews a lease that the last one could not end', async () => 
   await clock.advance(1_000)
   expect(ended).toEqual([])
   expect(leases.timeOf(1n)?.granted).toBe(2)
+})
+
+test('leases that end together are ended in small batches', async () => {
+  const { clock, leases, ended, batches } = openLeases()
+  for (let id = 1n; id <= 1_050n; id++) leases.add(id, 2)
+  await clock.advance(3_000)
+  expect([new Set(ended).size, Math.max(...batches), leases.count]).toEqual([1_050, 100, 0])
 })

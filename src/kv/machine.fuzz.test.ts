@@ -1,15 +1,18 @@
+import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { byEffort } from '../../test/support/effort.ts'
+import { keyOf, MemoryStore } from '../../test/support/memory-store.ts'
 import { seed } from '../../test/support/seeds.ts'
 import { storeLimits } from '../../test/support/store-limits.ts'
 import { SeededRandom } from '../base/random.ts'
+import { FeatureLevel } from '../cluster/feature-level.ts'
 import { decodeMessage, encodeMessage } from '../protocol/protobuf/protobuf-message.ts'
 import { openMemoryEngine } from '../storage/engine/memory-engine.ts'
 import { checkTxn } from './check.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
 import { KvError } from './errors.ts'
 import { Machine } from './machine.ts'
-import { TxnRequest } from './messages.ts'
+import { TxnRequest, TxnResponse } from './messages.ts'
 
 const COMMANDS = byEffort({ quick: 200, ci: 2_000, long: 20_000 })
 const random = new SeededRandom(seed)
@@ -65,8 +68,8 @@ test(`a command is refused before it is written, or can be applied (LOGGERHEAD_S
   const limits = storeLimits({ operations: 128 })
   for (let i = 0; i < COMMANDS; i++) {
     const command: NewCommand = one([
-      { txn: transaction() },
-      { txn: transaction() },
+      { txn: transaction(), level: FeatureLevel.LARGE_KV_TRANSACTIONS },
+      { txn: transaction(), level: FeatureLevel.LARGE_KV_TRANSACTIONS },
       { txn: transaction() },
       { grant: { lease: lease(), ttl: number() } },
       { revoke: { lease: lease() } },
@@ -91,4 +94,48 @@ test(`a command is refused before it is written, or can be applied (LOGGERHEAD_S
   if (COMMANDS < 1_000) return
   expect(applied).toBeGreaterThan(COMMANDS / 10)
   expect(machine.revision).toBeGreaterThan(COMMANDS / 40)
+})
+
+/** The older rules keep everything in memory, and are simple. So they are the model for the newer ones. */
+test(`large transactions have the same results at all feature levels (LOGGERHEAD_SEED=${seed})`, async () => {
+  const older = await MemoryStore.open({ level: FeatureLevel.LARGE_KV_TRANSACTIONS - 1 })
+  const engine = openMemoryEngine()
+  let newer = await MemoryStore.open({ engine })
+  const stores = () => [older, newer]
+  for (const { store } of stores()) await store.propose({ grant: { lease: 1n, ttl: 60 } })
+  for (let sequence = 1; sequence <= COMMANDS / 10; sequence++) {
+    if (sequence % 8 === 1) {
+      const [count, bytes] = one([
+        [700, 1],
+        [8, 400_000],
+      ])
+      for (const memory of stores()) await memory.fill(count!, { value: Buffer.alloc(bytes!), prefix: 'b/' })
+    }
+    const key = one([keyOf(0, 'b/'), keyOf(3, 'b/'), keyOf(600, 'b/')])
+    const large = [{ range: { key } }, { put: { key, prevKv: true, ignoreValue: flag() } }]
+    const span = { key: one([key, Buffer.from('b')]), rangeEnd: Buffer.from('c'), prevKv: flag() }
+    const steps = [...large, { range: { ...span, limit: number() } }, { deleteRange: span }, operation(1)]
+    const txn = { success: [...list(() => one(steps)), one(steps)] }
+    const session = { lease: 1n, sequence }
+    const resultOf = (memory: MemoryStore) =>
+      memory.transact(txn, session).then(one => crc32(encodeMessage(TxnResponse, one)), String)
+    const expected = await resultOf(older)
+    // The process ends after the first part, if there is one. The client then repeats its request.
+    newer.region.machine.onPart = () => {
+      throw new Error('the process ends')
+    }
+    const first = await resultOf(newer)
+    if (first === 'KvError: etcdserver: server stopped')
+      newer = await MemoryStore.open({ engine, log: newer.log })
+    else expect(first).toBe(expected)
+    expect(await resultOf(newer)).toBe(expected)
+    newer.region.machine.onPart = () => {}
+  }
+  const hashesOf = async ({ engine }: MemoryStore) => {
+    const hashes: string[] = []
+    for await (const { key, value } of engine.scan({ from: Buffer.from('c'), to: Buffer.from('s') }))
+      hashes.push(`${key.toString('hex')} ${crc32(value)}`)
+    return hashes
+  }
+  expect(await hashesOf(newer)).toEqual(await hashesOf(older))
 })

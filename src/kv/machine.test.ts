@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../base/random.ts'
 import { decodeMessage, encodeMessage } from '../protocol/protobuf/protobuf-message.ts'
+import { collect } from '../protocol/protobuf/streamed-message.ts'
 import { openMemoryEngine } from '../storage/engine/memory-engine.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
 import { Machine, type Outcome } from './machine.ts'
-import { CompareResult, CompareTarget, RangeRequest, TxnRequest } from './messages.ts'
-import { readRange } from './range.ts'
+import { CompareResult, CompareTarget, RangeRequest, RangeResponse, TxnRequest } from './messages.ts'
+import { Responder } from './responder.ts'
 
 const ALL = Buffer.of(0)
 
@@ -27,9 +28,12 @@ async function openMachine() {
   const read = async (revision = 0, more: object = {}) => {
     const request = decodeMessage(
       RangeRequest,
-      encodeMessage(RangeRequest, { key: ALL, rangeEnd: ALL, ...more }),
+      encodeMessage(RangeRequest, { key: ALL, rangeEnd: ALL, revision, ...more }),
     )
-    const { kvs, count } = await machine.read(revision, view => readRange(view, request, () => {}))
+    const { kvs, count } = await collect(
+      RangeResponse,
+      await new Responder(machine).range(request, () => ({})),
+    )
     expect(count).toBeGreaterThanOrEqual(kvs!.length)
     return kvs!.map(({ key, value }) => `${key}=${value}`)
   }
@@ -164,7 +168,10 @@ describe('a deletion of many keys', () => {
 
   async function openFull(count = COUNT) {
     const store = await openMachine()
-    const success = Array.from({ length: count }, (_, i) => ({ put: { key: Buffer.from(`key ${i}`) } }))
+    const success = Array.from({ length: count }, (_, i) => ({
+      put: { key: Buffer.from(`key ${i}`), lease: 7n },
+    }))
+    await store.apply({ grant: { lease: 7n, ttl: 60 } })
     await store.apply({ txn: { success } })
     return store
   }
@@ -192,19 +199,30 @@ describe('a deletion of many keys', () => {
 
   test('is not seen by a transaction that is carried out besides the log', async () => {
     const { machine, apply } = await openFull()
-    const count = { range: { key: ALL, rangeEnd: ALL, countOnly: true } }
+    const count = { range: { key: Buffer.from('key 0'), countOnly: true } }
     const compare = [{ key: Buffer.from('key 0'), target: CompareTarget.VERSION, version: 2 }]
     const { txn } = decodeCommand(encodeCommand({ txn: { compare, failure: [count] } }))
     const readings: Promise<Outcome | undefined>[] = []
     machine.onPart = () => readings.push(machine.transactUnchanged(txn!))
     await apply(everything)
     expect(readings.length).toBeGreaterThan(1)
-    // Without an answer, the transaction is a command, which comes after the deletion.
     for (const outcome of await Promise.all(readings))
-      if (outcome) expect(outcome.txn!.responses).toMatchObject([{ range: { count: COUNT } }])
+      expect(outcome!.txn!.responses).toMatchObject([{ range: { count: 1 } }])
   })
 
-  test('goes on where it was interrupted, and ends in the same state', async () => {
+  const key = (text: string) => ({ key: Buffer.from(text) })
+  const isUnchanged = { ...key('key 0'), target: CompareTarget.VERSION, version: 1 }
+  const steps = [
+    { put: { ...key('key 5'), ignoreValue: true } },
+    { range: key('key 0') },
+    all,
+    { put: key('x') },
+  ]
+  test.each([
+    { what: 'alone', everything },
+    { what: 'in a transaction', everything: { txn: { compare: [isUnchanged], success: steps }, level: 8 } },
+    { what: 'with its lease', everything: { revoke: { lease: 7n } } },
+  ])('goes on where it was interrupted $what, and ends in the same state', async ({ everything }) => {
     const [whole, broken] = [await openFull(), await openFull()]
     const expected = await whole.apply(everything)
     const { engine, appliedEnd, revision } = broken.machine
@@ -221,7 +239,7 @@ describe('a deletion of many keys', () => {
     expect(await entriesOf(again)).toEqual(await entriesOf(whole.machine))
   })
 
-  test('is refused in a transaction that also does something else', async () => {
+  test('is refused before feature level 8 in a transaction that also does something else', async () => {
     const { apply, read } = await openFull(10_001)
     const both = { txn: { success: [all, { put: { key: Buffer.from('x') } }] } }
     expect(await apply(both)).toMatchObject({ error: 'TOO_MANY_DELETIONS' })

@@ -7,27 +7,32 @@
  *   same batch, so no command is applied twice.
  * - Several commands may share a batch. Readers see all of them, or none.
  * - The revision grows by one with each command that has changed keys, as in etcd.
- * - A command that deletes very many keys is written in parts. Its revision begins with the last part, so
- *   nobody sees the others before. If it is interrupted, the same command continues after the last part.
+ * - A command that changes much is written in parts. It cannot fail after its first part. Its revision begins
+ *   with the last part, so nobody sees the others before. If it is interrupted, it continues after the last
+ *   part.
+ * - Every command that `checkTxn` accepts can be applied, and everything that is written can be read.
  * - An engine without a position has no state, or an unfinished copy of one. Its entries count for nothing.
  */
 
-import { CorruptionError } from '../base/disk.ts'
+import type { CorruptionError } from '../base/disk.ts'
+import { FeatureLevel } from '../cluster/feature-level.ts'
 import {
   type DecodedMessage,
-  decodeMessage,
+  decodeStored,
   encodeMessage,
   int64,
   message,
   repeated,
   string,
 } from '../protocol/protobuf/protobuf-message.ts'
+import { operationBytes } from '../storage/engine/operation-sizes.ts'
 import type { KeyValueEngine, Operation } from '../storage/engine.ts'
-import { changeAlarms, checkAlarms } from './alarms.ts'
+import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
 import { Alarm, type AlarmChange, type Command } from './command.ts'
-import { Draft, type KvEvent } from './draft.ts'
+import { Draft, type KvEvent, requireBatchSize } from './draft.ts'
 import { EngineBatch } from './engine-batch.ts'
 import { KvError, type KvErrorName } from './errors.ts'
+import { KeyCounter } from './key-counter.ts'
 import {
   ALL_LEASES,
   EVERYTHING,
@@ -38,12 +43,15 @@ import {
   STATE_KEY,
   sessionRange,
 } from './keys.ts'
+import { LEGACY_PLAN_LIMITS, LegacyTransaction } from './legacy-transaction.ts'
+import { MachineSnapshot } from './machine-snapshot.ts'
 import type { TxnRequest, TxnResponse } from './messages.ts'
 import { ReadTurns } from './read-turns.ts'
 import { operationsOf } from './restore.ts'
 import { answerOperation, findAnswer } from './sessions.ts'
-import { requireLease, Transaction } from './transaction.ts'
-import { chunksOf, type EngineReader, LatestView, type View, viewAt } from './view.ts'
+import { type DeferredRead, Transaction } from './transaction.ts'
+import { PLAN_LIMITS, Planner, requireLease } from './transaction-plan.ts'
+import { chunksOf, type EngineReader, entriesOf, type View, viewAt } from './view.ts'
 
 /** The state that is not in the entries of keys. */
 const State = {
@@ -71,6 +79,12 @@ export interface Outcome {
   readonly revision: number
   /** Undefined if the command has failed. It has then changed nothing. */
   readonly txn?: TxnResponse
+  /** The results that `txn` lacks. */
+  readonly reads: readonly DeferredRead[]
+  /** The store just after the command, if there are such reads. The caller of the command must release it. */
+  readonly snapshot?: MachineSnapshot
+  /** Bytes that the store has gained, and that the size of the command does not show. */
+  readonly hiddenBytes?: number | undefined
   readonly error?: KvErrorName
   /** The alarm that the command has raised or ended. */
   readonly alarm?: Alarm | undefined
@@ -86,6 +100,8 @@ export type OnPart = (revision: number, events: readonly KvEvent[], firstChange:
 /** The part of an outcome that is not in the draft. */
 interface Effects {
   readonly txn?: TxnResponse
+  readonly reads?: readonly DeferredRead[]
+  readonly hiddenBytes?: number
   readonly alarm?: Alarm | undefined
   readonly state?: Partial<State>
   readonly operations?: readonly Operation[]
@@ -94,6 +110,13 @@ interface Effects {
 /** A new store has this revision, as in etcd. */
 export const FIRST_REVISION = 1
 const NO_EVENTS: readonly KvEvent[] = []
+const NO_READS: readonly DeferredRead[] = []
+/** Commands share a batch until it has this many operations, */
+const BATCH_OPERATIONS = 1_000
+/** or until their changes and results take this much memory. */
+const BATCH_BYTES = 2 << 20
+/** Size of a session's answer that the quota does not count. */
+const FREE_ANSWER_BYTES = 1 << 10
 
 export class Machine {
   readonly engine: KeyValueEngine
@@ -102,6 +125,15 @@ export class Machine {
   /** The state after the last command. */
   #next: State
   readonly #batch: EngineBatch
+  /** The changes in the batch, for each command. */
+  #batchEvents: (readonly KvEvent[])[] = []
+  /** Memory for the operations in the batch, and for the results of its commands. */
+  #batchBytes = 0
+  /** Exists while the engine writes changes, until the state and the counter have them. Never rejects. */
+  writing: Promise<void> | undefined
+  readonly counter: KeyCounter = new KeyCounter(this)
+  /** Whether the engine may be closed, so that no reader must go on. */
+  isClosed = false
   /** Exists while the entries are not complete. Resolved by `adopt`. */
   #completion: PromiseWithResolvers<void> | undefined
   readonly #pause: () => Promise<void>
@@ -156,9 +188,9 @@ export class Machine {
     return this.#state.alarms
   }
 
-  /** Number of changes that `flush` has to write. */
-  get waitingCount(): number {
-    return this.#batch.size
+  /** Whether `flush` should be called before the next command. */
+  get isBatchFull(): boolean {
+    return this.#batch.size >= BATCH_OPERATIONS || this.#batchBytes >= BATCH_BYTES
   }
 
   get checkpointBytes(): number {
@@ -175,38 +207,42 @@ export class Machine {
 
   /** Lets a reader see all entries of one moment. Throws if this replica has no complete state now. */
   async atOnce<T>(run: (engine: EngineReader, state: State) => Promise<T>): Promise<T> {
-    this.requireComplete()
-    const snapshot = this.engine.snapshot()
+    const snapshot = this.snapshot()
     try {
-      // The engine may already have a command of which this object has not heard yet.
-      const stored = await snapshot.get(STATE_KEY)
-      const reader: EngineReader = {
-        get: key => snapshot.get(key),
-        scan: (range, options) => snapshot.scan(range, options),
-        pause: entries => this.readTurns.visit(entries),
-      }
-      return await run(reader, stored ? decodeState(stored) : this.#state)
-    } catch (error) {
-      if (error instanceof CorruptionError) this.onDamage(error)
-      throw error
+      return await run(snapshot, await this.stateOf(snapshot))
     } finally {
       snapshot.release()
     }
   }
 
+  /** Like `atOnce`, for a reader that releases the snapshot itself. */
+  snapshot(): MachineSnapshot {
+    this.requireComplete()
+    if (this.isClosed) throw new KvError('STOPPED')
+    return new MachineSnapshot(this.engine.snapshot(), this)
+  }
+
+  /** Returns the state of a snapshot. It may have a command of which this object has not heard yet. */
+  async stateOf(snapshot: MachineSnapshot): Promise<State> {
+    const stored = await snapshot.get(STATE_KEY)
+    return stored ? decodeState(stored) : newState(this.#state.incarnation)
+  }
+
   /**
-   * Carries out a transaction on the present state, if it changes nothing. Returns undefined if it does, or
-   * if a large deletion is under way. Then the transaction must be a command.
+   * Carries out a transaction on the present state, if it changes nothing and reads little. Otherwise returns
+   * undefined. Then the transaction must be a command.
    */
   transactUnchanged(txn: TxnRequest): Promise<Outcome | undefined> {
-    return this.atOnce(async (engine, state) => {
-      // The newest versions lack what a large deletion has removed so far.
-      if (state.partialChanges > 0) return undefined
-      checkAlarms(state.alarms, { txn })
-      const draft = new Draft(new LatestView(engine), state.revision + 1)
-      const response = await new Transaction(engine, state, draft, async () => {}).run(txn)
-      if (!draft.isEmpty) return undefined
-      return { revision: state.revision, txn: response, events: NO_EVENTS, firstChange: 0 }
+    return this.atOnce(async (engine, revisions) => {
+      const { alarms, revision } = revisions
+      checkAlarms(alarms, { txn })
+      const planner = new Planner(engine, revisions, PLAN_LIMITS)
+      const plan = await planner.plan(txn)
+      if (planner.hasWrites) return undefined
+      const draft = new Draft(viewAt(0, engine, revisions), revision + 1)
+      const transaction = new Transaction({ engine, revisions, draft, writePart: undefined })
+      const response = await transaction.run(plan)
+      return transaction.reads.length > 0 ? undefined : { ...unchanged(revision), txn: response }
     })
   }
 
@@ -220,20 +256,16 @@ export class Machine {
     await this.#completion?.promise
   }
 
-  /** Returns all leases, with their time to live in seconds. */
-  async readLeases(
-    engine: EngineReader = this.engine,
-  ): Promise<{ readonly lease: bigint; readonly ttl: number }[]> {
-    const leases: { lease: bigint; ttl: number }[] = []
+  /** Yields all leases, with their time to live in seconds. */
+  async *readLeases(engine: EngineReader): AsyncIterable<{ readonly lease: bigint; readonly ttl: number }[]> {
     for await (const entries of chunksOf(engine, ALL_LEASES))
-      for (const { key, value } of entries)
-        leases.push({ lease: leaseOfKey(key), ttl: decodeMessage(StoredLease, value).ttl })
-    return leases
+      yield entries.map(({ key, value }) => ({ lease: leaseOfKey(key), ...decodeStored(StoredLease, value) }))
   }
 
-  /** Returns the keys that end with a lease. */
-  keysOf(lease: bigint): Promise<Buffer[]> {
-    return keysOf(this.engine, lease)
+  /** Yields the keys that end with a lease. */
+  async *keysOf(lease: bigint, engine: EngineReader): AsyncIterable<Buffer[]> {
+    for await (const entries of chunksOf(engine, leasedRange(lease)))
+      yield entries.map(({ key }) => keyOfLeased(key))
   }
 
   /** Notes that the log has no more commands below an offset. The next command stores that. */
@@ -245,6 +277,7 @@ export class Machine {
   async clear(): Promise<void> {
     this.#completion ??= Promise.withResolvers()
     this.replacements++
+    this.counter.clear()
     this.#setState(newState(this.#state.incarnation))
     await this.engine.write([EVERYTHING])
   }
@@ -263,69 +296,74 @@ export class Machine {
    */
   async apply(command: Command, offset: number): Promise<Outcome> {
     const { revision: before, partialChanges } = this.#next
-    const draft = new Draft(new LatestView(this.#batch), before + 1, partialChanges)
+    const draft = new Draft(viewAt(0, this.#batch, this.#next), before + 1, partialChanges)
     const { session } = command
     try {
       const answer = session && (await findAnswer(this.#batch, session))
       if (answer) {
-        this.#note([], { appliedEnd: offset + 1 })
-        return { ...answer, events: NO_EVENTS, firstChange: 0 }
+        this.#next = { ...this.#next, appliedEnd: offset + 1 }
+        this.#batchBytes = BATCH_BYTES // its size is unknown
+        return { ...unchanged(before), ...answer }
       }
-      const { state, operations = [], txn, alarm } = await this.#carryOut(command, draft)
+      const effects = await this.#carryOut(command, draft)
+      const { state, operations = [], txn, reads = NO_READS, hiddenBytes, alarm } = effects
       const revision = draft.isEmpty ? (state?.revision ?? before) : draft.revision
-      const stored = session && txn ? [answerOperation(session, { revision, txn })] : []
-      this.#note([...draft.operations, ...operations, ...stored], {
-        ...state,
-        appliedEnd: offset + 1,
-        revision,
-        partialChanges: 0,
-      })
+      const bytes = operations.reduce((sum, one) => sum + operationBytes(one), draft.bytes)
+      requireBatchSize(bytes)
+      if (bytes > BATCH_BYTES) await this.flush()
       const { events, firstChange } = draft
-      return { revision, events, firstChange, alarm, ...(txn && { txn }) }
+      this.#batch.add(draft.operations)
+      this.#batch.add(operations)
+      this.#batchEvents.push(events)
+      this.#batchBytes += bytes
+      this.#next = { ...this.#next, ...state, appliedEnd: offset + 1, revision, partialChanges: 0 }
+      return { revision, reads, hiddenBytes, events, firstChange, alarm, ...(txn && { txn }) }
     } catch (error) {
-      if (!(error instanceof KvError)) throw error
-      this.#note([], { appliedEnd: offset + 1 })
-      return { revision: before, error: error.error, events: NO_EVENTS, firstChange: 0 }
+      if (!(error instanceof KvError) || draft.firstChange > 0) throw error
+      this.#next = { ...this.#next, appliedEnd: offset + 1 }
+      return { ...unchanged(before), error: error.error }
     }
   }
 
   /** Writes the changes of all commands since the last call. If that fails, none of them was applied. */
   async flush(): Promise<void> {
     const state = this.#next
-    if (state === this.#state) return
-    const operations = this.#batch.take()
-    try {
-      await this.engine.write([
-        ...operations,
-        { type: 'put', key: STATE_KEY, value: encodeMessage(State, state) },
-      ])
-      this.#state = state
-    } catch (error) {
-      this.#next = this.#state
-      throw error
-    }
+    const events = this.#batchEvents
+    this.#batchEvents = []
+    this.#batchBytes = 0
+    if (state !== this.#state) await this.#write(this.#batch.take(), state, events)
   }
 
-  /** Writes the changes that a command has made so far, if there are many. */
+  /** Writes the changes that a command has made so far. */
   async #writePart(draft: Draft): Promise<void> {
-    if (!draft.hasPart) return
     await this.flush() // the state of earlier commands comes first
     const { operations, events, firstChange, revision, changeCount } = draft
-    const state = { ...this.#state, partialChanges: changeCount }
-    await this.engine.write([
-      ...operations,
-      { type: 'put', key: STATE_KEY, value: encodeMessage(State, state) },
-    ])
-    this.#setState(state)
+    await this.#write(operations, { ...this.#state, partialChanges: changeCount }, [events])
     draft.dropPart()
     this.beforePart()
     this.onPart(revision, events, firstChange)
     await this.#pause()
   }
 
-  #note(operations: readonly Operation[], change: Partial<State>): void {
-    this.#batch.add(operations)
-    this.#next = { ...this.#next, ...change }
+  async #write(
+    operations: Operation[],
+    state: State,
+    changes: readonly (readonly KvEvent[])[],
+  ): Promise<void> {
+    const written = Promise.withResolvers<void>()
+    this.writing = written.promise
+    try {
+      operations.push({ type: 'put', key: STATE_KEY, value: encodeMessage(State, state) })
+      await this.engine.write(operations)
+      for (const events of changes) this.counter.note(events)
+      if (state.restores !== this.#state.restores) this.counter.clear()
+      if (state.compactedRevision !== this.#state.compactedRevision) this.counter.noteCompaction()
+      this.#state = state
+    } finally {
+      this.#next = this.#state
+      this.writing = undefined
+      written.resolve()
+    }
   }
 
   #setState(state: State): void {
@@ -336,10 +374,7 @@ export class Machine {
   async #carryOut(command: Command, draft: Draft): Promise<Effects> {
     const { txn, grant, revoke, compact, checkpoint, alarm, restore } = command
     checkAlarms(this.#next.alarms, command)
-    if (txn) {
-      const writePart = () => this.#writePart(draft)
-      return { txn: await new Transaction(this.#batch, this.#next, draft, writePart).run(txn) }
-    }
+    if (txn) return this.#transact(txn, command, draft)
     if (grant) {
       if (await this.#batch.get(leaseKey(grant.lease))) throw new KvError('LEASE_EXISTS')
       const value = encodeMessage(StoredLease, { ttl: grant.ttl })
@@ -364,7 +399,26 @@ export class Machine {
       const restores = this.#next.restores + 1
       return { state: { revision, compactedRevision, restores }, operations }
     }
-    return {} // also if a newer version has written a command that this one does not know
+    return {} // only a replica without a state needs the other parts of a checkpoint
+  }
+
+  async #transact(request: TxnRequest, { level, session }: Command, draft: Draft): Promise<Effects> {
+    const isLegacy = level < FeatureLevel.LARGE_KV_TRANSACTIONS
+    const [engine, revisions] = [this.#batch, this.#next]
+    const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS)
+    const options = { engine, revisions, draft, writePart: () => this.#writePart(draft) }
+    const transaction = isLegacy ? new LegacyTransaction(options, request) : new Transaction(options)
+    const txn = await transaction.run(await planner.plan(request))
+    const { reads, resultBytes } = transaction
+    this.#batchBytes += resultBytes
+    if (!session) return { txn, reads, hiddenBytes: planner.copiedBytes }
+    const revision = draft.isEmpty ? revisions.revision : draft.revision
+    const stored = answerOperation(session, { revision, txn, reads })
+    const answerBytes = Math.max(0, operationBytes(stored) - FREE_ANSWER_BYTES)
+    // Otherwise, reads with sessions could fill the disk.
+    if (!isLegacy && answerBytes > 0 && draft.isEmpty && isOutOfSpace(revisions.alarms))
+      throw new KvError('NO_SPACE')
+    return { txn, reads, operations: [stored], hiddenBytes: planner.copiedBytes + answerBytes }
   }
 
   #changeAlarms(change: AlarmChange): Effects {
@@ -377,16 +431,21 @@ export class Machine {
     const ended = [leaseKey(lease)]
     for await (const entries of chunksOf(this.#batch, sessionRange(lease)))
       ended.push(...entries.map(({ key }) => key))
-    for await (const entries of chunksOf(this.#batch, leasedRange(lease))) {
-      for (const { key } of entries) draft.delete((await draft.get(keyOfLeased(key)))!)
-      await this.#writePart(draft)
+    // If the command was interrupted, the keys of its parts no longer belong to the lease.
+    draft.changeCount = draft.firstChange
+    for await (const keys of this.keysOf(lease, this.#batch)) {
+      for (const key of keys) {
+        const version = (await draft.get(key))!
+        draft.delete(version)
+        await (draft.hasPart ? this.#writePart(draft) : this.#batch.pause(entriesOf(version)))
+      }
     }
     return { operations: ended.map(key => ({ type: 'delete', key })) }
   }
 }
 
 export function decodeState(stored: Buffer): State {
-  return decodeMessage(State, stored)
+  return decodeStored(State, stored)
 }
 
 /** Returns a state as `Machine.adopt` needs it. */
@@ -394,11 +453,8 @@ export function encodeState(state: State): Buffer {
   return encodeMessage(State, state)
 }
 
-async function keysOf(engine: EngineReader, lease: bigint): Promise<Buffer[]> {
-  const keys: Buffer[] = []
-  for await (const entries of chunksOf(engine, leasedRange(lease)))
-    keys.push(...entries.map(({ key }) => keyOfLeased(key)))
-  return keys
+function unchanged(revision: number): Outcome {
+  return { revision, reads: NO_READS, events: NO_EVENTS, firstChange: 0 }
 }
 
 function newState(incarnation: string): State {

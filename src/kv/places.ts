@@ -6,8 +6,12 @@
  * the changes since this revision.
  */
 import { prefixRange } from '../storage/engine/prefix-range.ts'
+import { KvError } from './errors.ts'
 import { type KeyValue, SortOrder, SortTarget } from './messages.ts'
 import type { Store } from './store.ts'
+
+/** Memory for the list of one name. That is enough for 40,000 participants. */
+const LIST_BYTES_MAX = 16 << 20
 
 /** The place of a participant. Its key may be deleted and put again, but then it is another place. */
 export interface Place {
@@ -85,12 +89,10 @@ export class Places {
   }
 
   async #readAll(name: Buffer): Promise<PlaceList> {
-    const { kvs, header } = await this.#store.range({
-      ...allOf(name),
-      sortOrder: SortOrder.ASCEND,
-      sortTarget: SortTarget.CREATE,
-      keysOnly: true,
-    })
+    const oldestFirst = { sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE }
+    const request = { ...allOf(name), ...oldestFirst, keysOnly: true }
+    const { kvs, header, more } = await this.#store.page(request, undefined, LIST_BYTES_MAX)
+    if (more) throw new KvError('ANSWER_TOO_LARGE')
     const places = (kvs as readonly KeyValue[]).map(({ key, createRevision }) => ({
       key,
       revision: createRevision,

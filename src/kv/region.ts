@@ -25,6 +25,7 @@ import { type Command, encodeCommand, type NewCommand } from './command.ts'
 import type { KvEvent } from './draft.ts'
 import { KvError } from './errors.ts'
 import { HistoryCleaner } from './history-cleaner.ts'
+import { LeaseCommands } from './lease-commands.ts'
 import { Leases } from './leases.ts'
 import { LogTrimmer } from './log-trimmer.ts'
 import { Machine, type Outcome } from './machine.ts'
@@ -88,6 +89,9 @@ export class Region {
   readonly machine: Machine
   readonly leases: Leases
   readonly cleaner: HistoryCleaner
+  readonly #leaseCommands: LeaseCommands
+  /** Resolves when `leases` has those of the engine. */
+  #readingLeases: Promise<void> | undefined
   readonly #reads: Reads
   readonly #applier: Applier
   readonly #trimmer: LogTrimmer
@@ -118,13 +122,9 @@ export class Region {
     this.leases = new Leases({
       clock: options.clock,
       leadingTerm: () => (options.log.isLeading ? options.log.term : undefined),
-      // A broker that was paused may not know yet that it was replaced. If the new leader received this
-      // command, a lease that was renewed there would end.
-      revoke: async (lease, term) => {
-        const command = encodeCommand({ revoke: { lease } })
-        await this.#carryOut(command, proposal => void this.#append([proposal], term))
-      },
+      revoke: (leases, term, onCommitted) => this.#revoke(leases, term, onCommitted),
     })
+    this.#leaseCommands = new LeaseCommands({ ...options, pause: () => this.pause() }, machine.appliedEnd)
     const { clock, log } = options
     this.#reads = new Reads({
       clock,
@@ -145,6 +145,7 @@ export class Region {
       },
       onRestored: async () => {
         await this.#readLeases()
+        this.#leaseCommands.noteRestored(machine.appliedEnd)
         for (const observer of this.#observers) observer.onRestored?.()
         if (machine.restores !== this.#restores) this.#noteReplaced()
         this.#wake()
@@ -209,6 +210,18 @@ export class Region {
     await this.#carryOut(command, proposal => void this.#append([proposal], term))
   }
 
+  /**
+   * Ends leases whose time is over. A broker that was paused may not know yet that it was replaced. If the
+   * new leader received these commands, a lease that was renewed there would end. So they name the term.
+   */
+  async #revoke(leases: readonly bigint[], term: number, onCommitted: () => void): Promise<void> {
+    const batch: Proposal[] = []
+    const commands = leases.map(lease => encodeCommand({ revoke: { lease } }))
+    const outcomes = Promise.allSettled(commands.map(one => this.#carryOut(one, named => batch.push(named))))
+    if (batch.length > 0 && (await this.#append(batch, term))) onCommitted()
+    await outcomes
+  }
+
   /** Whether this node leads the region. */
   get isLeading(): boolean {
     return this.#options.log.isLeading
@@ -267,11 +280,14 @@ export class Region {
     }
   }
 
-  /** Returns the caller that waits for the outcome of a command, if it was proposed here. */
-  #callerOf(origin: Buffer): Wait<Outcome> | undefined {
+  /** Returns the caller that waits for the outcome of a command, if it was proposed here, and forgets it. */
+  #takeCaller(origin: Buffer): Wait<Outcome> | undefined {
     // A checkpoint has no origin.
-    const isOwn = origin.length > NAME_BYTES && this.#name.compare(origin, 0, NAME_BYTES) === 0
-    return isOwn ? this.#callers.get(origin.readUInt32BE(NAME_BYTES)) : undefined
+    if (origin.length <= NAME_BYTES || this.#name.compare(origin, 0, NAME_BYTES) !== 0) return undefined
+    const number = origin.readUInt32BE(NAME_BYTES)
+    const caller = this.#callers.get(number)
+    this.#callers.delete(number)
+    return caller
   }
 
   /** Returns the time that a lease has left. With `isRenewal`, the lease first gets its full time again. */
@@ -288,10 +304,14 @@ export class Region {
   /** Answers a question of another node, because this one leads the region. */
   async answer(question: Buffer): Promise<Buffer> {
     const { lease, isRenewal } = decodeMessage(LeaseQuestion, question)
-    // The last leader may have ended the lease by a command that is not applied here yet.
-    await this.#whenApplied(this.committedEnd)
+    await this.#whenApplied(await this.#leaseCommands.read())
+    await this.#readingLeases
     if (isRenewal) await this.leases.renew(lease)
-    return encodeMessage(LeaseTime, this.leases.timeOf(lease) ?? { left: -1 })
+    const known = isRenewal && this.leases.isEnding(lease) ? undefined : this.leases.timeOf(lease)
+    const pending = this.#leaseCommands.find(lease)
+    if (!pending) return encodeMessage(LeaseTime, known ?? { left: -1 })
+    const { ttl } = pending
+    return encodeMessage(LeaseTime, ttl === undefined ? { left: -1 } : (known ?? { left: ttl, granted: ttl }))
   }
 
   /** Resolves when a read may begin. */
@@ -325,9 +345,11 @@ export class Region {
     this.#patience.close()
     const error = new KvError('STOPPED')
     for (const { reject } of this.#callers.values()) reject(error)
+    this.#callers.clear()
     for (const { promise } of this.#waiting.splice(0)) promise.reject(error)
     await this.#trimmer.close()
     await this.cleaner.close()
+    this.machine.isClosed = true
   }
 
   /** Appends what was proposed in this turn, in batches of limited size. */
@@ -347,26 +369,36 @@ export class Region {
     void this.#append(batch)
   }
 
-  async #append(batch: readonly Proposal[], term?: number): Promise<void> {
+  /** Resolves with whether the commands are known to be committed. */
+  async #append(batch: readonly Proposal[], term?: number): Promise<boolean> {
     try {
       await this.#options.log.append(batch, term)
+      return true
     } catch (error) {
       const failure = error instanceof KvError ? error : new KvError('LEADER_CHANGED')
-      for (const { origin } of batch) this.#callerOf(origin)?.reject(failure)
+      for (const { origin } of batch) this.#takeCaller(origin)?.reject(failure)
+      return false
     }
   }
 
   async #readLeases(): Promise<void> {
     this.leases.clear()
-    for (const { lease, ttl } of await this.machine.readLeases()) this.leases.add(lease, ttl)
+    this.#readingLeases = this.machine.atOnce(async engine => {
+      for await (const leases of this.machine.readLeases(engine))
+        for (const { lease, ttl } of leases) this.leases.add(lease, ttl)
+    })
+    await this.#readingLeases
   }
 
-  #applied(command: Command, outcome: Outcome, { origin, command: { length } }: LoggedCommand): void {
+  #applied(command: Command, outcome: Outcome, { offset, origin, command: { length } }: LoggedCommand): void {
     this.#trimmer.note(length, command.checkpoint?.state !== undefined)
     if (!outcome.error) this.#noteSideEffects(command)
-    const { revision, events, firstChange } = outcome
+    this.#leaseCommands.noteApplied(command, offset)
+    const { revision, events, firstChange, reads } = outcome
     if (firstChange + events.length > 0) this.#tell({ revision, events, firstChange, isLast: true })
-    this.#callerOf(origin)?.resolve(outcome)
+    this.#takeCaller(origin)?.resolve(
+      reads.length > 0 ? { ...outcome, snapshot: this.machine.snapshot() } : outcome,
+    )
   }
 
   #tell(changes: RevisionChanges): void {
@@ -387,10 +419,11 @@ export class Region {
   }
 
   #wake(): void {
-    const met = this.#waiting.filter(({ isMet }) => isMet())
-    if (met.length === 0) return
-    this.#waiting = this.#waiting.filter(one => !met.includes(one))
-    for (const { promise } of met) promise.resolve()
+    if (this.#waiting.length === 0) return
+    for (const one of this.#waiting.splice(0)) {
+      if (one.isMet()) one.promise.resolve()
+      else this.#waiting.push(one)
+    }
   }
 
   /** Without a state that it can change, this replica serves nobody. */

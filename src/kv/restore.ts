@@ -7,12 +7,14 @@
  */
 import { jumpFrom } from '../base/counter-jump.ts'
 import { bool, type DecodedMessage, int64, message, repeated } from '../protocol/protobuf/protobuf-message.ts'
+import { operationBytes } from '../storage/engine/operation-sizes.ts'
 import type { Operation } from '../storage/engine.ts'
+import { requireBatchSize } from './draft.ts'
 import { KvError } from './errors.ts'
 import { EVERYTHING, eventKey, historyKey, latestKey, leasedKey } from './keys.ts'
 import { EventType, KeyValue } from './messages.ts'
 import { checkKeys } from './range.ts'
-import { type EngineReader, encodeVersion, LatestView, type Version } from './view.ts'
+import { type EngineReader, encodeVersion, entriesOf, LatestView, type Version } from './view.ts'
 
 /** A change of a key. If the key was deleted, `kv` has only its name and the revision. */
 const RestoredChange = { kv: message(1, KeyValue), change: int64(2), isDeletion: bool(3) }
@@ -68,11 +70,13 @@ export async function operationsOf(restore: Restore, engine: EngineReader): Prom
   const operations: Operation[] = replaces ? [EVERYTHING] : []
   /** The keys that this command has changed, as latin1 strings; undefined if a key was deleted. */
   const changed = new Map<string, Version | undefined>()
+  let keptBytes = 0
   for (const { kv, change, isDeletion } of changes) {
     const version = { ...kv!, change }
     const { key, modRevision, lease } = version
     const name = key.toString('latin1')
     const previous = changed.has(name) || replaces ? changed.get(name) : await view.get(key)
+    await engine.pause?.(entriesOf(previous))
     changed.set(name, isDeletion ? undefined : version)
     if (previous && previous.lease !== 0n)
       operations.push({ type: 'delete', key: leasedKey(previous.lease, key) })
@@ -85,8 +89,11 @@ export async function operationsOf(restore: Restore, engine: EngineReader): Prom
     const type = isDeletion ? EventType.DELETE : EventType.PUT
     const event = Buffer.concat([Buffer.of(type), key])
     operations.push({ type: 'put', key: eventKey(version), value: event })
-    if (previous)
+    if (previous) {
       operations.push({ type: 'put', key: historyKey(key, previous), value: encodeVersion(previous) })
+      keptBytes += operationBytes(operations.at(-1)!)
+      requireBatchSize(keptBytes)
+    }
     if (isDeletion) operations.push({ type: 'put', key: historyKey(key, version), value: NO_VALUE })
   }
   return operations

@@ -10,18 +10,20 @@
  */
 import {
   type DecodedMessage,
-  decodeMessage,
+  decodeStored,
   encodeMessage,
   id64,
   int64,
   message,
+  repeated,
   string,
 } from '../protocol/protobuf/protobuf-message.ts'
 import type { Operation } from '../storage/engine.ts'
 import { KvError } from './errors.ts'
 import { sessionKey } from './keys.ts'
 import { TxnResponse } from './messages.ts'
-import { requireLease } from './transaction.ts'
+import { DeferredRead } from './transaction.ts'
+import { requireLease } from './transaction-plan.ts'
 import type { EngineReader } from './view.ts'
 
 /** Names a write of a client. */
@@ -34,11 +36,19 @@ export const Session = {
 type Named = DecodedMessage<typeof Session>
 export type Session = Pick<Named, 'lease' | 'sequence'> & Partial<Named>
 
-const StoredAnswer = { sequence: int64(1), revision: int64(2), txn: message(3, TxnResponse) }
+/** Enough to tell whether the rest is needed, which can be large before feature level 8. */
+const StoredSequence = { sequence: int64(1) }
+const StoredAnswer = {
+  ...StoredSequence,
+  revision: int64(2),
+  txn: message(3, TxnResponse),
+  reads: repeated(message(4, DeferredRead)),
+}
 
 interface Answer {
   readonly revision: number
   readonly txn: TxnResponse
+  readonly reads: readonly DeferredRead[]
 }
 
 /** Returns the answer to a write that was carried out before. Throws if the session has ended. */
@@ -50,9 +60,11 @@ export async function findAnswer(
   // The session may have begun before users had to log in, or before they had sessions of their own.
   const stored = (await engine.get(sessionKey(lease, user))) ?? (await engine.get(sessionKey(lease, '')))
   if (!stored) return undefined
-  const last = decodeMessage(StoredAnswer, stored)
-  if (last.sequence > sequence) throw new KvError('OLD_SEQUENCE')
-  return last.sequence === sequence ? { revision: last.revision, txn: last.txn! } : undefined
+  const last = decodeStored(StoredSequence, stored).sequence
+  if (last > sequence) throw new KvError('OLD_SEQUENCE')
+  if (last < sequence) return undefined
+  const { revision, txn, reads } = decodeStored(StoredAnswer, stored)
+  return { revision, txn: txn!, reads }
 }
 
 /** Returns the operation that stores the answer to a write. */

@@ -56,13 +56,14 @@ const NO_KEY = Buffer.alloc(0)
 /** Every latest version that is not compacted is in the list of changes, and in that of its lease. */
 async function checkLatest(
   engine: KeyValueEngine,
-  { revision, compactedRevision }: Revisions,
+  { revision, compactedRevision, partialChanges }: Revisions,
   report: (problem: string) => void,
 ): Promise<void> {
+  const newest = partialChanges > 0 ? revision + 1 : revision
   for await (const versions of new LatestView(engine).scan({ from: NO_KEY })) {
     for (const version of versions) {
       const { key, modRevision, lease } = version
-      if (modRevision > revision) report(`${nameOf(key)} has revision ${modRevision}, which is to come`)
+      if (modRevision > newest) report(`${nameOf(key)} has revision ${modRevision}, which is to come`)
       const change = modRevision > compactedRevision && (await engine.get(eventKey(version)))
       if (change === undefined || (change && !change.equals(Buffer.concat([Buffer.of(EventType.PUT), key]))))
         report(`${nameOf(key)} is not among the changes of revision ${modRevision}`)

@@ -3,8 +3,12 @@
  *
  * Requests and responses are the messages of etcd's API. The header of a response has only the revision: the
  * servers add what they know of the cluster.
+ *
+ * `range`, `put`, `deleteRange` and `transact` return whole responses. Servers use the methods that begin
+ * with `serve`, whose responses may be streamed, and must then be released.
  */
 import type { Clock } from '../base/clock.ts'
+import { Lanes } from '../base/lanes.ts'
 import type { RpcCaller } from '../base/rpc.ts'
 import {
   completeMessage,
@@ -14,6 +18,7 @@ import {
   int64,
   message,
 } from '../protocol/protobuf/protobuf-message.ts'
+import { type AnyMessage, collect, StreamedMessage } from '../protocol/protobuf/streamed-message.ts'
 import { Admission } from './admission.ts'
 import { checkTxn } from './check.ts'
 import type { NewCommand } from './command.ts'
@@ -23,19 +28,19 @@ import type { Outcome } from './machine.ts'
 import {
   Compare,
   DeleteRangeRequest,
-  type DeleteRangeResponse,
+  DeleteRangeResponse,
   PutRequest,
-  type PutResponse,
+  PutResponse,
   RangeRequest,
-  type RangeResponse,
+  RangeResponse,
   RequestOp,
   TxnRequest,
-  type TxnResponse,
+  TxnResponse,
 } from './messages.ts'
-import { checkPlainRange, checkRange, readRange } from './range.ts'
-import { readInParts } from './range-stream.ts'
+import { checkRange, type RangePart, sizeOf } from './range.ts'
 import type { Reading } from './reads.ts'
 import type { Region } from './region.ts'
+import { type HeaderOf, type OperationKind, type OperationResponse, Responder } from './responder.ts'
 import type { Session } from './sessions.ts'
 import type { StoreSpace } from './store-space.ts'
 import { Watches } from './watches.ts'
@@ -45,7 +50,20 @@ export interface StoreOptions {
   readonly limits: Limits
   readonly space: StoreSpace
   readonly clock: Clock
+  /** Returns the feature level of the cluster. */
+  readonly featureLevel: () => number
 }
+
+/** The client of a request. */
+export interface Call {
+  readonly session?: Session | undefined
+  readonly caller?: RpcCaller | undefined
+  readonly headerOf: HeaderOf
+}
+
+const headerOf: HeaderOf = revision => ({ revision })
+/** Number of large pages that are read into memory at the same time. */
+const PAGES = 4
 
 /** Asks for a turn at a contended key; see `Contention`. The numbers differ from those of other questions. */
 const TurnQuestion = { condition: message(10, Compare), timeoutMs: int64(11) }
@@ -59,8 +77,11 @@ export class Store {
   readonly contention: Contention
   readonly limits: Limits
   readonly space: StoreSpace
+  readonly #responder: Responder
+  readonly #paging = new Lanes(PAGES)
 
-  constructor({ region, limits, space, clock }: StoreOptions) {
+  constructor({ region, limits, space, clock, featureLevel }: StoreOptions) {
+    this.#responder = new Responder(region.machine)
     this.region = region
     this.limits = limits
     this.space = space
@@ -74,7 +95,7 @@ export class Store {
       },
     })
     region.observe({ onChanges: ({ events }) => this.contention.notice(events) })
-    this.admission = new Admission({ region, limits, space, contention: this.contention })
+    this.admission = new Admission({ region, limits, space, contention: this.contention, featureLevel })
   }
 
   /** Newest revision that this broker has applied. */
@@ -82,62 +103,54 @@ export class Store {
     return this.region.machine.revision
   }
 
-  /**
-   * Reads keys. Without `reading`, the request says whether it must see every write. Reads nothing if the
-   * client has gone meanwhile.
-   */
+  /** Reads keys. Without `reading`, the request says whether it must see every write. */
   async range(
     wanted: Partial<RangeRequest>,
-    reading: Reading = { level: wanted.serializable ? 'local' : 'index' },
-    caller?: RpcCaller,
+    reading?: Reading,
   ): Promise<EncodableMessage<typeof RangeResponse>> {
+    return collect(RangeResponse, await this.serveRange(wanted, reading, { headerOf }))
+  }
+
+  /** Like `range`, but stops after about `bytesMax`. The response then has `more`, and no `count`. */
+  async page(
+    wanted: Partial<RangeRequest>,
+    reading: Reading | undefined,
+    bytesMax: number,
+  ): Promise<EncodableMessage<typeof RangeResponse>> {
+    const response = await this.serveRange(wanted, reading, { headerOf })
+    if (!(response instanceof StreamedMessage)) return response
+    const firstParts = async function* (): AsyncIterable<Partial<RangePart>> {
+      let bytes = 0
+      for await (const part of response.parts() as AsyncIterable<Partial<RangePart>>) {
+        if (bytes >= bytesMax && part.kvs?.length) return yield { more: true }
+        for (const version of part.kvs ?? []) bytes += sizeOf(version)
+        yield part
+      }
+    }
+    return this.#paging.run(() =>
+      collect(RangeResponse, new StreamedMessage(firstParts, () => response.release())),
+    )
+  }
+
+  /** Like `range`. Reads nothing if the client has gone meanwhile. */
+  async serveRange(
+    wanted: Partial<RangeRequest>,
+    reading: Reading | undefined,
+    call: Call,
+  ): Promise<AnyMessage<typeof RangeResponse>> {
     const request = completeMessage(RangeRequest, wanted)
     checkRange(request)
-    if (reading.level === 'log') {
-      const { response, header } = await this.#operate({ range: request })
-      return { ...response.range, header }
-    }
-    const { readTurns } = this.region.machine
-    return this.admission.answer(request.key.length + request.rangeEnd.length, async ({ hold }) => {
-      await this.region.whenReadable(reading)
-      await readTurns.begin()
-      if (caller?.hasGone) return {}
-      let bytes = 0
-      const note = (more: number) => {
-        bytes += more
-        hold(more)
-      }
-      const response = await this.region.machine.read(request.revision, async (view, revision) => {
-        return { ...(await readRange(view, request, note)), header: { revision } }
-      })
-      await readTurns.encode(bytes)
-      return caller?.hasGone ? {} : response
+    if (reading?.level === 'log') return this.serveOperation('range', request, call)
+    return this.admission.run(0, async () => {
+      await this.region.whenReadable(reading ?? { level: request.serializable ? 'local' : 'index' })
+      await this.region.machine.readTurns.begin()
+      return call.caller?.hasGone ? {} : this.#responder.range(request, call.headerOf)
     })
   }
 
-  /** Answers like `range`, but in parts that together are the response. */
-  async *rangeInParts(
-    wanted: Partial<RangeRequest>,
-    reading: Reading,
-  ): AsyncIterable<EncodableMessage<typeof RangeResponse>> {
-    const request = completeMessage(RangeRequest, wanted)
-    checkPlainRange(request)
-    const admitted = this.admission.begin(request.key.length + request.rangeEnd.length)
-    try {
-      // A command of the log has only one answer.
-      await this.region.whenReadable(reading.level === 'log' ? { level: 'index' } : reading)
-      for await (const part of readInParts(this.region.machine, request, admitted.hold)) {
-        yield part
-        admitted.free() // the client is ready for the next part
-      }
-    } finally {
-      admitted.end()
-    }
-  }
-
   async put(wanted: Partial<PutRequest>, session?: Session): Promise<EncodableMessage<typeof PutResponse>> {
-    const { response, header } = await this.#operate({ put: completeMessage(PutRequest, wanted) }, session)
-    return { ...response.put, header }
+    const request = completeMessage(PutRequest, wanted)
+    return collect(PutResponse, await this.serveOperation('put', request, { session, headerOf }))
   }
 
   async deleteRange(
@@ -145,16 +158,33 @@ export class Store {
     session?: Session,
   ): Promise<EncodableMessage<typeof DeleteRangeResponse>> {
     const request = completeMessage(DeleteRangeRequest, wanted)
-    const { response, header } = await this.#operate({ deleteRange: request }, session)
-    return { ...response.deleteRange, header }
+    return collect(
+      DeleteRangeResponse,
+      await this.serveOperation('deleteRange', request, { session, headerOf }),
+    )
+  }
+
+  /** Carries out one operation, which is a transaction with nothing else. */
+  async serveOperation<Kind extends OperationKind>(
+    kind: Kind,
+    request: NonNullable<RequestOp[Kind]>,
+    call: Call,
+  ): Promise<OperationResponse<Kind>> {
+    const txn = { compare: [], success: [completeMessage(RequestOp, { [kind]: request })], failure: [] }
+    checkTxn(txn, this.limits)
+    const outcome = await this.admission.transact(txn, call.session, call.caller)
+    return this.#responder.operation(kind, outcome, call.headerOf)
   }
 
   /** Carries out a transaction. With a session, it is carried out once, even if it is sent again. */
   async transact(wanted: Partial<TxnRequest>, session?: Session, caller?: RpcCaller): Promise<TxnResponse> {
     const txn = completeMessage(TxnRequest, wanted)
+    return collect(TxnResponse, await this.serveTxn(txn, { session, caller, headerOf }))
+  }
+
+  async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {
     checkTxn(txn, this.limits)
-    const { revision, txn: response } = await this.admission.transact(txn, session, caller)
-    return { ...response, header: { revision } }
+    return this.#responder.txn(await this.admission.transact(txn, call.session, call.caller), call.headerOf)
   }
 
   /** Forgets what was replaced before a revision. Returns the newest revision. */
@@ -188,12 +218,5 @@ export class Store {
   async close(): Promise<void> {
     this.contention.close()
     await this.region.close()
-  }
-
-  /** Carries out one operation, which is a transaction with nothing else. */
-  async #operate(operation: Partial<RequestOp>, session?: Session) {
-    const success = [completeMessage(RequestOp, operation)]
-    const { responses, header } = await this.transact({ success }, session)
-    return { response: responses![0]!, header }
   }
 }

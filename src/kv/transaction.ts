@@ -1,192 +1,170 @@
 /**
- * Carries out a transaction on the state before a command, and notes its changes in a draft.
+ * Carries out the plan of a transaction, and notes its changes in a draft. Operations see what earlier
+ * operations have changed.
  *
- * Comparisons of nested transactions see the state before the command, as in etcd. Operations see what
- * earlier operations have changed.
- *
- * All changes and answers of a transaction are in memory together, so their size is limited. Only a deletion
- * that is alone, and does not return the values, can have any size.
+ * The memory for a transaction does not depend on the keys that it reads or deletes:
+ * - Its changes are written in parts.
+ * - Its response has only small results. Any other read is deferred: the response notes the moment, and the
+ *   broker of the client reads that moment from the history later. So no replica reads for a client that it
+ *   does not have, and no write waits for a read.
  */
-import { decodeMessage, encodeMessage } from '../protocol/protobuf/protobuf-message.ts'
-import type { Draft } from './draft.ts'
-import { KvError } from './errors.ts'
-import { leaseKey, spanOf } from './keys.ts'
 import {
-  type Compare,
-  CompareResult,
-  CompareTarget,
+  completeMessage,
+  type DecodedMessage,
+  encodeMessage,
+  int64,
+  message,
+} from '../protocol/protobuf/protobuf-message.ts'
+import type { Draft } from './draft.ts'
+import { spanOf } from './keys.ts'
+import {
   type DeleteRangeRequest,
   type PutRequest,
-  type RangeRequest,
+  RangeRequest,
   type RequestOp,
   type ResponseOp,
-  TxnRequest,
   TxnResponse,
 } from './messages.ts'
-import { readRange, sizeOf } from './range.ts'
-import { type EngineReader, LatestView, type Revisions, type Version, type View, viewAt } from './view.ts'
+import { type RangePart, responseWith, sizeOf } from './range.ts'
+import type { Plan } from './transaction-plan.ts'
+import { type EngineReader, entriesOf, type Revisions, type Version, type View, viewAt } from './view.ts'
 
-/** Number of keys that a transaction can delete besides other operations. */
-const DELETIONS_MAX = 10_000
-/**
- * Size of the keys and values that a transaction can read and delete. It is not a setting, because all
- * replicas must agree.
- */
-const TXN_BYTES_MAX = 32 << 20
+/** A result that is left out of a response: the keys of a range, or the previous versions of a write. */
+export const DeferredRead = {
+  /**
+   * Number of the operation in the response, from 0 on. A nested transaction counts before its operations.
+   */
+  operation: int64(1),
+  /** The keys and their revision. */
+  range: message(2, RangeRequest),
+  /** Number of changes of the revision after that one which the read sees, too. */
+  changes: int64(3),
+}
+export type DeferredRead = DecodedMessage<typeof DeferredRead>
+
+/** Size of the results that a response has itself. */
+const RESULT_BYTES_MAX = 64 << 10
+
+export interface TransactionOptions {
+  readonly engine: EngineReader
+  /** The revisions of the store before the command. */
+  readonly revisions: Revisions
+  readonly draft: Draft
+  /** Writes what the draft has. Undefined if the command must be written in one piece. */
+  readonly writePart: (() => Promise<void>) | undefined
+}
 
 export class Transaction {
-  readonly #engine: EngineReader
-  readonly #revisions: Revisions
-  readonly #draft: Draft
-  /** Writes what the draft has, if that is much. */
-  readonly #writePart: () => Promise<void>
-  #deletions = 0
-  #bytes = 0
+  protected readonly options: TransactionOptions
+  readonly reads: DeferredRead[] = []
+  /** Memory for the results in the response. */
+  resultBytes = 0
+  /** Number of the present operation. */
+  #operation = -1
 
-  /** `revisions` are those of the store before the command. */
-  constructor(engine: EngineReader, revisions: Revisions, draft: Draft, writePart: () => Promise<void>) {
-    this.#engine = engine
-    this.#revisions = revisions
-    this.#draft = draft
-    this.#writePart = writePart
+  constructor(options: TransactionOptions) {
+    this.options = options
   }
 
-  /** Carries out the transaction of a command. */
-  async run(txn: TxnRequest): Promise<TxnResponse> {
-    const deletion = findLoneDeletion(txn)
-    if (!deletion) return this.#run(txn)
-    for await (const versions of this.#draft.scan(spanOf(deletion.key, deletion.rangeEnd))) {
-      for (const version of versions) this.#draft.delete(version)
-      await this.#writePart()
-    }
-    const deleted = this.#draft.changeCount
-    return { succeeded: true, responses: [{ deleteRange: { header: this.#header, deleted } }] }
-  }
-
-  async #run(txn: TxnRequest): Promise<TxnResponse> {
-    const before = new LatestView(this.#engine)
-    let succeeded = true
-    for (const compare of txn.compare) succeeded &&= await isTrue(before, compare)
+  async run({ succeeded, steps }: Plan): Promise<TxnResponse> {
     const responses: ResponseOp[] = []
-    for (const request of succeeded ? txn.success : txn.failure) responses.push(await this.#operate(request))
+    for (const step of steps) {
+      this.#operation++
+      if ('steps' in step)
+        responses.push({ txn: encodeMessage(TxnResponse, { header: {}, ...(await this.run(step)) }) })
+      else responses.push(await this.#operate(step))
+    }
     return { succeeded, responses }
   }
 
-  async #operate({ range, put, deleteRange, txn }: RequestOp): Promise<ResponseOp> {
+  /** Returns whether the response has room for a version, and takes the room. */
+  protected keeps(version: Version): boolean {
+    if (this.resultBytes + sizeOf(version) > RESULT_BYTES_MAX) return false
+    this.resultBytes += sizeOf(version)
+    return true
+  }
+
+  /** Returns the result of a range request, or undefined if it is deferred. */
+  protected async read(view: View, request: RangeRequest): Promise<RangePart | undefined> {
+    if (request.rangeEnd.length > 0) return undefined
+    const version = await view.get(request.key)
+    await this.#rest(version)
+    const result = responseWith(version, request)
+    return result.kvs.every(one => this.keeps(one)) ? result : undefined
+  }
+
+  /** Called before a key is deleted as a part of a span. */
+  protected noteDeletion(_version: Version): void {}
+
+  async #operate({ range, put, deleteRange }: RequestOp): Promise<ResponseOp> {
     if (range) return { range: await this.#range(range) }
     if (put) return { put: await this.#put(put) }
-    if (deleteRange) return { deleteRange: await this.#deleteRange(deleteRange) }
-    if (!txn) return {} // a client may send an operation without content
-    const response = await this.#run(decodeMessage(TxnRequest, txn))
-    return { txn: encodeMessage(TxnResponse, { header: {}, ...response }) }
+    // A client may send an operation without content.
+    return deleteRange ? { deleteRange: await this.#deleteRange(deleteRange) } : {}
   }
 
   async #range(request: RangeRequest) {
+    const { engine, revisions, draft } = this.options
     const { revision } = request
-    const isCurrent = revision <= 0 || revision === this.#draft.revision
-    const view = isCurrent ? this.#draft : viewAt(revision, this.#engine, this.#revisions)
-    return { header: this.#header, ...(await readRange(view, request, bytes => this.#hold(bytes))) }
+    const isCurrent = revision <= 0 || revision === draft.revision
+    const result = await this.read(isCurrent ? draft : viewAt(revision, engine, revisions), request)
+    if (!result && isCurrent) this.#defer(request, draft.changeCount)
+    else if (!result) this.reads.push({ operation: this.#operation, range: request, changes: 0 })
+    return { header: this.#header, ...result }
   }
 
-  async #put(request: PutRequest) {
-    const { key, ignoreValue, ignoreLease, prevKv } = request
-    let { value, lease } = request
-    if (ignoreValue || ignoreLease) {
-      const present = await this.#draft.get(key)
-      if (!present) throw new KvError('KEY_NOT_FOUND')
-      if (ignoreValue) value = present.value
-      if (ignoreLease) lease = present.lease
-    }
-    if (lease !== 0n) await requireLease(this.#engine, lease)
-    const previous = await this.#draft.put(key, value, lease)
-    return { header: this.#header, prevKv: prevKv ? previous : undefined }
+  async #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest) {
+    const { draft } = this.options
+    const { changeCount } = draft
+    const present = ignoreValue || ignoreLease ? await draft.get(key) : undefined
+    const previous = await draft.put(
+      key,
+      ignoreValue ? present!.value : value,
+      ignoreLease ? present!.lease : lease,
+    )
+    const isKept = prevKv && previous && this.keeps(previous)
+    if (prevKv && previous && !isKept) this.#defer({ key }, changeCount)
+    const resting = this.#rest(previous)
+    if (resting) await resting
+    return { header: this.#header, prevKv: isKept ? previous : undefined }
   }
 
   async #deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest) {
-    const found: Version[] = []
-    if (rangeEnd.length === 0) {
-      const one = await this.#draft.get(key)
-      if (one) found.push(one)
-    } else {
-      for await (const versions of this.#draft.scan(spanOf(key, rangeEnd))) {
-        for (const version of versions) this.#hold(sizeOf(version))
-        this.#deletions += versions.length
-        if (this.#deletions > DELETIONS_MAX) throw new KvError('TOO_MANY_DELETIONS')
-        found.push(...versions)
+    const { draft, writePart } = this.options
+    const { changeCount } = draft
+    const span = spanOf(key, rangeEnd)
+    const one = rangeEnd.length === 0 ? await draft.get(key) : undefined
+    let prevKvs: Version[] | undefined = []
+    for await (const versions of rangeEnd.length > 0 ? draft.scan(span) : [one ? [one] : []]) {
+      for (const version of versions) {
+        if (!one) this.noteDeletion(version)
+        if (prevKv && prevKvs && this.keeps(version)) prevKvs.push(version)
+        else if (prevKv) prevKvs = undefined
+        draft.delete(version)
       }
+      if (draft.hasPart) await writePart?.()
     }
-    for (const version of found) this.#draft.delete(version)
-    return { header: this.#header, deleted: found.length, prevKvs: prevKv ? found : [] }
+    draft.hide(span)
+    if (!prevKvs) this.#defer({ key, rangeEnd }, changeCount)
+    await this.#rest(one)
+    return { header: this.#header, deleted: draft.changeCount - changeCount, prevKvs: prevKvs ?? [] }
   }
 
-  #hold(bytes: number): void {
-    this.#bytes += bytes
-    if (this.#bytes > TXN_BYTES_MAX) throw new KvError('ANSWER_TOO_LARGE')
+  /** Leaves it to the broker of the client to read keys as they were after some changes of this command. */
+  #defer(wanted: Partial<RangeRequest>, changes: number): void {
+    const range = completeMessage(RangeRequest, { ...wanted, revision: this.options.revisions.revision })
+    this.reads.push({ operation: this.#operation, range, changes })
+  }
+
+  /** Called after an operation that has looked up a version. Returns a promise if the next one must wait. */
+  #rest(version: Version | undefined): Promise<void> | undefined {
+    const { engine, draft, writePart } = this.options
+    return writePart && draft.hasPart ? writePart() : engine.pause?.(entriesOf(version))
   }
 
   /** The revision that an operation reports: the new one as soon as something has changed. */
   get #header(): { readonly revision: number } {
-    return { revision: this.#draft.isEmpty ? this.#revisions.revision : this.#draft.revision }
-  }
-}
-
-/** Returns the deletion of a range, if a transaction does nothing else, and does not return the values. */
-function findLoneDeletion({ compare, success }: TxnRequest): DeleteRangeRequest | undefined {
-  const [{ range, put, deleteRange, txn } = NO_OPERATION] = success
-  const isAlone = compare.length === 0 && success.length === 1 && !range && !put && !txn
-  return isAlone && deleteRange && deleteRange.rangeEnd.length > 0 && !deleteRange.prevKv
-    ? deleteRange
-    : undefined
-}
-
-const NO_OPERATION: Partial<RequestOp> = {}
-
-export async function requireLease(engine: EngineReader, lease: bigint): Promise<void> {
-  if (!(await engine.get(leaseKey(lease)))) throw new KvError('LEASE_NOT_FOUND')
-}
-
-/** Returns whether a comparison holds for all keys in its range. A key that does not exist has only zeros. */
-async function isTrue(view: View, compare: Compare): Promise<boolean> {
-  const { key, rangeEnd } = compare
-  if (rangeEnd.length === 0) return holds(compare, await view.get(key))
-  let isEmpty = true
-  for await (const versions of view.scan(spanOf(key, rangeEnd))) {
-    isEmpty = false
-    if (!versions.every(version => holds(compare, version))) return false
-  }
-  return isEmpty ? holds(compare, undefined) : true
-}
-
-function holds(compare: Compare, version: Version | undefined): boolean {
-  if (compare.target === CompareTarget.VALUE && !version) return false
-  const order = orderOf(compare, version)
-  switch (compare.result) {
-    case CompareResult.EQUAL:
-      return order === 0
-    case CompareResult.GREATER:
-      return order > 0
-    case CompareResult.LESS:
-      return order < 0
-    default:
-      return order !== 0
-  }
-}
-
-function orderOf(compare: Compare, version: Version | undefined): number {
-  switch (compare.target) {
-    case CompareTarget.VERSION:
-      return (version?.version ?? 0) - compare.version
-    case CompareTarget.CREATE:
-      return (version?.createRevision ?? 0) - compare.createRevision
-    case CompareTarget.MOD:
-      return (version?.modRevision ?? 0) - compare.modRevision
-    case CompareTarget.LEASE: {
-      const lease = version?.lease ?? 0n
-      return lease === compare.lease ? 0 : lease < compare.lease ? -1 : 1
-    }
-    case CompareTarget.VALUE:
-      return version!.value.compare(compare.value)
-    default:
-      return 0 // as in etcd
+    const { draft, revisions } = this.options
+    return { revision: draft.isEmpty ? revisions.revision : draft.revision }
   }
 }

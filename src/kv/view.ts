@@ -1,25 +1,34 @@
 /**
- * Reads the store as it was at one revision.
+ * Reads the store as it was at one moment (multiversion concurrency control, MVCC).
  *
  * The engine has the latest version of each key in one place, and older versions in another. A view of the
- * newest revision reads only the former. A view of an older revision merges both: for each key, it returns
- * the newest version that is not newer than the revision.
+ * newest revision reads only the former. A view of the past merges both: for each key, it returns the newest
+ * version that is not newer than its moment.
+ *
+ * A scan costs as much as the keys that it passes, however many versions they have.
  */
 import { isPromise } from '../base/built-ins.ts'
-import { bytes, decodeMessage, encodeMessage, id64, int64 } from '../protocol/protobuf/protobuf-message.ts'
+import { bytes, decodeStored, encodeMessage, id64, int64 } from '../protocol/protobuf/protobuf-message.ts'
 import type { Entry, KeyRange, KeyValueEngine, Scan, ScanOptions } from '../storage/engine.ts'
 import { KvError } from './errors.ts'
 import {
   type ChangePlace,
   endOf,
+  eventsAfter,
   historyOf,
   historyRange,
+  isIn,
+  isSameHistory,
   keyOfLatest,
   latestKey,
   latestRange,
+  nameOf,
   parseHistoryKey,
+  placeOfHistory,
+  restOf,
   type Span,
 } from './keys.ts'
+import { mergeByKey } from './merge-by-key.ts'
 import type { KeyValue } from './messages.ts'
 
 /** A version of a key, with its number among the changes of its revision. */
@@ -35,10 +44,19 @@ export interface EngineReader extends Pick<KeyValueEngine, 'get'> {
   pause?(entries: number): Promise<void> | undefined
 }
 
+export interface ChunkOptions {
+  readonly reverse?: boolean
+  readonly keysOnly?: boolean
+  /** Number of entries that the caller probably needs. */
+  readonly expected?: number
+}
+
 export interface View {
   get(key: Buffer): Promise<Version | undefined>
-  /** Yields the versions in a span, in the order of their keys. Each step yields many. */
-  scan(span: Span): AsyncIterable<readonly Version[]>
+  /** Yields the versions in a span, in the order of their keys. Each step yields at least one. */
+  scan(span: Span, options?: Omit<ChunkOptions, 'keysOnly'>): AsyncIterable<readonly Version[]>
+  /** Returns the number of keys in a span. May stop as soon as it has found more than `max`. */
+  count(span: Span, max?: number): Promise<number>
 }
 
 /** The revisions that a store has. */
@@ -50,23 +68,38 @@ export interface Revisions {
   readonly partialChanges: number
 }
 
-/** Returns a view of a revision; 0 means the newest. Throws if the store does not have the revision. */
-export function viewAt(
-  revision: number,
-  engine: EngineReader,
-  { revision: newest, compactedRevision, partialChanges }: Revisions,
-): View {
+/** Throws if the store does not have a revision. 0 means the newest. */
+export function requireRevision(revision: number, { revision: newest, compactedRevision }: Revisions): void {
   if (revision > newest) throw new KvError('FUTURE_REVISION')
-  if (revision <= 0 || revision === newest)
-    return partialChanges === 0 ? new LatestView(engine) : new PastView(engine, newest)
-  if (revision < compactedRevision) throw new KvError('COMPACTED')
-  return new PastView(engine, revision)
+  if (revision > 0 && revision < compactedRevision) throw new KvError('COMPACTED')
+}
+
+/**
+ * Returns a view of a revision; 0 means the newest. Throws if the store does not have the revision. The view
+ * also shows the first `changes` of the revision after it.
+ */
+export function viewAt(wanted: number, engine: EngineReader, revisions: Revisions, changes = 0): View {
+  requireRevision(wanted, revisions)
+  const revision = wanted > 0 ? wanted : revisions.revision
+  if (revision === revisions.revision && revisions.partialChanges === 0) return new LatestView(engine)
+  const last = changes > 0 ? { modRevision: revision + 1, change: changes - 1 } : endOf(revision)
+  return new PastView(engine, last, revisions.revision - revision <= RECENT_CHANGES)
 }
 
 /** Largest number of entries that are read at once. */
 const CHUNK = 256
 /** Number of entries that are read at first, because many ranges have only a few. */
 const FIRST_CHUNK = 16
+/** Size of the values from which on a chunk has no more. */
+const CHUNK_BYTES = 1 << 20
+/** Reading this many bytes takes about as long as reading an entry. */
+const ENTRY_BYTES = 2 << 10
+/** A lookup takes about as long as a scan of this many entries. */
+const LOOKUP_ENTRIES = 8
+/** A view that hides at most this many changes finds their keys in the list of changes. */
+const RECENT_CHANGES = 16
+/** Number of versions of a key from which on it is faster to seek the next key. */
+const SEEK_VERSIONS = 12
 
 /** How a version is stored. The key is in the engine's key. */
 const StoredVersion = {
@@ -83,7 +116,8 @@ export function encodeVersion(version: Version): Buffer {
 }
 
 export function decodeVersion(key: Buffer, stored: Buffer): Version {
-  return { key, ...decodeMessage(StoredVersion, stored), stored }
+  const { createRevision, modRevision, version, value, lease, change } = decodeStored(StoredVersion, stored)
+  return { key, createRevision, modRevision, version, value, lease, change, stored }
 }
 
 /** The newest revision. */
@@ -100,125 +134,168 @@ export class LatestView implements View {
     return stored && decodeVersion(key, stored)
   }
 
-  async *scan(span: Span): AsyncIterable<readonly Version[]> {
-    for await (const entries of chunksOf(this.#engine, latestRange(span)))
+  async *scan(span: Span, options?: ChunkOptions): AsyncIterable<readonly Version[]> {
+    for await (const entries of chunksOf(this.#engine, latestRange(span), options))
       yield entries.map(({ key, value }) => decodeVersion(keyOfLatest(key), value))
+  }
+
+  count(span: Span, max?: number): Promise<number> {
+    return countOf(chunksOf(this.#engine, latestRange(span), { keysOnly: true, expected: CHUNK }), max)
   }
 }
 
-/** An older revision. */
+/** A key with older versions. `entry` is the engine key of the newest of them that a view shows. */
+interface Older {
+  readonly key: Buffer
+  entry: Buffer | undefined
+}
+
+/** The store just after one of its changes. */
 class PastView implements View {
   readonly #engine: EngineReader
   readonly #latest: LatestView
-  readonly #revision: number
+  readonly #last: ChangePlace
+  /** Whether only a few revisions have come since. */
+  readonly #isRecent: boolean
 
-  constructor(engine: EngineReader, revision: number) {
+  constructor(engine: EngineReader, last: ChangePlace, isRecent: boolean) {
     this.#engine = engine
     this.#latest = new LatestView(engine)
-    this.#revision = revision
+    this.#last = last
+    this.#isRecent = isRecent
   }
 
   async get(key: Buffer): Promise<Version | undefined> {
     const latest = await this.#latest.get(key)
-    if (latest && latest.modRevision <= this.#revision) return latest
-    const scan = this.#engine.scan(historyOf(key, endOf(this.#revision)), { limit: 1 })
-    const [entry] = await scan.take(1)
-    scan.close()
-    return entry && versionOf(entry)
+    if (latest && this.#shows(latest)) return latest
+    const [entry] = await firstOf(this.#engine, historyOf(key, this.#last), { limit: 1 })
+    return entry && entry.value.length > 0 ? decodeVersion(key, entry.value) : undefined
   }
 
-  async *scan(span: Span): AsyncIterable<readonly Version[]> {
-    const latest = new Cursor(this.#latest.scan(span))
-    const older = new Cursor(this.#older(span))
-    try {
-      let found: Version[] = []
-      for (;;) {
-        const [one, other] = [await latest.peek(), await older.peek()]
-        if (!one && !other) break
-        const order = !one ? 1 : !other ? -1 : one.key.compare(other.key)
-        // Only one of both is not newer than the revision and exists then.
-        if (order <= 0 && one!.modRevision <= this.#revision) found.push(one!)
-        else if (order >= 0 && other!.version > 0) found.push(other!)
-        if (order <= 0) latest.next()
-        if (order >= 0) older.next()
-        if (found.length < CHUNK) continue
+  async *scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+    const { reverse = false } = options
+    const older = (this.#isRecent && (await this.#changedIn(span, reverse))) || this.#olderIn(span, options)
+    let shownKey: Buffer | undefined
+    for await (const items of mergeByKey<Version | Older>(this.#latest.scan(span, options), older, reverse)) {
+      let [found, bytes]: [Version[], number] = [[], 0]
+      for (const item of items) {
+        if (!('entry' in item)) {
+          shownKey = this.#shows(item) ? item.key : undefined
+          if (shownKey) found.push(item)
+        } else if (item.entry && !shownKey?.equals(item.key)) {
+          const reading = this.#engine.get(item.entry)
+          // The cleaner may have removed the entry of a deletion since, if the engine is no snapshot.
+          const stored = isPromise(reading) ? await reading : reading
+          if (stored?.length) found.push(decodeVersion(item.key, stored))
+          bytes += stored?.length ?? 0
+        }
+        if (bytes < CHUNK_BYTES) continue
         yield found
-        found = []
-      }
-      if (found.length > 0) yield found
-    } finally {
-      await latest.close()
-      await older.close()
-    }
-  }
-
-  /** Yields the newest old version of each key at the revision. A deleted key has version 0. */
-  async *#older(span: Span): AsyncIterable<readonly Version[]> {
-    let last: Buffer | undefined
-    for await (const entries of chunksOf(this.#engine, historyRange(span))) {
-      const found: Version[] = []
-      for (const entry of entries) {
-        const { key, modRevision, change } = parseHistoryKey(entry.key)
-        if (modRevision > this.#revision || last?.equals(key)) continue
-        last = key
-        found.push(versionOf(entry) ?? { ...NOTHING, key, modRevision, change })
+        ;[found, bytes] = [[], 0]
       }
       if (found.length > 0) yield found
     }
   }
-}
 
-const NOTHING = { createRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n }
+  count(span: Span, max?: number): Promise<number> {
+    return countOf(this.scan(span), max)
+  }
 
-function versionOf({ key, value }: Entry): Version | undefined {
-  return value.length === 0 ? undefined : decodeVersion(parseHistoryKey(key).key, value)
+  #shows({ modRevision, change }: ChangePlace): boolean {
+    const last = this.#last
+    return modRevision < last.modRevision || (modRevision === last.modRevision && change <= last.change)
+  }
+
+  /** Returns the keys that have changed since, unless they are many. Other keys need no older version. */
+  async #changedIn(span: Span, reverse: boolean): Promise<[readonly Older[]] | undefined> {
+    const changes = await firstOf(this.#engine, eventsAfter(this.#last), { limit: RECENT_CHANGES + 1 })
+    if (changes.length > RECENT_CHANGES) return undefined
+    const keys = changes.map(({ value }) => value.subarray(1)).filter(key => isIn(key, span))
+    const older: Older[] = []
+    for (const key of new Map(keys.map(key => [nameOf(key), key])).values()) older.push(await this.#seek(key))
+    return [older.sort((a, b) => (reverse ? b.key.compare(a.key) : a.key.compare(b.key)))]
+  }
+
+  /** Yields every key that has older versions. Reads no values, because most of them are not needed. */
+  async *#olderIn(span: Span, { reverse = false, expected }: ChunkOptions): AsyncIterable<readonly Older[]> {
+    let options: ChunkOptions = { reverse, keysOnly: true, ...(expected && { expected }) }
+    for (let rest = span; ; options = { reverse, keysOnly: true }) {
+      let open: (Older & { readonly first: Buffer; versions: number }) | undefined
+      for await (const entries of chunksOf(this.#engine, historyRange(rest), options)) {
+        const done: Older[] = []
+        for (const { key: entry } of entries) {
+          if (!open || !isSameHistory(open.first, entry)) {
+            if (open) done.push(open)
+            open = { key: parseHistoryKey(entry).key, entry: undefined, first: entry, versions: 0 }
+          }
+          open.versions++
+          // Newer versions come first, unless the scan is reversed.
+          if ((reverse || !open.entry) && this.#shows(placeOfHistory(entry))) open.entry = entry
+        }
+        yield done
+        if (open!.versions >= SEEK_VERSIONS) break
+      }
+      if (!open) return
+      yield [open.versions < SEEK_VERSIONS ? open : await this.#seek(open.key)]
+      if (open.versions < SEEK_VERSIONS) return
+      rest = restOf(rest, open.key, reverse)
+    }
+  }
+
+  async #seek(key: Buffer): Promise<Older> {
+    const [entry] = await firstOf(this.#engine, historyOf(key, this.#last), { limit: 1, keysOnly: true })
+    return { key, entry: entry?.key }
+  }
 }
 
 /** Yields the entries of a range in chunks of limited size. Serves others in between. */
 export async function* chunksOf(
   engine: EngineReader,
   range: { readonly from: Buffer; readonly to: Buffer },
+  { expected = FIRST_CHUNK, ...options }: ChunkOptions = {},
 ): AsyncIterable<readonly Entry[]> {
-  const scan = engine.scan(range)
-  let count = FIRST_CHUNK
+  const scan = engine.scan(range, options)
   try {
-    for (;;) {
+    for (let count = Math.min(expected, CHUNK); ; count = Math.min(2 * count, CHUNK)) {
       const entries = await scan.take(count)
       if (entries.length === 0) return
-      count = Math.min(2 * count, CHUNK)
+      let bytes = 0
+      for (const { key, value } of entries) bytes += key.length + value.length
       yield entries
-      await engine.pause?.(entries.length)
+      await engine.pause?.(entries.length + Math.floor(bytes / ENTRY_BYTES))
     }
   } finally {
     scan.close()
   }
 }
 
-/** Reads one version after another from chunks. */
-class Cursor {
-  readonly #chunks: AsyncIterator<readonly Version[]>
-  #chunk: readonly Version[] = []
-  #at = 0
+/** Returns the number of entries that a scan could read in the time of a lookup with this result. */
+export function entriesOf(version: Version | undefined): number {
+  return LOOKUP_ENTRIES + Math.floor((version?.value.length ?? 0) / ENTRY_BYTES)
+}
 
-  constructor(chunks: AsyncIterable<readonly Version[]>) {
-    this.#chunks = chunks[Symbol.asyncIterator]()
-  }
-
-  async peek(): Promise<Version | undefined> {
-    while (this.#at === this.#chunk.length) {
-      const { done, value } = await this.#chunks.next()
-      if (done) return undefined
-      this.#chunk = value
-      this.#at = 0
+/** Returns the first few entries of a range. */
+async function firstOf(engine: EngineReader, range: KeyRange, options: ScanOptions & { limit: number }) {
+  const scan = engine.scan(range, options)
+  try {
+    const entries: Entry[] = []
+    while (entries.length < options.limit) {
+      const more = await scan.take(options.limit)
+      if (more.length === 0) break
+      entries.push(...more)
     }
-    return this.#chunk[this.#at]
+    return entries
+  } finally {
+    scan.close()
   }
+}
 
-  next(): void {
-    this.#at++
+/** Counts items, until there are more than `max`. */
+export async function countOf(chunks: AsyncIterable<readonly unknown[]>, max = Infinity): Promise<number> {
+  let count = 0
+  for await (const { length } of chunks) {
+    count += length
+    if (count > max) break
   }
-
-  async close(): Promise<void> {
-    await this.#chunks.return?.()
-  }
+  return count
 }

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { GrpcServer } from '../../src/base/grpc/grpc-server.ts'
 import { FrameType } from '../../src/base/grpc/http2-frames.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
@@ -63,7 +63,7 @@ test('requests are refused while too many others wait', async () => {
   await store.put('a')
 })
 
-test('requests are refused while the others take too much memory', async () => {
+test('writes wait while the others take too much memory', async () => {
   const store = await StoreBroker.start({
     'loggerhead.kv.request.max.bytes': 8_388_608,
     'loggerhead.kv.requests.memory.bytes': 8_388_608,
@@ -71,55 +71,9 @@ test('requests are refused while the others take too much memory', async () => {
   const { broker } = store
   await store.put('a')
   const large = 'x'.repeat(5_000_000)
-  const results = await Promise.allSettled([store.put('a', large), store.put('b', large), store.put('c')])
-  expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
+  await Promise.all([store.put('a', large), store.put('b', large)])
+  expect(await store.get('b')).toHaveLength(large.length)
   expect(await hitsOf(broker, 'loggerhead.kv.requests.memory.bytes')).toBe(1)
-})
-
-test('a read of too many keys at once is refused, and does not stop small requests', async () => {
-  const store = await StoreBroker.start({ 'loggerhead.kv.requests.memory.bytes': 8_388_608 })
-  const { broker } = store
-  for (const key of ['a', 'b', 'c', 'd', 'e']) await store.put(key, 'x'.repeat(1_400_000))
-  const kv = await broker.context.store.open()
-  const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) }
-  const reading = expect(kv.range(all)).rejects.toThrow('grpc: trying to send message larger than max')
-  await store.put('f')
-  await reading
-  expect(await hitsOf(broker, 'loggerhead.kv.requests.memory.bytes')).toBe(1)
-  const some = Array.from({ length: 5 }, () => kv.range({ ...all, limit: 3 }))
-  for (const { kvs } of await Promise.all(some)) expect(kvs).toHaveLength(3)
-  expect((await kv.range({ ...all, countOnly: true })).count).toBe(6)
-})
-
-describe('a read in parts', () => {
-  /** Begins to read everything, and does not take more than the first part. */
-  const beginReading = async ({ broker }: StoreBroker) => {
-    const store = await broker.context.store.open()
-    const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) }
-    const parts = store.rangeInParts(all, { level: 'local' })[Symbol.asyncIterator]()
-    return { parts, isServed: await parts.next().then(() => true, String) }
-  }
-
-  test('is a request that is not answered until the client has taken the last part', async () => {
-    const store = await StoreBroker.start({ 'loggerhead.kv.requests.max': 2 })
-    await store.put('a')
-    const [first, , third] = [await beginReading(store), await beginReading(store), await beginReading(store)]
-    expect(third.isServed).toBe(`KvError: ${TOO_MANY}`)
-    await expect(store.put('a')).rejects.toThrow(TOO_MANY)
-    await first.parts.return!()
-    await store.put('a')
-  })
-
-  test('takes memory until the client has taken the part, and leaves some for small requests', async () => {
-    const store = await StoreBroker.start({ 'loggerhead.kv.requests.memory.bytes': 8_388_608 })
-    for (const key of ['a', 'b']) await store.put(key, 'x'.repeat(1_200_000))
-    const readers = []
-    for (let i = 0; i < 8; i++) readers.push(await beginReading(store))
-    expect(readers.filter(({ isServed }) => isServed === true)).toHaveLength(5)
-    await store.put('c', 'x'.repeat(1_000_000))
-    await readers[0]!.parts.return!()
-    expect((await beginReading(store)).isServed).toBe(true)
-  })
 })
 
 test('a transaction with too many operations is refused', async () => {

@@ -34,8 +34,8 @@ export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a leader that was replaced lets its successor end a lease that was renewed there',
     file: 'src/kv/region.ts',
-    text: 'void this.#append([proposal], term))\n      },',
-    instead: 'void this.#append([proposal]))\n      },',
+    text: 'await this.#append(batch, term)',
+    instead: 'await this.#append(batch)',
   },
   {
     breaks: 'a leader is replaced while it still answers reads by its lease',

@@ -56,7 +56,7 @@ export class MemoryRegionLog implements RegionLog {
     return isShorter
   }
 
-  ask(): Promise<Buffer> {
+  ask(_question: Buffer): Promise<Buffer> {
     throw new Error('nobody asks')
   }
 

@@ -1,8 +1,9 @@
 /** A replica of the key-value store in memory, whose commands are committed at once. */
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
+import { NEWEST_LEVEL } from '../../src/cluster/feature-level.ts'
 import type { LimitValues } from '../../src/kv/limits.ts'
-import { Region } from '../../src/kv/region.ts'
+import { Region, type RegionOptions } from '../../src/kv/region.ts'
 import { Store } from '../../src/kv/store.ts'
 import { StoreSpace } from '../../src/kv/store-space.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
@@ -10,7 +11,9 @@ import { ManualClock } from './manual-clock.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
 import { storeLimits } from './store-limits.ts'
 
-export async function openMemoryRegion(): Promise<{ readonly region: Region; readonly clock: ManualClock }> {
+export async function openMemoryRegion(
+  options: Partial<RegionOptions> = {},
+): Promise<{ readonly region: Region; readonly clock: ManualClock }> {
   const clock = new ManualClock()
   const region = await Region.open({
     log: new MemoryRegionLog(),
@@ -20,18 +23,25 @@ export async function openMemoryRegion(): Promise<{ readonly region: Region; rea
     logger: silentLogger,
     timeoutMs: 1_000,
     logBytesMin: 1 << 20,
+    ...options,
   })
   return { region, clock }
 }
 
 /** Returns a store that limits the size and the operations of a transaction, and what else is given. */
-export function storeOf(region: Region, clock: ManualClock, values: Partial<LimitValues> = {}): Store {
+export function storeOf(
+  region: Region,
+  clock: ManualClock,
+  values: Partial<LimitValues> = {},
+  level = NEWEST_LEVEL,
+): Store {
   const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
   const disk = { isDiskFull: () => false, onDiskFull: () => {} }
   return new Store({
     region,
     limits,
     clock,
+    featureLevel: () => level,
     space: new StoreSpace({ region, limits, clock, memberId: 1n, ...disk }),
   })
 }

@@ -319,7 +319,8 @@ export class RunningStore {
       const region = await Region.open({ ...options, onFailed }, signal)
       this.#syncLater(engine)
       const space = this.#watchSpace(region, partition)
-      this.#store = new Store({ ...this.#options, region, limits: this.#limits, space })
+      const featureLevel = () => cluster.metadata.featureLevel
+      this.#store = new Store({ ...this.#options, region, limits: this.#limits, space, featureLevel })
       const retention = retentionOf(config)
       const compaction = retention && new AutoCompaction({ ...this.#options, region, retention })
       return { store: this.#store, engine, log, partition, space, compaction }

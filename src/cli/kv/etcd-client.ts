@@ -41,7 +41,7 @@ import { Restore } from '../../kv/restore.ts'
 import {
   bytes,
   type DecodedMessage,
-  decodeMessage,
+  decodeStored,
   type EncodableMessage,
   encodeMessage,
   int64,
@@ -164,7 +164,7 @@ export class EtcdClient {
       if (!isMessage(error, TOKEN_UNKNOWN) || !(await this.#logIn())) throw error
       return send()
     })
-    return decodeMessage(responseFields, response)
+    return decodeStored(responseFields, response)
   }
 
   /** Gets a token if there is a user. Returns whether there is a new token. */
@@ -179,7 +179,7 @@ export class EtcdClient {
     const { path, request, response } = procedures.authenticate
     try {
       const answer = await this.#rpc.call(path, encodeMessage(request, login), this.#options.callTimeoutMs)
-      this.#token = { token: decodeMessage(response, answer).token }
+      this.#token = { token: decodeStored(response, answer).token }
       return true
     } catch (error) {
       if (isMessage(error, NO_LOGINS)) return false
@@ -215,5 +215,5 @@ function isMessage(error: unknown, message: string): boolean {
 }
 
 async function* decodeAll<Fields extends ProtobufFields>(fields: Fields, messages: AsyncIterable<Buffer>) {
-  for await (const message of messages) yield decodeMessage(fields, message)
+  for await (const message of messages) yield decodeStored(fields, message)
 }

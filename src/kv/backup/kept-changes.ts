@@ -13,7 +13,9 @@ export async function* keptChanges(
   { revision, compactedRevision }: Pick<Revisions, 'revision' | 'compactedRevision'>,
 ): AsyncIterable<readonly StoredChange[]> {
   for await (const entries of chunksOf(engine, latestRange(ALL)))
-    yield entries.map(({ key, value }) => changeOf(keyOfLatest(key), value))
+    yield entries
+      .map(({ key, value }) => changeOf(keyOfLatest(key), value))
+      .filter(one => one.modRevision <= revision)
   /** The last key of which a version was found that is not newer than the compacted revision. */
   let last: Buffer | undefined
   for await (const entries of chunksOf(engine, historyRange(ALL))) {

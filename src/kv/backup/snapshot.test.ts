@@ -39,7 +39,7 @@ type Store = Awaited<ReturnType<typeof openStore>>
 async function save({ machine }: Store, partBytes?: number): Promise<File> {
   const file = await new MemoryDisk().open('/snapshot', { mode: 'create' })
   await machine.atOnce(async (engine, { revision, compactedRevision, appliedEnd }) => {
-    const leases = await machine.readLeases(engine)
+    const leases = (await Array.fromAsync(machine.readLeases(engine))).flat()
     const pause = async () => {}
     const source = { engine, revision, compactedRevision, appliedEnd, term: 1, leases, pause }
     const writer = await SnapshotWriter.open({ ...source, ...(partBytes && { partBytes }) })

@@ -6,6 +6,7 @@
  */
 import type { RpcHeaders } from '../../base/rpc.ts'
 import { type DecodedMessage, decodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import type { ClientRights, Gate } from '../access/gate.ts'
 import { Permit } from '../access/permit.ts'
 import {
@@ -16,6 +17,7 @@ import {
   TxnRequest,
 } from '../messages.ts'
 import { allOf } from '../places.ts'
+import type { Reading } from '../reads.ts'
 import type { Store } from '../store.ts'
 import type { LeaseRequest, LeaseTimeToLiveRequest } from './lease-methods.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from './method.ts'
@@ -66,19 +68,33 @@ async function checkOperation(rights: ClientRights, operation: RequestOp, store:
 
 /** Throws unless the client may write all keys of a lease. */
 async function requireLease(rights: ClientRights, lease: bigint, store: Store): Promise<void> {
-  for (const key of await leasedKeys(rights, lease, store)) rights.requireWrite(key)
+  await checkLeased(rights, lease, store, key => rights.requireWrite(key))
 }
 
-/** Returns the keys of a lease, unless the client may do everything with them anyway. */
-async function leasedKeys({ isRoot }: ClientRights, lease: bigint, { region }: Store): Promise<Buffer[]> {
-  if (isRoot || lease === 0n) return []
-  await region.whenCurrent()
-  return region.machine.keysOf(lease)
+/** Checks each key of a lease, unless the client may do everything with them anyway. */
+async function checkLeased(
+  { isRoot }: ClientRights,
+  lease: bigint,
+  { region }: Store,
+  check: (key: Buffer) => void,
+  reading: Reading = { level: 'index' },
+): Promise<void> {
+  if (isRoot || lease === 0n) return
+  await region.whenReadable(reading)
+  await region.machine.atOnce(async engine => {
+    for await (const keys of region.machine.keysOf(lease, engine)) keys.forEach(check)
+  })
 }
 
 const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
   rights.requireLogin()
   await requireLease(rights, id, store)
+}
+
+/** A renewal must not wait until this broker has applied the log, or the lease could end meanwhile. */
+const renewal: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
+  rights.requireLogin()
+  await checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' })
 }
 
 const timeToLive: Rule = async (
@@ -87,7 +103,7 @@ const timeToLive: Rule = async (
   store,
 ) => {
   rights.requireLogin()
-  if (keys) for (const key of await leasedKeys(rights, id, store)) rights.requireRead(key)
+  if (keys) await checkLeased(rights, id, store, key => rights.requireRead(key))
 }
 
 /** Checks who takes a place among those that wait for a lock, or for the lead. */
@@ -130,7 +146,7 @@ const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
   'etcdserverpb.Lease': {
     LeaseGrant: users,
     LeaseRevoke: lease,
-    LeaseKeepAlive: lease,
+    LeaseKeepAlive: renewal,
     LeaseTimeToLive: timeToLive,
     // The id of a lease is also that of a session, with which one can see the answers to its writes.
     LeaseLeases: root,
@@ -243,7 +259,12 @@ function guardUnary(
     const check = checkFor(request, headers)
     await check()
     const response = await unary(request, headers, caller)
-    if (isRead) await check()
+    try {
+      if (isRead) await check()
+    } catch (error) {
+      if (response instanceof StreamedMessage) response.release()
+      throw error
+    }
     return response
   }
   return {

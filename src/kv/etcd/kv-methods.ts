@@ -1,5 +1,7 @@
 /** etcd's service `KV`: reads, writes, transactions and compaction. */
-import { bool, type EncodableMessage, int64, message } from '../../protocol/protobuf/protobuf-message.ts'
+import type { RpcCaller, RpcHeaders } from '../../base/rpc.ts'
+import { bool, int64, message } from '../../protocol/protobuf/protobuf-message.ts'
+import { type AnyMessage, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import type { Gate } from '../access/gate.ts'
 import {
   DeleteRangeRequest,
@@ -12,6 +14,8 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../messages.ts'
+import { checkStreamedRange, type RangePart } from '../range.ts'
+import type { Call } from '../store.ts'
 import { readingOf, sessionOf } from './call-options.ts'
 import { type EtcdMethods, serverStreaming, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
@@ -23,33 +27,59 @@ export const CompactionResponse = { header: message(1, ResponseHeader) }
 
 export function kvMethods(node: StoreNode, gate: Gate): EtcdMethods {
   const { store } = node
-  /** Adds to the header of a response what the store does not know. */
-  const complete = <T extends { readonly header?: EncodableMessage<typeof ResponseHeader> | undefined }>(
-    response: T,
-  ): T => ({ ...response, header: headerOf(node, response.header?.revision) })
+  const header = (revision: number) => headerOf(node, revision)
+  const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
+    session: await sessionOf(headers, gate),
+    caller,
+    headerOf: header,
+  })
 
   return {
     Range: unary(RangeRequest, RangeResponse, async (request, headers, caller) =>
-      complete(await store.range(request, readingOf(headers, request.serializable), caller)),
+      store.serveRange(request, readingOf(headers, request.serializable), { caller, headerOf: header }),
     ),
     RangeStream: serverStreaming(RangeRequest, RangeStreamResponse, async (request, stream) => {
+      checkStreamedRange(request)
       const reading = readingOf(stream.headers, request.serializable)
-      for await (const part of store.rangeInParts(request, reading)) {
-        stream.signal.throwIfAborted()
-        await stream.send({ rangeResponse: part.header ? complete(part) : part })
-      }
+      const response = await store.serveRange(request, reading, { headerOf: header })
+      if (response instanceof StreamedMessage) await sendInParts(response, stream.send)
+      else await stream.send({ rangeResponse: response })
     }),
-    Put: unary(PutRequest, PutResponse, async (request, headers) =>
-      complete(await store.put(request, await sessionOf(headers, gate))),
+    Put: unary(PutRequest, PutResponse, async (request, headers, caller) =>
+      store.serveOperation('put', request, await writeOf(headers, caller)),
     ),
-    DeleteRange: unary(DeleteRangeRequest, DeleteRangeResponse, async (request, headers) =>
-      complete(await store.deleteRange(request, await sessionOf(headers, gate))),
+    DeleteRange: unary(DeleteRangeRequest, DeleteRangeResponse, async (request, headers, caller) =>
+      store.serveOperation('deleteRange', request, await writeOf(headers, caller)),
     ),
     Txn: unary(TxnRequest, TxnResponse, async (request, headers, caller) =>
-      complete(await store.transact(request, await sessionOf(headers, gate), caller)),
+      store.serveTxn(request, await writeOf(headers, caller)),
     ),
     Compact: unary(CompactionRequest, CompactionResponse, async ({ revision }) => ({
       header: headerOf(node, await store.compact(revision)),
     })),
+  }
+}
+
+/** Sends each part of a response as a message. A part is read when the server has room for it. */
+async function sendInParts(
+  response: StreamedMessage<typeof RangeResponse>,
+  send: (message: AnyMessage<typeof RangeStreamResponse>) => Promise<void>,
+): Promise<void> {
+  const parts = response.parts()[Symbol.asyncIterator]() as AsyncIterator<RangePart>
+  try {
+    // The header comes first here, but in etcd with the last part.
+    const { header } = (await parts.next()).value as RangePart
+    for (let hasMore = true; hasMore; ) {
+      let part: RangePart | undefined
+      const message = new StreamedMessage<typeof RangeStreamResponse>(async function* () {
+        part ??= (await parts.next()).value as RangePart
+        yield { rangeResponse: part.count === undefined ? part : { ...part, header } }
+      })
+      await send(message)
+      hasMore = part !== undefined && part.count === undefined
+    }
+  } finally {
+    response.release()
+    await parts.return?.()
   }
 }

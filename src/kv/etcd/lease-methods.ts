@@ -9,6 +9,7 @@ import {
   repeated,
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
+import { StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { KvError } from '../errors.ts'
 import { ResponseHeader } from '../messages.ts'
 import type { Store } from '../store.ts'
@@ -56,14 +57,27 @@ export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
       }
     }),
     LeaseTimeToLive: unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, async ({ id, keys }) => {
-      await region.whenCurrent()
+      if (keys) await region.whenCurrent()
       const { left, granted } = await region.askForLease(id, false)
-      const leased = keys && left >= 0 ? await region.machine.keysOf(id) : []
-      return { header: headerOf(node), id, ttl: left, grantedTtl: granted, keys: leased }
+      const response = { header: headerOf(node), id, ttl: left, grantedTtl: granted }
+      if (!keys || left < 0) return response
+      const snapshot = region.machine.snapshot()
+      const parts = async function* () {
+        yield response
+        for await (const keys of region.machine.keysOf(id, snapshot)) yield { keys }
+      }
+      return new StreamedMessage(parts, () => snapshot.release())
     }),
     LeaseLeases: unary({}, LeaseLeasesResponse, async () => {
       await region.whenCurrent()
-      return { header: headerOf(node), leases: region.leases.ids.map(id => ({ id })) }
+      const header = headerOf(node)
+      const snapshot = region.machine.snapshot()
+      const parts = async function* () {
+        yield { header }
+        for await (const leases of region.machine.readLeases(snapshot))
+          yield { leases: leases.map(({ lease }) => ({ id: lease })) }
+      }
+      return new StreamedMessage(parts, () => snapshot.release())
     }),
   }
 }

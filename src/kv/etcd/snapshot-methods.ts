@@ -26,7 +26,7 @@ export function snapshotMethods(node: StoreNode): EtcdMethods {
      */
     Snapshot: serverStreaming({}, SnapshotResponse, (_, { send, signal }) =>
       region.machine.atOnce(async (engine, { revision, compactedRevision, appliedEnd }) => {
-        const leases = await region.machine.readLeases(engine)
+        const leases = (await Array.fromAsync(region.machine.readLeases(engine))).flat()
         const pause = async () => {
           signal.throwIfAborted()
           await region.pause()

@@ -13,18 +13,21 @@ export interface Item {
 
 export interface Items {
   readonly items: readonly Item[]
-  /** Whether there are more keys than the limit. */
+  /** Whether there are more keys than the limit, or than fit into a page. */
   readonly more: boolean
   /** Revision of the store at which the keys were read. */
   readonly revision: number
 }
+
+/** Size from which on a list has no more keys. */
+const PAGE_BYTES = 4 << 20
 
 export async function readItems(
   store: Store,
   range: Partial<RangeRequest>,
   reading: Reading,
 ): Promise<Items> {
-  const { kvs = [], more = false, header } = await store.range(range, reading)
+  const { kvs = [], more = false, header } = await store.page(range, reading, PAGE_BYTES)
   const items = kvs.map(({ key, value, modRevision }) => ({
     key: key as Buffer,
     value: value as Buffer,

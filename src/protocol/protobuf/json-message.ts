@@ -11,7 +11,7 @@ import { type Json, JsonError, JsonNumber, type JsonObject } from './json-parser
 import {
   completeMessage,
   type DecodedMessage,
-  decodeMessage,
+  decodeStored,
   type EncodableMessage,
   encodeMessage,
   type ProtobufField,
@@ -160,7 +160,7 @@ function writeValue({ kind, fields, json: options }: ProtobufField, value: unkno
       return messageToJson(fields!, value as EncodableMessage<ProtobufFields>)
     case 'encoded': {
       const inner = innerOf(options?.fields)
-      return messageToJson(inner, decodeMessage(inner, Buffer.from(value as Uint8Array)))
+      return messageToJson(inner, decodeStored(inner, Buffer.from(value as Uint8Array)))
     }
   }
 }

@@ -137,12 +137,22 @@ export function completeMessage<F extends ProtobufFields>(
   return { ...planOf(fields).empty, ...value } as DecodedMessage<F>
 }
 
-/** Decodes a message. Throws `DecodeError` if it is invalid. */
+/** Decodes a message of a client. Throws `DecodeError` if it is invalid, or has very many fields. */
 export function decodeMessage<F extends ProtobufFields>(fields: F, source: Buffer): DecodedMessage<F> {
-  return read(fields, new ProtobufReader(source)) as DecodedMessage<F>
+  return read(fields, new ProtobufReader(source), false) as DecodedMessage<F>
 }
 
-function read(fields: ProtobufFields, reader: ProtobufReader): Record<string, unknown> {
+/** Decodes a message that this program has written or has asked for. It may have any number of fields. */
+export function decodeStored<F extends ProtobufFields>(fields: F, source: Buffer): DecodedMessage<F> {
+  return read(fields, ProtobufReader.unlimited(source), false) as DecodedMessage<F>
+}
+
+/** Like `decodeStored`, but throws `DecodeError` for an unknown field instead of skipping it. */
+export function decodeKnown<F extends ProtobufFields>(fields: F, source: Buffer): DecodedMessage<F> {
+  return read(fields, ProtobufReader.unlimited(source), true) as DecodedMessage<F>
+}
+
+function read(fields: ProtobufFields, reader: ProtobufReader, isStrict: boolean): Record<string, unknown> {
   const { byNumber, empty } = planOf(fields)
   const decoded: Record<string, unknown> = { ...empty }
   while (!reader.isAtEnd) {
@@ -150,30 +160,37 @@ function read(fields: ProtobufFields, reader: ProtobufReader): Record<string, un
     const known = byNumber[tag >>> 3]
     const isPacked = known?.field.isRepeated && (tag & 7) === WireType.BYTES
     if (!known || ((tag & 7) !== wireTypeOf(known.field.kind) && !isPacked)) {
+      if (isStrict) reader.refuse(tag)
       reader.skip(tag)
       continue
     }
     const { name, field } = known
-    if (!field.isRepeated) decoded[name] = readValue(field, reader)
+    if (!field.isRepeated) decoded[name] = readValue(field, reader, isStrict)
     else {
       if (decoded[name] === NOTHING) decoded[name] = []
-      readElements(field, tag, reader, decoded[name] as unknown[])
+      readElements(field, tag, reader, decoded[name] as unknown[], isStrict)
     }
   }
   return decoded
 }
 
 /** Reads one element of a repeated field, or several integers that are packed into one field. */
-function readElements(field: ProtobufField, tag: number, reader: ProtobufReader, elements: unknown[]): void {
+function readElements(
+  field: ProtobufField,
+  tag: number,
+  reader: ProtobufReader,
+  elements: unknown[],
+  isStrict: boolean,
+): void {
   if ((tag & 7) === wireTypeOf(field.kind)) {
-    elements.push(readValue(field, reader))
+    elements.push(readValue(field, reader, isStrict))
     return
   }
   const packed = reader.message()
-  while (!packed.isAtEnd) elements.push(readValue(field, packed))
+  while (!packed.isAtEnd) elements.push(readValue(field, packed, isStrict))
 }
 
-function readValue({ kind, fields }: ProtobufField, reader: ProtobufReader): unknown {
+function readValue({ kind, fields }: ProtobufField, reader: ProtobufReader, isStrict: boolean): unknown {
   switch (kind) {
     case 'int64':
       return reader.integer()
@@ -187,7 +204,7 @@ function readValue({ kind, fields }: ProtobufField, reader: ProtobufReader): unk
     case 'encoded':
       return reader.bytes()
     case 'message':
-      return read(fields!, reader.message())
+      return read(fields!, reader.message(), isStrict)
   }
 }
 

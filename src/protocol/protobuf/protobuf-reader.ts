@@ -35,6 +35,11 @@ export class ProtobufReader {
     this.#budget = budget
   }
 
+  /** Returns a reader without a limit on the number of fields, for a message that comes from no stranger. */
+  static unlimited(buffer: Buffer): ProtobufReader {
+    return new ProtobufReader(buffer, 0, buffer.length, { fieldsLeft: -1 })
+  }
+
   get isAtEnd(): boolean {
     return this.#position >= this.#end
   }
@@ -114,6 +119,11 @@ export class ProtobufReader {
       default:
         this.#fail(`unknown wire type ${tag & 7}`)
     }
+  }
+
+  /** Throws, because the caller does not know a field, and must not skip it. */
+  refuse(tag: number): never {
+    this.#fail(`field ${tag >>> 3} is unknown`)
   }
 
   #part(): { start: number; end: number } {

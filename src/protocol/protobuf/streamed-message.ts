@@ -24,7 +24,9 @@ import {
   type ProtobufFields,
 } from './protobuf-message.ts'
 
-/** Some fields of a message, or the name of one field with a streamed message as its value or next element. */
+/**
+ * Some fields of a message, or the name of one field with a streamed message as its value or next element.
+ */
 export type MessagePart<F extends ProtobufFields> =
   | EncodableMessage<F>
   | readonly [name: keyof F & string, value: AnyStreamed]
@@ -49,7 +51,10 @@ export class StreamedMessage<F extends ProtobufFields = ProtobufFields> {
     this.#release = release
   }
 
-  /** Called by whoever has sent the outermost message, or has given it up. May be called more than once. */
+  /**
+   * The server calls this when it has sent the outermost message, or has given up. May be called more than
+   * once.
+   */
   release(): void {
     this.#release?.()
     this.#release = undefined
@@ -112,7 +117,9 @@ export function encodeStreamed<F extends ProtobufFields>(
   }
 }
 
-/** Yields the pieces of the text that `messageToJson` and `JSON.stringify` would make of the whole message. */
+/**
+ * Yields the pieces of the text that `messageToJson` and `JSON.stringify` would make of the whole message.
+ */
 export async function* streamJson(fields: ProtobufFields, message: AnyStreamed): AsyncIterable<string> {
   let separator = '{'
   /** The repeated field whose array is not closed yet. */

@@ -1,0 +1,42 @@
+/** A set of keys that is made of spans. Keys are latin1 strings, which compare like their bytes. */
+import { nameOf, type Span } from './keys.ts'
+
+/** A name above that of every key. */
+export const NO_END = '\u0100'
+
+export function namesOf({ from, to }: Span): [from: string, to: string] {
+  return [nameOf(from), to ? nameOf(to) : NO_END]
+}
+
+/** Returns the number of items at the beginning of an array for which `isBefore` is true. Binary search. */
+export function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
+  let [low, high] = [0, items.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (isBefore(items[middle]!)) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+export class SpanSet {
+  /** The beginnings and ends of spans that do not touch each other, in ascending order. */
+  readonly #bounds: string[] = []
+
+  has(name: string): boolean {
+    return partitionPoint(this.#bounds, bound => bound <= name) % 2 === 1
+  }
+
+  add(from: string, to: string): void {
+    if (from >= to) return
+    const first = partitionPoint(this.#bounds, bound => bound < from)
+    const end = partitionPoint(this.#bounds, bound => bound <= to)
+    const bounds = [...(first % 2 === 0 ? [from] : []), ...(end % 2 === 0 ? [to] : [])]
+    this.#bounds.splice(first, end - first, ...bounds)
+  }
+
+  addAll(other: SpanSet): void {
+    const bounds = other.#bounds
+    for (let at = 0; at < bounds.length; at += 2) this.add(bounds[at]!, bounds[at + 1]!)
+  }
+}
