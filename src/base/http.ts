@@ -4,23 +4,12 @@
  */
 import type { Address, AdmitConnection, Listener } from './network.ts'
 import type { TlsServer } from './tls.ts'
+import type { WebAnswer, WebRequest } from './web.ts'
 
-export interface HttpRequest {
-  readonly method: string
-  /** Path of the requested URL, without the query. */
-  readonly path: string
-  /** The client's address. */
-  readonly clientHost: string
-  /** The header with which the client logs in, if it has sent one. */
-  readonly authorization: string | undefined
-}
+export type HttpRequest = Pick<WebRequest, 'method' | 'url' | 'clientHost' | 'header'>
 
-export interface HttpAnswer {
-  readonly status: number
-  /** Value of the `content-type` header. */
-  readonly type: string
+export interface HttpAnswer extends WebAnswer {
   readonly body: string
-  readonly headers?: Readonly<Record<string, string>>
 }
 
 /** Returns the response to a request. If the function throws an error, the client receives status 500. */

@@ -12,6 +12,7 @@ import type { Address, AdmitConnection, Listener } from '../base/network.ts'
 import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
 import { type ConsoleTlsOptions, openConsoleTls } from './console-tls.ts'
 import { route, type Sources } from './routes.ts'
+import { refusePages } from './web-pages.ts'
 
 /** Thrown if the server cannot listen on its address. The message says what to do. */
 export class HttpServerError extends Error {
@@ -44,9 +45,11 @@ export async function openHttpServer(
   if (wanted < 0) return NO_SERVER
   const setting = 'loggerhead.http.tls'
   const tls = config.value(setting) ? await openConsoleTls(options, 'http', setting) : undefined
+  const hasRules = config.value('authorizer.class.name') !== ''
   let listeners: readonly Listener[]
   try {
-    const answer = (request: HttpRequest) => route(request, sources)
+    const respond = (request: HttpRequest) => route(request, sources)
+    const answer = refusePages(respond, config, async () => hasRules)
     listeners = await listenOnAll(bindHosts(host), wanted, address => http.serve(address, answer, admit, tls))
   } catch (error) {
     tls?.close()
@@ -58,7 +61,7 @@ export async function openHttpServer(
     logger.warn(fields, `health and metrics are not served over HTTP: ${problem}`)
     return NO_SERVER
   }
-  if (!isLoopback(host) && config.value('authorizer.class.name') === '') {
+  if (!isLoopback(host) && !hasRules) {
     const { port } = listeners[0]!.address
     const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
     logger.info({ event: 'http-open', host, port }, text)

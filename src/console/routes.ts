@@ -31,10 +31,11 @@ const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Answers one HTTP request. */
 export async function route(request: HttpRequest, sources: Sources): Promise<HttpAnswer> {
-  const { method, path } = request
+  const { method, url } = request
+  const path = url.split('?', 1)[0]!
   if (!(PATHS as readonly string[]).includes(path)) return json(404, { error: 'not found', paths: PATHS })
   if (method !== 'GET' && method !== 'HEAD') {
-    return { ...json(405, { error: `${path} supports only GET and HEAD` }), headers: { allow: 'GET, HEAD' } }
+    return json(405, { error: `${path} supports only GET and HEAD` }, { allow: 'GET, HEAD' })
   }
   if (path === '/metrics') {
     const refusal = await sources.refuse(request)
@@ -42,13 +43,14 @@ export async function route(request: HttpRequest, sources: Sources): Promise<Htt
     const text = await sources.metrics()
     return text === undefined
       ? json(503, { error: 'the broker is starting' })
-      : { status: 200, type: PROMETHEUS_TEXT, body: text }
+      : { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body: text }
   }
   const { status, isLive, isReady, checks } = sources.health()
   const ok = path === '/health/live' ? isLive : isReady
   return json(ok ? 200 : 503, path === '/health/live' ? { status } : { status, checks })
 }
 
-function json(status: number, body: object): HttpAnswer {
-  return { status, type: 'application/json; charset=utf-8', body: `${JSON.stringify(body)}\n` }
+export function json(status: number, body: object, more: HttpAnswer['headers'] = {}): HttpAnswer {
+  const headers = { 'content-type': 'application/json; charset=utf-8', ...more }
+  return { status, headers, body: `${JSON.stringify(body)}\n` }
 }

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { get } from 'node:http'
 import { connect } from 'node:http2'
 import { type RequestOptions, request } from 'node:https'
 import { createServer } from 'node:net'
@@ -65,6 +66,30 @@ test('refuses other paths and methods', async () => {
   ])
   const posted = await fetch(`${broker.httpAddress}/metrics`, { method: 'POST', body: 'x' })
   expect([posted.status, posted.headers.get('allow')]).toEqual([405, 'GET, HEAD'])
+})
+
+test('both ports refuse a foreign name until clients must log in, except for health and metrics', async () => {
+  const { served } = await start({ 'loggerhead.http.port': 0, 'loggerhead.kv.listeners': 'http://:0' })
+  const [http, store] = [served.http[0]!.port, served.store[0]!.port]
+  const ask = async (port: number, path: string) => {
+    const [response] = await once(
+      get({ host: '127.0.0.1', port, path, headers: { host: 'a.example' } }),
+      'response',
+    )
+    expect(response.resume().headers['x-content-type-options']).toBe('nosniff')
+    return response.statusCode
+  }
+  expect([await ask(http, '/'), await ask(store, '/kv/v1/keys/a')]).toEqual([403, 403])
+  expect([await ask(http, '/metrics'), await ask(store, '/metrics?a'), await ask(store, '/health')]).toEqual([
+    200, 200, 200,
+  ])
+  const post = (path: string, body = {}) =>
+    fetch(`http://127.0.0.1:${store}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) })
+  await post('user/add', { name: 'root', password: 'secret' })
+  await post('user/grant', { user: 'root', role: 'root' })
+  await post('enable')
+  expect(await ask(store, '/kv/v1/keys/a')).toBe(401)
+  await served.close()
 })
 
 test('listens on both loopback addresses with the same port', async () => {

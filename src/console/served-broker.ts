@@ -8,7 +8,6 @@
  */
 import type { HttpAnswer, HttpRequest } from '../base/http.ts'
 import type { Address } from '../base/network.ts'
-import type { WebAnswer, WebRequest } from '../base/web.ts'
 import { type Broker, type StartOptions, startBroker } from '../broker/broker.ts'
 import type { Admission } from '../broker/connections/admission.ts'
 import { bodyBytesOf, type KeyValueStore } from '../broker/kv/key-value-store.ts'
@@ -42,8 +41,10 @@ export async function startServedBroker(options: StartOptions): Promise<ServedBr
         const opened = await keys.promise
         return { methods: await opened.services(), limits: opened.rpcLimits }
       },
+      // Clients of etcd expect the metrics on the port of the store.
       answer: async request =>
-        request.url === '/metrics' ? answerMetrics(request, phase) : (await keys.promise).answer(request),
+        /^\/metrics(\?|$)/.test(request.url) ? route(request, phase) : (await keys.promise).answer(request),
+      needsLogin: async () => (await keys.promise).needsLogin(),
       bodyBytesMax: bodyBytesOf(options.config),
     })
     return store.listeners
@@ -67,16 +68,6 @@ export async function startServedBroker(options: StartOptions): Promise<ServedBr
     await Promise.all([store?.close(), server?.close()])
     throw error
   }
-}
-
-/** Clients of etcd expect the metrics on the port of the store. */
-async function answerMetrics(
-  { method, clientHost, header }: WebRequest,
-  sources: Sources,
-): Promise<WebAnswer> {
-  const request = { method, path: '/metrics', clientHost, authorization: header('authorization') }
-  const { status, type, body, headers } = await route(request, sources)
-  return { status, headers: { 'content-type': type, ...headers }, body }
 }
 
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */

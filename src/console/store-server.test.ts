@@ -43,12 +43,13 @@ async function open(
       admit: admitAll,
       open: async () => ({ methods: new Map(), limits: {} as RpcLimits }),
       answer: async () => ({ status: 200 }),
+      needsLogin: async () => false,
       bodyBytesMax: 1_000,
     },
   )
   const ask = async (headers: Record<string, string>) => {
     const header = (name: string) => headers[name]
-    return (await answers[0]!({ header } as WebRequest)).status
+    return (await answers[0]!({ url: '/', header } as WebRequest)).status
   }
   return { server, lines, bound, ask, countClosed: () => closed }
 }
@@ -111,24 +112,9 @@ test('in a container, the default is every address, and the log says that the st
   expect((await open(container, { '': 'EADDRINUSE' })).server.addresses).toEqual([])
 })
 
-test.each([
-  ['the page of another site', { origin: 'https://example.com', host: 'localhost:2379' }, 403],
-  ['a page without an origin', { origin: 'null', host: 'localhost:2379' }, 403],
-  ['its own page', { origin: 'http://localhost:2379', host: 'localhost:2379' }, 200],
-  ['a page whose name leads here', { origin: 'http://a.example:2379', host: 'a.example:2379' }, 403],
-  ['such a page that only reads', { host: 'A.example:2379' }, 403],
-  ['a name that is advertised', { host: 'kv.example.com' }, 200],
-  ['an address', { host: '127.0.0.1:2379' }, 200],
-  ['an address of IPv6', { host: '[::1]:2379' }, 200],
-  ['a name of this machine', { host: 'kafka:2379' }, 200],
-  ['a client without a name', {}, 200],
-])('%s is answered with the right status: %o, %i', async (_, headers, status) => {
-  const { ask } = await open({ 'loggerhead.kv.advertised.listeners': 'http://KV.example.com:80' })
-  expect(await ask(headers as Record<string, string>)).toBe(status)
-})
-
-test('a store that is open to the network has any name, but refuses pages of other sites', async () => {
-  const { ask } = await open({ [SETTING]: 'http://0.0.0.0:2379' })
+test('a store that is open to the network refuses pages of other sites, too', async () => {
+  const { ask } = await open({ [SETTING]: 'http://:2379' })
   expect(await ask({ host: 'kv.default.svc:2379' })).toBe(200)
+  expect(await ask({ host: 'a.example:2379' })).toBe(403)
   expect(await ask({ host: 'kv.default.svc:2379', origin: 'http://a.example' })).toBe(403)
 })

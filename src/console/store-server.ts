@@ -13,7 +13,7 @@ import type { Config } from '../broker/settings/load.ts'
 import { parseStoreAddress, type StoreAddress } from '../broker/settings/store-listeners.ts'
 import { type ConsoleTlsOptions, openConsoleTls } from './console-tls.ts'
 import { HttpServerError } from './http-server.ts'
-import { ownNamesOf, refusePages } from './web-pages.ts'
+import { refusePages } from './web-pages.ts'
 
 const SETTING = 'loggerhead.kv.listeners'
 
@@ -34,7 +34,7 @@ export interface StoreServer {
  */
 export async function openStoreServer(
   options: ConsoleTlsOptions & { readonly rpc: Rpc },
-  services: RpcServices,
+  { needsLogin, ...services }: RpcServices & { readonly needsLogin: () => Promise<boolean> },
 ): Promise<StoreServer> {
   const { config, rpc, logger } = options
   const isSecure = config.value(SETTING).some(text => text.startsWith('https:'))
@@ -45,12 +45,9 @@ export async function openStoreServer(
     tls?.close()
     await Promise.all(open.map(listener => listener.close()))
   }
-  const ownNames = ownNamesOf(config)
+  const answer = refusePages(services.answer, config, needsLogin)
   for (const text of config.value(SETTING)) {
     const address = parseStoreAddress(text)
-    // Everyone in the network can reach the other listeners without the help of a browser.
-    const names = isLoopback(address.host) ? ownNames : undefined
-    const answer = refusePages(services.answer, names)
     try {
       const serve = (place: Address) =>
         rpc.serve(place, { ...services, answer }, address.scheme === 'https' ? tls : undefined)
@@ -58,7 +55,7 @@ export async function openStoreServer(
       open.push(...listeners)
       const { port } = listeners[0]!.address
       served.push({ ...address, port })
-      if (names === undefined && config.value('authorizer.class.name') === '') {
+      if (!isLoopback(address.host) && config.value('authorizer.class.name') === '') {
         const openTo = `the key-value store on port ${port} is open to every client that can reach it, unless a login is enabled (docs/kv.md)`
         logger.info({ event: 'kv-open', host: address.host, port }, openTo)
       }

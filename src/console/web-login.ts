@@ -8,15 +8,17 @@ import type { HttpAnswer, HttpRequest } from '../base/http.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import { TooManyLoginsError } from '../security/guess-limits.ts'
+import { json } from './routes.ts'
 
 type Parts = Pick<BrokerContext, 'authorizer' | 'config' | 'logger' | 'passwords'>
 
 /** Returns the answer that refuses a request for metrics, or undefined if the client may have them. */
 export async function refuseStranger(
-  { authorization, clientHost: host }: HttpRequest,
+  { header, clientHost: host }: HttpRequest,
   { authorizer, config, logger, passwords }: Parts,
 ): Promise<HttpAnswer | undefined> {
   if (!authorizer || config.value('loggerhead.http.metrics.public')) return undefined
+  const authorization = header('authorization')
   try {
     const user = await passwords.userOf(authorization, host)
     if (user === undefined) {
@@ -26,20 +28,17 @@ export async function refuseStranger(
           { event: 'login-failed', client: host },
           'a login over HTTP has failed',
         )
-      return { ...refusal(401, 'log in with a name and password'), headers: LOGIN }
+      return json(401, { error: 'log in with a name and password' }, LOGIN)
     }
     const right = [Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
     if (authorizer.allows({ user, host }, ...right)) return undefined
     authorizer.noteRefusal({ user, host }, ...right)
-    return refusal(403, `${user} has no right to describe the cluster`)
+    return json(403, { error: `${user} has no right to describe the cluster` })
   } catch (error) {
-    if (error instanceof TooManyLoginsError) return refusal(429, 'too many wrong passwords: try again later')
+    if (error instanceof TooManyLoginsError)
+      return json(429, { error: 'too many wrong passwords: try again later' })
     throw error
   }
 }
 
 const LOGIN = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-8"' }
-
-function refusal(status: number, error: string): HttpAnswer {
-  return { status, type: 'application/json; charset=utf-8', body: `${JSON.stringify({ error })}\n` }
-}

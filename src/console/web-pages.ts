@@ -1,48 +1,81 @@
 /**
- * Refuses requests that a browser sends for pages of other web sites. Otherwise such a page could read and
- * change the key-value store on the machine of its reader, unless it needs a login.
+ * Keeps the pages of web sites away from the HTTP ports of a broker. Otherwise such a page could use the
+ * browser of its reader to read and change the key-value store. It has three ways:
  *
- * Browsers use HTTP/2 only with TLS. So they cannot send requests with gRPC, which need no such check.
+ *     the page sends a request           refused, because `Sec-Fetch-Site` or `Origin` shows another site
+ *     it loads a value as a script       browsers send those headers only to localhost or with TLS, so each
+ *                                        answer also forbids this use
+ *     its own name comes to mean ours    (DNS rebinding) refused, because `Host` is no name of the broker
+ *
+ * The name does not matter if clients must log in, because a browser keeps passwords by name. Nor does it for
+ * health and metrics, whose clients use any name. Pages cannot use gRPC, which needs no such checks.
  */
-import type { AnswerWeb, WebRequest } from '../base/web.ts'
+import type { WebAnswer, WebRequest } from '../base/web.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { parseStoreAddress } from '../broker/settings/store-listeners.ts'
 
-/** Returns the names of this broker that the settings contain. */
-export function ownNamesOf(config: Config): ReadonlySet<string> {
-  const stores = ['loggerhead.kv.listeners', 'loggerhead.kv.advertised.listeners'] as const
-  const hosts = [
-    ...stores.flatMap(name => config.value(name).map(text => parseStoreAddress(text).host)),
-    ...config.listeners.flatMap(({ host, advertised }) => [host, advertised?.host ?? '']),
-  ]
-  return new Set(hosts.map(host => host.toLowerCase()))
-}
+const SETTING = 'loggerhead.http.names'
+/** The names that no web site can have, although they have a dot. */
+const PRIVATE_NAMES = ['*.localhost', '*.svc', '*.cluster.local', '*.docker.internal']
+const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:[/?]|$)/
+const HEADERS = { 'x-content-type-options': 'nosniff', 'cross-origin-resource-policy': 'same-origin' }
 
-/**
- * Returns a function that answers like `answer`, but refuses pages of other web sites. If `ownNames` is
- * given, it also refuses requests to any other name.
- */
-export function refusePages(answer: AnswerWeb, ownNames?: ReadonlySet<string>): AnswerWeb {
+type Request = Pick<WebRequest, 'url' | 'header'>
+type Refusal = WebAnswer & { readonly body: string }
+
+/** Returns a function that answers like `answer`, but not to the pages of web sites. */
+export function refusePages<R extends Request, A extends WebAnswer>(
+  answer: (request: R) => Promise<A>,
+  config: Config,
+  needsLogin: () => Promise<boolean>,
+): (request: R) => Promise<A | Refusal> {
+  const patterns = [...PRIVATE_NAMES, ...config.value(SETTING), ...ownNamesOf(config)].map(normalized)
   return async request => {
-    const reason = findReason(request, ownNames)
-    if (reason === undefined) return answer(request)
-    return { status: 403, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: `${reason}\n` }
+    const { url, header } = request
+    const isMonitoring = MONITORING_PATH.test(url)
+    const host = header(':authority') ?? header('host') ?? ''
+    // Prometheus has links to the metrics of its targets.
+    const isLink = isMonitoring && header('sec-fetch-dest') === 'document'
+    if (!isLink && isOfOtherSite(header, host)) return refusal('requests of other web sites are refused')
+    const name = normalized(host.replace(/:\d*$/, ''))
+    if (!isMonitoring && !isAllowed(name, patterns) && !(await needsLogin()))
+      return refusal(`${name} is no name of this broker: use its IP address, or add the name to ${SETTING}`)
+    const answered = await answer(request)
+    return { ...answered, headers: { ...answered.headers, ...HEADERS } }
   }
 }
 
-function findReason({ header }: WebRequest, ownNames?: ReadonlySet<string>): string | undefined {
-  const [origin, host] = [header('origin'), header('host')]
-  if (origin !== undefined && URL.parse(origin)?.host !== host)
-    return 'requests of other web sites are refused'
-  const name = URL.parse(`http://${host}`)?.hostname ?? ''
-  if (host === undefined || !ownNames || isLocalName(name) || ownNames.has(name)) return undefined
-  return `${name} is no name of this broker: use localhost, or add it to loggerhead.kv.advertised.listeners`
+function isOfOtherSite(header: Request['header'], host: string): boolean {
+  const [site, origin] = [header('sec-fetch-site'), header('origin')]
+  // Another port of this machine is the `same-site`. With `none`, the user has typed the address.
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none'
+  return origin !== undefined && URL.parse(origin)?.host !== host
 }
 
-/**
- * Returns whether no web site can have this name. A site can let its own name mean 127.0.0.1, and its pages
- * then seem to come from this broker (DNS rebinding). But the name has a dot, and is no address.
- */
-function isLocalName(name: string): boolean {
-  return !name.includes('.') || name.endsWith('.localhost') || /^[\d.]+$/.test(name)
+/** Returns the names of this broker that other settings contain. */
+function ownNamesOf(config: Config): string[] {
+  const stores = ['loggerhead.kv.listeners', 'loggerhead.kv.advertised.listeners'] as const
+  return [
+    config.value('loggerhead.http.host'),
+    ...stores.flatMap(name => config.value(name).map(text => parseStoreAddress(text).host)),
+    ...config.listeners.flatMap(({ host, advertised }) => [host, advertised?.host ?? '']),
+  ]
+}
+
+function normalized(name: string): string {
+  return name.toLowerCase().replace(/\.$/, '')
+}
+
+/** Returns whether a name is allowed. That of a web site has a dot, and is no IP address. */
+function isAllowed(name: string, patterns: readonly string[]): boolean {
+  if (!name.includes('.') || /^(?:[\d.]+|\[.*\])$/.test(name)) return true
+  return patterns.some(one => (one.startsWith('*') ? name.endsWith(one.slice(1)) : name === one))
+}
+
+function refusal(reason: string): Refusal {
+  return {
+    status: 403,
+    headers: { 'content-type': 'text/plain; charset=utf-8', ...HEADERS },
+    body: `${reason}\n`,
+  }
 }

@@ -21,20 +21,20 @@ async function serve(
   return { url: `http://127.0.0.1:${listener.address.port}`, listener }
 }
 
-const hello = { status: 200, type: 'text/plain', body: 'hellö' }
+const hello = { status: 200, headers: { 'content-type': 'text/plain' }, body: 'hellö' }
 
-test('passes method and path to the handler, and sends its status, type, headers and body', async () => {
+test('passes method and URL to the handler, and sends its status, headers and body', async () => {
   const seen: HttpRequest[] = []
   const { url } = await serve(async request => {
     seen.push(request)
-    return { ...hello, status: 418, headers: { 'x-more': 'yes' } }
+    return { ...hello, status: 418, headers: { ...hello.headers, 'x-more': 'yes' } }
   })
   const response = await fetch(`${url}/a/b?c=d`)
   expect(response.status).toBe(418)
   expect(response.headers.get('content-type')).toBe('text/plain')
   expect(response.headers.get('x-more')).toBe('yes')
   expect(await response.text()).toBe('hellö')
-  expect(seen).toMatchObject([{ method: 'GET', path: '/a/b' }])
+  expect(seen).toMatchObject([{ method: 'GET', url: '/a/b?c=d' }])
 })
 
 test('answers HEAD without a body', async () => {

@@ -119,16 +119,13 @@ async function listen(server: Door, name: string, port: number): Promise<void> {
 
 async function answer(request: IncomingMessage, response: ServerResponse, respond: Respond): Promise<void> {
   const { method = '', url = '', socket } = request
-  const path = url.split('?', 1)[0]!
-  const { authorization } = request.headers
+  const header = (name: string) => request.headers[name]?.toString()
   const clientHost = socket.remoteAddress ?? ''
-  const answered = await respondOr500(respond, { method, path, clientHost, authorization })
-  const { status, type, body, headers } = answered
+  const { status, body, headers } = await respondOr500(respond, { method, url, clientHost, header })
   if (response.destroyed) return
   const bytes = Buffer.from(body)
   const hasBody = 'transfer-encoding' in request.headers || Number(request.headers['content-length'] ?? 0) > 0
   response.writeHead(status, {
-    'content-type': type,
     'content-length': bytes.length,
     'cache-control': 'no-store',
     ...(hasBody && { connection: 'close' }),
@@ -141,6 +138,7 @@ async function respondOr500(respond: Respond, request: HttpRequest): Promise<Htt
   try {
     return await respond(request)
   } catch {
-    return { status: 500, type: 'text/plain; charset=utf-8', body: 'the broker could not answer\n' }
+    const headers = { 'content-type': 'text/plain; charset=utf-8' }
+    return { status: 500, headers, body: 'the broker could not answer\n' }
   }
 }

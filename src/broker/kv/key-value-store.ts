@@ -84,6 +84,11 @@ export class KeyValueStore {
     return (await this.#load()).web.answer(request)
   }
 
+  /** Returns whether clients must log in. This does not open the store. */
+  async needsLogin(): Promise<boolean> {
+    return !(await this.#load()).gate.isOpen
+  }
+
   /**
    * Opens the store if its topic exists, although no client asks this broker. So leases end, and the first
    * client need not wait until this broker has applied all commands.

@@ -76,6 +76,7 @@ export class RunningStore {
   readonly #limits: Limits
   /** The users of the cluster, who may use the store as their roles say. */
   readonly accounts: StoreAccounts
+  readonly gate: Gate
   #opening: Promise<OpenStore> | undefined
   #serving: Promise<ServedStore> | undefined
   #node: StoreNode | undefined
@@ -103,6 +104,7 @@ export class RunningStore {
     this.#options = options
     this.#limits = storeLimitsOf(options.config, options.limitHits)
     this.accounts = new StoreAccounts(options)
+    this.gate = new Gate(this.accounts)
     const { cluster, config } = options
     this.web = new StoreWeb({
       ...options,
@@ -180,7 +182,7 @@ export class RunningStore {
     this.#node = node
     const progressMs = config.value('loggerhead.kv.watch.progress.ms')
     this.#calls = new CallCounts()
-    const gate = new Gate(this.accounts)
+    const { gate } = this
     const services = this.#calls.count(etcdServices(node, { ...this.#options, progressMs, gate }))
     for (const [path, method] of rpcMethodsOf(services)) this.#methods.set(path, method)
     return { node, services, gate }

@@ -87,6 +87,9 @@ export const loggerheadSettings = {
   'loggerhead.http.metrics.public': boolean(false, {
     doc: 'Whether /metrics needs no login although authorizer.class.name is set, for scrapers without one.',
   }),
+  'loggerhead.http.names': list('', {
+    doc: 'More names under which HTTP is served without a login, such as kv.example.com or *.example.com; * for all.',
+  }),
   'loggerhead.http.port': int(9644, {
     min: 0,
     max: 65_535,

@@ -24,6 +24,7 @@ export const FOLLOWED = {
   'max-request-bytes': ['', 'the maximum size of a request'],
   'watch-progress-notify-interval': ['', 'how often a quiet watch reports its progress, such as 10m'],
   'listen-metrics-urls': ['', 'where health and metrics are served'],
+  'host-whitelist': ['', 'more names under which HTTP is served without a login; * for all'],
   'cert-file': ['', 'the certificate for clients, if --listen-client-urls has https://'],
   'key-file': ['', 'the private key of --cert-file'],
   'trusted-ca-file': ['', 'the authority whose certificates clients must show'],
@@ -51,7 +52,7 @@ const IGNORED = [
   ...['bootstrap-defrag-threshold-megabytes', 'compact-hash-check-time', 'compaction-batch-limit'],
   ...['compaction-sleep-interval', 'corrupt-check-time', 'cors', 'downgrade-check-time', 'feature-gates'],
   ...['grpc-keepalive-interval', 'grpc-keepalive-min-time', 'grpc-keepalive-timeout', 'heartbeat-interval'],
-  ...['host-whitelist', 'log-rotation-config-json', 'logger', 'max-concurrent-streams', 'max-learners'],
+  ...['log-rotation-config-json', 'logger', 'max-concurrent-streams', 'max-learners'],
   ...['max-snapshots', 'max-wals', 'metrics', 'raft-read-timeout', 'raft-write-timeout', 'snapshot-count'],
   ...['snapshot-catchup-entries', 'v2-deprecation', 'wal-dir', 'warning-apply-duration'],
   // In etcd, its gateway for JSON connects to the server with these.

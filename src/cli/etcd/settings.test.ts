@@ -64,6 +64,11 @@ describe('the flags of etcd become settings:', () => {
     expect(config.value('loggerhead.kv.token.lifetime.ms')).toBe(60_000)
   })
 
+  test('HTTP is served under the names of the whitelist', () => {
+    const config = configOf({ 'host-whitelist': 'a.example,b.example' })
+    expect(config.value('loggerhead.http.names')).toEqual(['a.example', 'b.example'])
+  })
+
   test('quiet watches report their progress as often as the flag says', () => {
     const config = configOf({ 'watch-progress-notify-interval': '1m5s' })
     expect(config.value('loggerhead.kv.watch.progress.ms')).toBe(65_000)

@@ -10,6 +10,7 @@ export type Setting = NonNullable<ConfigSources['flags']>[number]
 /** The flags whose texts are those of a setting. */
 const SAME: readonly (readonly [flag: FollowedFlag, setting: string])[] = [
   ['election-timeout', 'controller.quorum.election.timeout.ms'],
+  ['host-whitelist', 'loggerhead.http.names'],
   ['max-txn-ops', 'loggerhead.kv.txn.operations.max'],
   ['max-request-bytes', 'loggerhead.kv.request.max.bytes'],
 ]

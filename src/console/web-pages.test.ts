@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest'
+import { loadConfig } from '../broker/settings/load.ts'
+import { refusePages } from './web-pages.ts'
+
+type Texts = Record<string, string>
+
+function ask(headers: Texts, { url = '/kv/v1/keys/a', settings = {} as Texts, needsLogin = false } = {}) {
+  const answer = async () => ({ status: 200, headers: { etag: '"2"' } })
+  const guarded = refusePages(answer, loadConfig({ overrides: settings }), async () => needsLogin)
+  return guarded({ url, header: name => headers[name] })
+}
+const statusOf = async (...request: Parameters<typeof ask>) => (await ask(...request)).status
+
+test.each<[string, Texts, number]>([
+  ['the page of another site', { origin: 'https://example.com' }, 403],
+  ['a page without an origin', { origin: 'null' }, 403],
+  ['a script element of another site', { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'script' }, 403],
+  ['a link on another site', { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }, 403],
+  ['a page on another port', { 'sec-fetch-site': 'same-site' }, 403],
+  ['its own page', { origin: 'http://localhost:2379' }, 200],
+  ['its own page behind a proxy', { origin: 'https://kv.example', 'sec-fetch-site': 'same-origin' }, 200],
+  ['a user who types the address', { 'sec-fetch-site': 'none' }, 200],
+])('%s gets the right status: %o, %i', async (_, headers, status) => {
+  expect(await statusOf({ host: 'localhost:2379', ...headers })).toBe(status)
+})
+
+test('no answer can be loaded as a script or an image of another site', async () => {
+  const forbidding = { 'x-content-type-options': 'nosniff', 'cross-origin-resource-policy': 'same-origin' }
+  expect((await ask({})).headers).toEqual({ etag: '"2"', ...forbidding })
+  expect((await ask({ host: 'a.example' })).headers).toMatchObject(forbidding)
+})
+
+test.each([
+  ...['127.0.0.1:2379', '10.0.0.1', '[::1]:2379', '[::ffff:10.0.0.1]', 'kafka:2379', 'localhost.', ''],
+  ...['kv.default.svc:2379', 'kv-0.kv.default.svc.cluster.local.:2379', 'host.docker.internal:2379'],
+])('no web site can have the name "%s", so it is served', async host => {
+  expect(await statusOf({ host })).toBe(200)
+})
+
+test.each([
+  ...['a.example:2379', 'A.example.', '127.0.0.1.example', 'svc.example', 'mycluster.local'],
+  'xn--a.example', // no URL can have this name, but some browsers send it
+])('a web site can have the name %s, so it is refused with a remedy', async host => {
+  expect(await ask({ host, 'sec-fetch-site': 'same-origin' })).toMatchObject({
+    status: 403,
+    body: expect.stringContaining('add the name to loggerhead.http.names'),
+  })
+  expect(await statusOf({ ':authority': host, host: 'localhost' })).toBe(403)
+})
+
+test('the names in the settings are served', async () => {
+  const settings = {
+    'loggerhead.kv.advertised.listeners': 'http://KV.example.com:80',
+    'loggerhead.http.names': 'a.example, *.b.example',
+  }
+  const hosts = ['kv.example.com', 'a.example:1', 'x.b.example', 'x.a.example', 'xb.example']
+  const statuses = await Promise.all(hosts.map(host => statusOf({ host }, { settings })))
+  expect(statuses).toEqual([200, 200, 200, 403, 403])
+  expect(await statusOf({ host: 'c.example' }, { settings: { 'loggerhead.http.names': '*' } })).toBe(200)
+})
+
+test('if clients log in, any name is served, but no page of another site', async () => {
+  expect(await statusOf({ host: 'a.example' }, { needsLogin: true })).toBe(200)
+  expect(await statusOf({ 'sec-fetch-site': 'cross-site' }, { needsLogin: true })).toBe(403)
+})
+
+test.each(['/health', '/health/ready', '/livez?verbose', '/readyz/non_learner', '/metrics'])(
+  '%s is served under any name, and another site can link to it but not load it',
+  async url => {
+    const from = (dest: string) => ({ 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': dest })
+    expect(await statusOf({ host: 'a.example' }, { url })).toBe(200)
+    expect([await statusOf(from('document'), { url }), await statusOf(from('image'), { url })]).toEqual([
+      200, 403,
+    ])
+    expect(await statusOf({ host: 'a.example' }, { url: `/kv/v1/keys${url}` })).toBe(403)
+  },
+)
