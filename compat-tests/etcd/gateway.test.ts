@@ -99,6 +99,10 @@ const a = base64('a')
 const b = base64('b')
 const lease = '7587862072907233033'
 
+const [MIN, MAX] = ['-9223372036854775808', '9223372036854775807']
+const EXTREMES = [MIN, '-1', '9007199254740993', MAX]
+const put = { request_put: { key: b } }
+
 /** All scripts use the same store one after another, so the revisions are compared, too. */
 const scripts: Record<string, readonly Request[]> = {
   'health and version': [
@@ -242,5 +246,57 @@ const scripts: Record<string, readonly Request[]> = {
     { to: '/v3/cluster/member/remove', body: { ID: 5 } },
     { to: '/v3/auth/status' },
     { to: '/v3/auth/user/get', body: { name: 'a' } },
+  ],
+  'integers of 64 bits in conditions': EXTREMES.flatMap(value =>
+    Object.entries({
+      VERSION: 'version',
+      CREATE: 'create_revision',
+      MOD: 'mod_revision',
+      LEASE: 'lease',
+    }).map(([target, field]) => {
+      const compare = [{ key: a, target, result: 'LESS', [field]: value }]
+      return {
+        to: '/v3/kv/txn',
+        body: { compare, success: [put], failure: [{ request_txn: { compare } }, put] },
+      }
+    }),
+  ),
+  'integers of 64 bits in ranges': [
+    ...EXTREMES.flatMap(value =>
+      ['limit', 'min_mod_revision', 'max_mod_revision', 'min_create_revision', 'max_create_revision'].map(
+        field => ({
+          to: '/v3/kv/txn',
+          body: { success: [{ request_range: { key: a, [field]: value } }, put] },
+        }),
+      ),
+    ),
+    ...EXTREMES.map(revision => ({ to: '/v3/kv/range', body: { key: a, revision } })),
+    ...EXTREMES.map(revision => ({ to: '/v3/kv/compaction', body: { revision } })),
+    { to: '/v3/kv/txn', body: { success: [{ request_range: { key: a, revision: MAX } }, put] } },
+    { to: '/v3/maintenance/hashkv', body: { revision: MAX } },
+    { to: '/v3/kv/range', body: `{"key": "${a}", "limit": 9.223372036854775807e18}` },
+    { to: '/v3/kv/range', body: { key: a, limit: '9223372036854775808' } },
+    { to: '/v3/kv/range', body: { key: a, sort_order: 2 ** 32 } },
+  ],
+  'integers of 64 bits as ids and times': [
+    ...EXTREMES.flatMap(ID => [
+      { to: '/v3/lease/grant', body: { ID, TTL: MAX } },
+      { to: '/v3/lease/grant', body: { ID, TTL: '9000000000' } },
+      { to: '/v3/lock/lock', body: { name: base64('lock'), lease: ID } },
+      { to: '/v3/kv/range', body: { key: base64('lock/'), range_end: base64('lock0') } },
+      { to: '/v3/lease/keepalive', body: { ID } },
+      { to: '/v3/lease/revoke', body: { ID } },
+      { to: '/v3/lease/timetolive', body: { ID } },
+      { to: '/v3/election/proclaim', body: { leader: { name: b, key: b, rev: ID } } },
+    ]),
+    { to: '/v3/lease/grant', body: { ID: 9, TTL: MIN } },
+    { to: '/v3/lease/revoke', body: { ID: 9 } },
+    { to: '/v3/lease/grant', body: { ID: '9223372036854775808', TTL: 60 } },
+    ...['ACTIVATE', 'GET', 'DEACTIVATE'].flatMap(action => [
+      { to: '/v3/maintenance/alarm', body: { action, memberID: '18446744073709551615', alarm: 'NOSPACE' } },
+      { to: '/v3/maintenance/status' },
+    ]),
+    { to: '/v3/cluster/member/remove', body: { ID: '18446744073709551615' } },
+    { to: '/v3/cluster/member/remove', body: { ID: '-1' } },
   ],
 }

@@ -33,7 +33,7 @@ export function bytesOf(bytes: Bytes, name: string, expected = 'a string or a Ui
 }
 
 export function requireWhole(name: string, value: number, min = 0, max = Number.MAX_SAFE_INTEGER): void {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return
+  if (Number.isInteger(value) && value >= min && value <= max) return
   refuse(name, value, `a whole number from ${min}${max < Number.MAX_SAFE_INTEGER ? ` to ${max}` : ''}`)
 }
 

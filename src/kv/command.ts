@@ -17,6 +17,7 @@ import {
   id64,
   int64,
   message,
+  unsignedId64,
 } from '../protocol/protobuf/protobuf-message.ts'
 import { DecodeError } from '../protocol/reader.ts'
 import { TxnRequest } from './messages.ts'
@@ -39,7 +40,7 @@ const CheckpointPart = {
 export type CheckpointPart = DecodedMessage<typeof CheckpointPart>
 
 export const Alarm = {
-  memberId: id64(1),
+  memberId: unsignedId64(1),
   alarm: int64(2),
   /** Whether the store ends the alarm when its cause is gone. Others stay until a user ends them. */
   isTemporary: bool(3),

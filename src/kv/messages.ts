@@ -13,6 +13,7 @@ import {
   message,
   type ProtobufFields,
   repeated,
+  unsignedId64,
 } from '../protocol/protobuf/protobuf-message.ts'
 
 export const KeyValue = {
@@ -38,8 +39,8 @@ export const Event = {
 }
 
 export const ResponseHeader = {
-  clusterId: id64(1),
-  memberId: id64(2),
+  clusterId: unsignedId64(1),
+  memberId: unsignedId64(2),
   revision: int64(3),
   raftTerm: int64(4),
 }

@@ -55,6 +55,7 @@ export function checkRestore({ revision, compactedRevision, changes }: Restore):
   let isValid = isBetween(revision, 1, REVISION_MAX) && isBetween(compactedRevision, 0, revision)
   for (const { kv, change } of changes) {
     isValid &&= kv !== undefined && isBetween(kv.modRevision, 1, revision) && isBetween(change, 0, NUMBER_MAX)
+    isValid &&= [kv!.createRevision, kv!.version].every(one => isBetween(one, 0, REVISION_MAX))
     if (!isValid) break
     checkKeys({ key: kv!.key, rangeEnd: NO_VALUE })
     bytes += kv!.key.length + kv!.value.length

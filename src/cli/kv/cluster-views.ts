@@ -21,7 +21,7 @@ export function membersView(
   { header, members }: DecodedMessage<typeof MemberListResponse>,
   isHex: boolean,
 ): View {
-  const idJson = (id: bigint) => (isHex ? idText(id) : BigInt.asUintN(64, id))
+  const idJson = (id: bigint) => (isHex ? idText(id) : id)
   const { cluster_id, member_id, ...others } = headerJson(header)
   const ids = { cluster_id: idJson(header?.clusterId ?? 0n), member_id: idJson(header?.memberId ?? 0n) }
   const table = {
@@ -241,9 +241,7 @@ export function alarmView({ header, alarms }: DecodedMessage<typeof AlarmRespons
     ],
     json: () => ({
       header: header && headerJson(header),
-      alarms: nonEmpty(
-        alarms.map(({ memberId, alarm }) => ({ memberID: BigInt.asUintN(64, memberId), alarm })),
-      ),
+      alarms: nonEmpty(alarms.map(({ memberId, alarm }) => ({ memberID: memberId, alarm }))),
     }),
   }
 }

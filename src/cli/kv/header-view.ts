@@ -16,12 +16,13 @@ export function* headerFields(header: Header, isHex: boolean): Generator<string>
 
 /** Returns the id of a member or a cluster. */
 export function idText(id: bigint, isHex = true): string {
-  return BigInt.asUintN(64, id).toString(isHex ? 16 : 10)
+  return id.toString(isHex ? 16 : 10)
 }
 
 /** Returns the id of a lease. */
 export function leaseText(id: bigint, isHex = true): string {
-  return isHex ? id.toString(16).padStart(16, '0') : String(id)
+  if (!isHex) return String(id)
+  return id < 0n ? `-${(-id).toString(16).padStart(15, '0')}` : id.toString(16).padStart(16, '0')
 }
 
 export function headerJson(header: Header): Record<string, unknown> {

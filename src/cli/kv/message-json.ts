@@ -24,6 +24,5 @@ export function messageJson<Fields extends ProtobufFields>(
 
 function scalarJson(value: unknown): unknown {
   if (Buffer.isBuffer(value)) return value.length === 0 ? undefined : value.toString('base64')
-  if (typeof value === 'bigint') return value === 0n ? undefined : BigInt.asUintN(64, value)
   return value || undefined
 }

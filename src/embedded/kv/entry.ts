@@ -1,6 +1,6 @@
 /** The keys and values of the key-value store, as programs see them. */
 
-import { type Bytes, bytesOf, isObject } from '../../base/arguments.ts'
+import { type Bytes, bytesOf, isObject, requireWhole } from '../../base/arguments.ts'
 import type { KeyValue } from '../../kv/messages.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 
@@ -38,6 +38,11 @@ export function entryOf<Text>(
     version,
     lease: lease === 0n ? undefined : lease,
   }
+}
+
+/** Throws unless a revision, a version or a limit is a whole number. As in etcd, it may have 63 bits. */
+export function requireCount(name: string, value: number): void {
+  requireWhole(name, value, 0, 2 ** 63)
 }
 
 /** Copies bytes, because the program may change its own before they are sent. */

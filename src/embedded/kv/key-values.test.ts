@@ -26,6 +26,13 @@ async function next(changes: AsyncIterator<KvChange>, count: number): Promise<st
 }
 
 describe('the store of a broker', () => {
+  test('takes revisions and limits of 63 bits', async () => {
+    const { kv } = await start()
+    const compare = [{ key: 'a', is: '<', revision: 2 ** 63 }] as const
+    await kv.transaction({ compare, success: [{ put: 'a', value: '1' }] })
+    expect(await kv.list({ limit: 2 ** 63 })).toHaveLength(1)
+  })
+
   test('returns what was put, with its revisions', async () => {
     const { kv } = await start()
     expect(await kv.get('greeting')).toBeUndefined()
@@ -175,6 +182,10 @@ describe('a wrong argument', () => {
     ],
     ['prefx is no option of kv.list, did you mean prefix?', kv => kv.list({ prefx: 'a/' })],
     [`prefix is 5, but must be ${BYTES}`, kv => kv.list({ prefix: 5 })],
+    [
+      'lease.id is 18446744073709551617, but must be the id of a lease, which is a bigint of 64 bits',
+      kv => kv.put('k', 'v', { lease: { id: 2n ** 64n + 1n } }),
+    ],
     ['limit is -1, but must be a whole number from 0', kv => kv.list({ limit: -1 })],
     [`key is undefined, but must be ${KEYS}`, kv => kv.delete()],
     [`key is an object, but must be ${KEYS}`, kv => kv.delete({})],

@@ -4,9 +4,9 @@
  * The store is created when it is used for the first time. A broker that nobody asks for keys starts as fast
  * as one without a store.
  */
-import { type Bytes, refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
+import { type Bytes, refuse, requireOptions } from '../../base/arguments.ts'
 import type { Nodes } from '../nodes.ts'
-import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf } from './entry.ts'
+import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requireCount } from './entry.ts'
 import { type KvLease, type KvLeaseOptions, Lease } from './lease.ts'
 import { StoreAccess } from './store-access.ts'
 import {
@@ -98,7 +98,7 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
   async get(key: Bytes, options: { revision?: number } = {}): Promise<KvEntry<Text> | undefined> {
     requireOptions(options, ['revision'], 'kv.get')
     const { revision = 0 } = options
-    requireWhole('revision', revision)
+    requireCount('revision', revision)
     const request = { key: copyOf(key, 'key'), revision }
     const { kvs = [] } = await this.#access.repeat(store => store.range(request))
     return kvs[0] && entryOf(kvs[0], this.#decode)
@@ -107,8 +107,8 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
   async list(options: KvListOptions = {}): Promise<KvEntry<Text>[]> {
     requireOptions(options, ['prefix', 'limit', 'revision'], 'kv.list')
     const { prefix = '', limit = 0, revision = 0 } = options
-    requireWhole('limit', limit)
-    requireWhole('revision', revision)
+    requireCount('limit', limit)
+    requireCount('revision', revision)
     const request = { ...rangeOf({ prefix }), limit, revision }
     const { kvs = [] } = await this.#access.repeat(store => store.range(request))
     return kvs.map(one => entryOf(one, this.#decode))

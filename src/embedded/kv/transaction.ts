@@ -1,6 +1,6 @@
 /** Transactions: they compare some keys, and then carry out one of two lists of operations in one step. */
 
-import { type Bytes, isObject, list, refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
+import { type Bytes, isObject, list, refuse, requireOptions } from '../../base/arguments.ts'
 import {
   Compare,
   CompareResult,
@@ -13,7 +13,7 @@ import {
   type TxnRequest,
 } from '../../kv/messages.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf } from './entry.ts'
+import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requireCount } from './entry.ts'
 
 /** A comparison of one key. A key that does not exist has the revision and the version 0, and no value. */
 export type KvCondition = {
@@ -113,7 +113,7 @@ function targetOf(condition: KvCondition, place: string): Partial<Compare> {
   if ('lease' in condition)
     return { target: CompareTarget.LEASE, lease: requireId(condition.lease, `${place}.lease`) }
   const whole = (field: string, number: number) => {
-    requireWhole(`${place}.${field}`, number)
+    requireCount(`${place}.${field}`, number)
     return number
   }
   if ('revision' in condition)
@@ -145,12 +145,13 @@ function operationOf(operation: KvOperation, place: string): RequestOp {
 /** Returns the id of a lease, or 0 for none. JavaScript may pass an id in its place, which has no `id`. */
 export function idOf(lease: { readonly id: bigint } | undefined, name = 'lease'): bigint {
   if (lease == null) return 0n
-  if (typeof lease.id === 'bigint') return lease.id
+  if (typeof lease.id === 'bigint') return requireId(lease.id, `${name}.id`)
   return refuse(name, lease, 'an object with an id, such as kv.lease returns')
 }
 
 function requireId(id: bigint, name: string): bigint {
-  return typeof id === 'bigint' ? id : refuse(name, id, 'the id of a lease, which is a bigint')
+  if (typeof id === 'bigint' && BigInt.asIntN(64, id) === id) return id
+  return refuse(name, id, 'the id of a lease, which is a bigint of 64 bits')
 }
 
 const complete = (operation: Partial<RequestOp>) => completeMessage(RequestOp, operation)

@@ -1,5 +1,5 @@
 /** The method of etcd's service `Maintenance` that shows, raises and ends alarms. */
-import { id64, int64, message, repeated } from '../../protocol/protobuf/protobuf-message.ts'
+import { int64, message, repeated, unsignedId64 } from '../../protocol/protobuf/protobuf-message.ts'
 import { AlarmType } from '../alarms.ts'
 import { ResponseHeader } from '../messages.ts'
 import { unary } from './method.ts'
@@ -11,12 +11,12 @@ const memberId = { name: 'memberID' }
 const values = { NONE: AlarmType.NONE, NOSPACE: AlarmType.NO_SPACE, CORRUPT: AlarmType.CORRUPT }
 export const AlarmRequest = {
   action: int64(1, { values: Action }),
-  memberId: id64(2, memberId),
+  memberId: unsignedId64(2, memberId),
   alarm: int64(3, { values }),
 }
 export const AlarmResponse = {
   header: message(1, ResponseHeader),
-  alarms: repeated(message(2, { memberId: id64(1, memberId), alarm: int64(2, { values }) })),
+  alarms: repeated(message(2, { memberId: unsignedId64(1, memberId), alarm: int64(2, { values }) })),
 }
 
 export function alarmMethod(node: StoreNode) {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
 import { Gate } from '../access/gate.ts'
-import { sessionOf } from './call-options.ts'
+import { readingOf, sessionOf } from './call-options.ts'
 
 test('a session belongs to its user, once users must log in and all brokers know of it', async () => {
   const accounts = new MemoryAccounts(new ManualClock())
@@ -14,4 +14,14 @@ test('a session belongs to its user, once users must log in and all brokers know
   expect(await session()).toEqual({ lease: 10n, sequence: 7, user: 'alice' })
   accounts.hasUserSessions = false
   expect(await session()).toEqual({ lease: 10n, sequence: 7 })
+})
+
+test('headers take any lease and any revision, but no sequence that would be rounded', async () => {
+  const gate = new Gate(new MemoryAccounts(new ManualClock()))
+  const session = (client: string, sequence = '1') =>
+    sessionOf(name => (name === 'sequence' ? sequence : client), gate)
+  for (const id of ['-000000000000005', 'fffffffffffffffb']) expect((await session(id))?.lease).toBe(-5n)
+  await expect(session('a', '9007199254740993')).rejects.toThrow('sequence is at most 9007199254740991')
+  const reading = readingOf(name => (name === 'min-revision' ? '9223372036854775807' : undefined), false)
+  expect(reading.minRevision).toBe(2 ** 63)
 })

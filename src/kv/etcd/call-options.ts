@@ -30,20 +30,29 @@ export async function sessionOf(headers: RpcHeaders, gate: Gate): Promise<Sessio
   const client = headers('client-id')
   const sequence = numberOf(headers, 'sequence')
   if (client === undefined && sequence === undefined) return undefined
-  if (!/^[0-9a-f]{1,16}$/i.test(client ?? ''))
+  const lease = leaseOfHex(client ?? '')
+  if (lease === undefined)
     throw new KvError('INVALID_HEADER', 'client-id is the id of a lease, in hexadecimal digits')
   if (sequence === undefined) throw new KvError('INVALID_HEADER', 'sequence is missing')
+  // Two larger numbers could be rounded to the same one, and the second write would be skipped.
+  if (!Number.isSafeInteger(sequence))
+    throw new KvError('INVALID_HEADER', `sequence is at most ${Number.MAX_SAFE_INTEGER}`)
   const hasUser = !gate.isOpen && gate.accounts.hasUserSessions
   const user = hasUser ? await gate.userOf(headers) : undefined
-  return { lease: BigInt.asIntN(64, BigInt(`0x${client}`)), sequence, ...(user !== undefined && { user }) }
+  return { lease, sequence, ...(user !== undefined && { user }) }
+}
+
+/** Returns the id of a lease. A negative one has a sign, as etcdctl prints it, or is its 64 bits. */
+export function leaseOfHex(text: string): bigint | undefined {
+  const [, sign, digits] = /^(-?)([\da-f]{1,16})$/i.exec(text) ?? []
+  return digits === undefined ? undefined : BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign ? -1n : 1n))
 }
 
 function numberOf(headers: RpcHeaders, name: string): number | undefined {
   const text = headers(name)
   if (text === undefined) return undefined
-  const value = /^\d+$/.test(text) ? Number(text) : 0
-  if (value < 1 || !Number.isSafeInteger(value))
-    throw new KvError('INVALID_HEADER', `${name} is a number from 1 on`)
+  const value = /^\d{1,19}$/.test(text) ? Number(text) : 0
+  if (value < 1) throw new KvError('INVALID_HEADER', `${name} is a number from 1 on`)
   return value
 }
 

@@ -3,13 +3,13 @@
  * Invalid requests are refused first, with the errors of etcd.
  */
 import type { RpcHeaders } from '../../base/rpc.ts'
-import { bool, id64, message, repeated, string } from '../../protocol/protobuf/protobuf-message.ts'
+import { bool, message, repeated, string, unsignedId64 } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
 import { ResponseHeader } from '../messages.ts'
 import { type EtcdMethods, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
 
-const id = id64(1, { name: 'ID' })
+const id = unsignedId64(1, { name: 'ID' })
 const isLearner = { name: 'isLearner' }
 const peerUrls = { name: 'peerURLs' }
 const Member = {

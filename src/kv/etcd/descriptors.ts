@@ -52,10 +52,11 @@ const FileDescriptor = {
 }
 
 const Label = { OPTIONAL: 1, REPEATED: 3 } as const
-const Type = { INT64: 3, BOOL: 8, STRING: 9, MESSAGE: 11, BYTES: 12, ENUM: 14 } as const
+const Type = { INT64: 3, UINT64: 4, BOOL: 8, STRING: 9, MESSAGE: 11, BYTES: 12, ENUM: 14 } as const
 const scalars = {
   int64: Type.INT64,
   id64: Type.INT64,
+  unsignedId64: Type.UINT64,
   bool: Type.BOOL,
   string: Type.STRING,
   bytes: Type.BYTES,

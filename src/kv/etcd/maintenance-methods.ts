@@ -1,7 +1,14 @@
 /** The part of etcd's service `Maintenance` that shows the state of a member, and moves the leader. */
 import { type Clock, pause } from '../../base/clock.ts'
 import { Lanes } from '../../base/lanes.ts'
-import { bool, id64, int64, message, repeated, string } from '../../protocol/protobuf/protobuf-message.ts'
+import {
+  bool,
+  int64,
+  message,
+  repeated,
+  string,
+  unsignedId64,
+} from '../../protocol/protobuf/protobuf-message.ts'
 import { nameOfAlarm } from '../alarms.ts'
 import { KvError } from '../errors.ts'
 import { ResponseHeader } from '../messages.ts'
@@ -19,7 +26,7 @@ export const StatusResponse = {
   header,
   version: string(2),
   dbSize: int64(3, { name: 'dbSize' }),
-  leader: id64(4),
+  leader: unsignedId64(4),
   raftIndex: int64(5, { name: 'raftIndex' }),
   raftTerm: int64(6, { name: 'raftTerm' }),
   raftAppliedIndex: int64(7, { name: 'raftAppliedIndex' }),
@@ -37,7 +44,7 @@ export const StatusResponse = {
 export const DefragmentResponse = { header }
 const HashResponse = { header, hash: int64(2) }
 const HashKvResponse = { ...HashResponse, compactRevision: int64(3), hashRevision: int64(4) }
-export const MoveLeaderRequest = { targetId: id64(1, { name: 'targetID' }) }
+export const MoveLeaderRequest = { targetId: unsignedId64(1, { name: 'targetID' }) }
 export const MoveLeaderResponse = { header }
 const DowngradeAction = { VALIDATE: 0, ENABLE: 1, CANCEL: 2 } as const
 const DowngradeRequest = { action: int64(1, { values: DowngradeAction }), version: string(2) }

@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { WebAnswer, WebRequest } from '../../base/web.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { ClientRights, Gate } from '../access/gate.ts'
-import { readingOf, sessionOf } from '../etcd/call-options.ts'
+import { leaseOfHex, readingOf, sessionOf } from '../etcd/call-options.ts'
 import { checkPut } from '../etcd/guard.ts'
 import { spanOf } from '../keys.ts'
 import {
@@ -239,7 +239,7 @@ function refuseConditions({ header }: WebRequest): void {
 }
 
 function revisionOf(etag: string): number {
-  const digits = /^(?:"(\d{1,15})"|(\d{1,15}))$/.exec(etag)
+  const digits = /^(?:"(\d{1,19})"|(\d{1,19}))$/.exec(etag)
   if (!digits) throw new RequestError(`${etag.slice(0, 100)} is no revision: send the ETag of an answer`)
   return Number(digits[1] ?? digits[2])
 }
@@ -247,15 +247,16 @@ function revisionOf(etag: string): number {
 function numberOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name)
   if (text === null) return undefined
-  if (!/^\d{1,15}$/.test(text)) throw new RequestError(`${name}=${text.slice(0, 100)} is no number`)
+  if (!/^\d{1,19}$/.test(text)) throw new RequestError(`${name}=${text.slice(0, 100)} is no number`)
   return Number(text)
 }
 
 /** Returns the id of a lease: a decimal number, as in JSON, or hexadecimal digits after `0x`. */
 function leaseOf(query: URLSearchParams): bigint {
   const text = query.get('lease') ?? '0'
-  const id = /^(\d{1,19}|0x[\da-f]{1,16})$/.test(text) ? BigInt(text) : undefined
-  if (id !== undefined && id < 1n << 63n) return id
+  const decimal = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined
+  const id = text.startsWith('0x') ? leaseOfHex(text.slice(2)) : decimal
+  if (id !== undefined && BigInt.asIntN(64, id) === id) return id
   const remedy = 'write 0x before an id that etcdctl has printed'
   throw new RequestError(`lease=${text.slice(0, 100)} is no id of a lease: ${remedy}`)
 }

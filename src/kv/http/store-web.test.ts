@@ -209,9 +209,33 @@ test('the lease of a key is named as the gateway or as etcdctl has named it', as
   await ask('POST /v3/lease/grant', { body: '{"TTL":60,"ID":"255"}' })
   const put = async (lease: string) => (await ask(`PUT /kv/v1/keys/a?lease=${lease}`)).status
   expect([await put('255'), await put('0xff'), await put('00000000000000ff')]).toEqual([201, 204, 400])
-  expect([await put('0x7fffffffffffffff'), await put('0x8000000000000000')]).toEqual([404, 400])
+  expect([await put('0x7fffffffffffffff'), await put('9223372036854775808')]).toEqual([404, 400])
+  await ask('POST /v3/lease/grant', { body: '{"TTL":60,"ID":"-5"}' })
+  for (const id of ['-5', '0x-000000000000005', '0xfffffffffffffffb'])
+    expect((await ask(`PUT /kv/v1/keys/b?lease=${id}`)).status).toBeLessThan(300)
   await ask('POST /v3/lease/revoke', { body: '{"ID":"255"}' })
   expect((await ask('GET /kv/v1/keys/a')).status).toBe(404)
+})
+
+test('the largest integer of 64 bits is larger than all revisions and limits, also in the log', async () => {
+  const { ask } = await openWeb()
+  const max = '9223372036854775807'
+  await ask('PUT /kv/v1/keys/a')
+  const post = async (path: string, body: object) =>
+    JSON.parse((await ask(`POST /v3/kv/${path}`, { body: JSON.stringify(body) })).body)
+  const compare = [{ key: 'YQ==', target: 'MOD', result: 'LESS', mod_revision: max }]
+  const success = [
+    { request_put: { key: 'Yg==' } },
+    { request_range: { key: 'YQ==', max_mod_revision: max } },
+  ]
+  expect(await post('txn', { compare, success })).toMatchObject({
+    succeeded: true,
+    responses: [{}, { response_range: { kvs: [{ key: 'YQ==' }] } }],
+  })
+  expect((await post('compaction', { revision: max })).message).toContain('future revision')
+  expect((await ask(`GET /kv/v1/keys?limit=${max}`)).status).toBe(200)
+  expect((await ask(`GET /kv/v1/keys/a?revision=${max}`)).body).toContain('future revision')
+  expect((await ask('PUT /kv/v1/keys/a', { headers: { 'if-match': max } })).status).toBe(412)
 })
 
 test('a request with a misspelt parameter is refused, and changes nothing', async () => {

@@ -11,6 +11,7 @@ import {
   message,
   repeated,
   string,
+  unsignedId64,
 } from './protobuf-message.ts'
 
 const Color = { RED: 0, DARK_BLUE: 1 } as const
@@ -41,6 +42,19 @@ test('names come in snake_case and in camelCase', () => {
 test('all digits of an id are kept, as a number and as a string', () => {
   for (const id of ['7587862072907233033', '"7587862072907233033"'])
     expect(read(`{"inner": {"ID": ${id}}}`).inner).toEqual({ id: 7587862072907233033n })
+})
+
+test('an integer must fit its type, and keeps all digits also with an exponent', () => {
+  const Ids = { signed: id64(1), unsigned: unsignedId64(2) }
+  const echo = (text: string) => messageToJson(Ids, messageFromJson(Ids, new JsonParser(text).next() as Json))
+  expect(echo('{"signed": -9.223372036854775807e18, "unsigned": 18446744073709551615}')).toEqual({
+    signed: '-9223372036854775807',
+    unsigned: '18446744073709551615',
+  })
+  for (const one of ['{"signed": 9223372036854775808}', '{"unsigned": -1}'])
+    expect(() => echo(one)).toThrow('invalid value')
+  for (const one of ['{"itemCount": 9223372036854775808}', '{"color": 2147483648}'])
+    expect(() => read(one)).toThrow('invalid value')
 })
 
 test('an integer may have an exponent, but no fraction, and must fit', () => {

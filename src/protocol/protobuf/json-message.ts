@@ -76,13 +76,15 @@ function readValue({ kind, fields, json: options }: ProtobufField, json: Json, n
     case 'int64': {
       if (options?.values && typeof json === 'string') return options.values[json]
       const value = integerOf(json)
-      if (value === undefined) throw refuse()
+      if (value === undefined || BigInt.asIntN(options?.values ? 32 : 64, value) !== value) throw refuse()
       return Number(value)
     }
-    case 'id64': {
+    case 'id64':
+    case 'unsignedId64': {
       const value = integerOf(json)
-      if (value === undefined) throw refuse()
-      return BigInt.asIntN(64, value)
+      const fit = kind === 'id64' ? BigInt.asIntN : BigInt.asUintN
+      if (value === undefined || fit(64, value) !== value) throw refuse()
+      return value
     }
     case 'bool':
       if (typeof json !== 'boolean') throw refuse()
@@ -102,16 +104,17 @@ function readValue({ kind, fields, json: options }: ProtobufField, json: Json, n
   }
 }
 
-/** Returns an integer of up to 64 bits, or undefined. It may be a string, and may have an exponent. */
+/** Returns an integer with all its digits, or undefined. It may be a string, and may have an exponent. */
 function integerOf(json: Json): bigint | undefined {
   const text = json instanceof JsonNumber ? json.text : json
   if (typeof text !== 'string' || text.length > 40) return undefined
-  if (/^-?\d+$/.test(text)) {
-    const value = BigInt(text)
-    return value >= -(2n ** 63n) && value < 2n ** 64n ? value : undefined
-  }
-  const value = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/.test(text) ? Number(text) : Number.NaN
-  return Number.isSafeInteger(value) ? BigInt(value) : undefined
+  const [, whole, fraction = '', exponent = 0] =
+    /^(-?\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,2}))?$/.exec(text) ?? []
+  if (whole === undefined) return undefined
+  const digits = BigInt(whole + fraction)
+  const shift = BigInt(Number(exponent) - fraction.length)
+  if (shift >= 0n) return digits * 10n ** shift
+  return digits % 10n ** -shift === 0n ? digits / 10n ** -shift : undefined
 }
 
 /** Returns whether a text is base64 with one of both alphabets. The padding may be missing. */
@@ -150,6 +153,7 @@ function writeValue({ kind, fields, json: options }: ProtobufField, value: unkno
       if (options?.values) return nameOf(options.values, value as number)
       return String(value)
     case 'id64':
+    case 'unsignedId64':
       return String(value)
     case 'bool':
     case 'string':

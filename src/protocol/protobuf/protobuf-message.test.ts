@@ -13,6 +13,7 @@ import {
   repeated,
   shared,
   string,
+  unsignedId64,
 } from './protobuf-message.ts'
 
 const Inner = { id: id64(1), names: repeated(string(3)) }
@@ -32,6 +33,15 @@ test('encodes fields as the specification shows them', () => {
   expect(encodeMessage({ b: string(2) }, { b: 'testing' }).toString('hex')).toBe('120774657374696e67')
   expect(encodeMessage({ c: int64(1) }, { c: -1 }).toString('hex')).toBe('08ffffffffffffffffff01')
   expect(encodeMessage(Outer, { count: 0, isOn: false, data: Buffer.alloc(0) })).toHaveLength(0)
+})
+
+test('the integers at both ends of 64 bits are encoded again as they have come', () => {
+  const again = (fields: Parameters<typeof decodeMessage>[0], hex: string) =>
+    encodeMessage(fields, decodeMessage(fields, Buffer.from(hex, 'hex'))).toString('hex')
+  for (const hex of ['08ffffffffffffffff7f', '0880808080808080808001'])
+    for (const a of [int64(1), id64(1), unsignedId64(1)]) expect(again({ a }, hex)).toBe(hex)
+  const allBits = Buffer.from('08ffffffffffffffffff01', 'hex')
+  expect(decodeMessage({ a: unsignedId64(1) }, allBits)).toEqual({ a: 2n ** 64n - 1n })
 })
 
 test('a message that lacks everything has the defaults', () => {

@@ -8,14 +8,16 @@
  * - A field that a message lacks has its default when it is decoded: 0, false, or nothing. Such values are
  *   not encoded, as in proto3.
  * - A message inside a message is undefined if it is missing. Unknown fields are skipped.
- * - Integers are numbers, rounded if they are above 2^53. Ids that use all 64 bits are bigints (`id64`).
+ * - Integers are numbers, rounded if they are beyond 2^53. Rounding keeps their order, so they still compare
+ *   correctly with revisions and counts. Whatever is looked up or sent back needs all bits, and is a bigint:
+ *   `id64` with a sign, and `unsignedId64` without.
  * - A message that contains itself has the inner one as `encoded` bytes, because TypeScript could not derive
  *   its type.
  */
 import { ProtobufReader, WireType } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 
-type Kind = 'int64' | 'id64' | 'bool' | 'bytes' | 'string' | 'encoded' | 'message'
+type Kind = 'int64' | 'id64' | 'unsignedId64' | 'bool' | 'bytes' | 'string' | 'encoded' | 'message'
 
 /** Properties of a field that only the JSON form of a message needs. */
 export interface JsonOptions {
@@ -62,6 +64,7 @@ const field =
 
 export const int64 = field<number>('int64')
 export const id64 = field<bigint>('id64')
+export const unsignedId64 = field<bigint>('unsignedId64')
 export const bool = field<boolean>('bool')
 /** The decoded value is a view of the message. */
 export const bytes = field<Buffer, Uint8Array>('bytes')
@@ -97,6 +100,7 @@ const NOTHING: readonly unknown[] = Object.freeze([])
 const defaults: Record<Kind, unknown> = {
   int64: 0,
   id64: 0n,
+  unsignedId64: 0n,
   bool: false,
   bytes: NO_BYTES,
   string: '',
@@ -196,6 +200,8 @@ function readValue({ kind, fields }: ProtobufField, reader: ProtobufReader, isSt
       return reader.integer()
     case 'id64':
       return BigInt.asIntN(64, reader.varint())
+    case 'unsignedId64':
+      return reader.varint()
     case 'bool':
       return reader.integer() !== 0
     case 'string':
@@ -263,6 +269,7 @@ function writeValue({ kind, number, fields }: ProtobufField, value: unknown, wri
       writer.integer(value as number)
       break
     case 'id64':
+    case 'unsignedId64':
       writer.varint(BigInt.asUintN(64, value as bigint))
       break
     case 'bool':
@@ -284,5 +291,6 @@ function writeValue({ kind, number, fields }: ProtobufField, value: unknown, wri
 }
 
 function wireTypeOf(kind: Kind): number {
-  return kind === 'int64' || kind === 'id64' || kind === 'bool' ? WireType.VARINT : WireType.BYTES
+  const isInteger = kind === 'int64' || kind === 'id64' || kind === 'unsignedId64' || kind === 'bool'
+  return isInteger ? WireType.VARINT : WireType.BYTES
 }

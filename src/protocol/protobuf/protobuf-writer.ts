@@ -5,6 +5,7 @@
 
 const BYTES_MIN = 256
 const VARINT_BYTES_MAX = 10
+const INT64_MAX = 2n ** 63n - 1n
 /** Largest buffer that is used again. */
 const SPARE_BYTES_MAX = 1 << 20
 
@@ -38,9 +39,10 @@ export class ProtobufWriter {
     return Buffer.from(written)
   }
 
+  /** Writes a signed 64-bit integer. As a number, the largest one is rounded up, and must not overflow. */
   integer(value: number): void {
     if (value < 0 || value > 0xffff_ffff) {
-      this.varint(BigInt.asUintN(64, BigInt(value)))
+      this.varint(value >= 2 ** 63 ? INT64_MAX : BigInt.asUintN(64, BigInt(value)))
       return
     }
     this.#reserve(VARINT_BYTES_MAX)

@@ -176,7 +176,7 @@ async function moveLeader(session: KvSession, args: readonly string[]): Promise<
     const client = await session.connect([endpoint])
     const { header, leader } = await client.call(procedures.status, {})
     if (header?.memberId !== leader) continue
-    const answer = await client.call(procedures.moveLeader, { targetId: BigInt.asIntN(64, targetId) })
+    const answer = await client.call(procedures.moveLeader, { targetId })
     return session.print(movedView(answer, leader, targetId))
   }
   throw badArguments(`no leader endpoint given at [${session.endpoints.join(' ')}]`)
