@@ -12,11 +12,13 @@ import { id64, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import { Gate } from '../access/gate.ts'
 import { AlarmType } from '../alarms.ts'
+import { KvError } from '../errors.ts'
 import { kvMethods } from '../etcd/kv-methods.ts'
 import { leaseMethods } from '../etcd/lease-methods.ts'
 import { type EtcdMethods, streaming } from '../etcd/method.ts'
 import type { StoreNode } from '../etcd/store-node.ts'
 import { Region } from '../region.ts'
+import { bumpRevision } from '../restore.ts'
 import { StoreWeb, type StoreWebOptions } from './store-web.ts'
 
 interface Sent {
@@ -30,20 +32,24 @@ async function openWeb(
 ) {
   const clock = new ManualClock()
   const random = new SeededRandom(1)
-  const region = await Region.open({
-    log: new MemoryRegionLog(),
-    engine: openMemoryEngine(),
-    clock,
-    random,
-    logger: silentLogger,
-    timeoutMs: 1_000,
-    logBytesMin: 1 << 20,
-  })
-  const store = storeOf(region, clock, { transactions })
+  const log = new MemoryRegionLog()
+  const openStore = async () => {
+    const limits = { timeoutMs: 1_000, logBytesMin: 1 << 20 }
+    const engine = openMemoryEngine()
+    const region = await Region.open({ log, engine, clock, random, logger: silentLogger, ...limits })
+    return storeOf(region, clock, { transactions })
+  }
+  let store = await openStore()
+  const rebuild = async () => {
+    await store.close()
+    store = await openStore()
+  }
   let leaderId = 1
   let opened = 0
   const node: StoreNode = {
-    store,
+    get store() {
+      return store
+    },
     clusterId: 7n,
     memberId: 1n,
     term: 1,
@@ -98,11 +104,22 @@ async function openWeb(
   }
   const alarm = async (alarm: number) => {
     const change = { memberId: 1n, alarm, isRaised: true, isTemporary: false }
-    const raised = region.propose({ alarm: change })
+    const raised = store.region.propose({ alarm: change })
     await Promise.race([clock.settle(), raised])
     await raised
   }
-  return { ask, accounts, clock, countOpened: () => opened, lead, alarm, limits: store.limits }
+  return {
+    ask,
+    accounts,
+    clock,
+    countOpened: () => opened,
+    lead,
+    alarm,
+    limits: store.limits,
+    log,
+    node,
+    rebuild,
+  }
 }
 
 async function textOf({ body = '' }: WebAnswer): Promise<string> {
@@ -414,6 +431,31 @@ describe('a commit that is sent again', () => {
     expect((await ask('GET /kv/v1/keys/a')).body).toBe('later')
   })
 
+  test.each([
+    ['was written', true, [200, 2]],
+    ['was not written', false, [409, undefined]],
+  ])('after 503 tells that it %s, and cannot be changed or rolled back', async (_, isWritten, answer) => {
+    const web = await openWeb()
+    const { ask, log } = web
+    await ask('POST /v3/lease/grant', { body: '{"TTL":60,"ID":"255"}' })
+    const { id, commit } = await write(web, { 'client-id': 'ff', sequence: '1' })
+    const append = log.append.bind(log)
+    log.append = async commands => {
+      log.append = append
+      if (isWritten) setImmediate(() => void append(commands))
+      throw new KvError('LEADER_CHANGED')
+    }
+    expect(await commit()).toEqual([503, undefined])
+    await new Promise(resolve => setImmediate(resolve))
+    expect((await ask(`DELETE /kv/v1/transactions/${id}`)).status).toBe(409)
+    expect((await ask(`PUT /kv/v1/keys/b?transaction=${id}`)).status).toBe(404)
+    // Only the same session and number can find out what has happened.
+    for (const headers of [{}, { 'client-id': 'ff', sequence: '2' }] as Record<string, string>[])
+      expect((await ask(`POST /kv/v1/transactions/${id}/commit`, { headers })).status).toBe(503)
+    expect(await commit()).toEqual(answer)
+    expect((await ask('GET /kv/v1/keys/a')).status).toBe(isWritten ? 200 : 404)
+  })
+
   test('is carried out if the first one was refused', async () => {
     const web = await openWeb()
     const { ask } = web
@@ -422,6 +464,26 @@ describe('a commit that is sent again', () => {
     await ask('POST /v3/lease/grant', { body: '{"TTL":60,"ID":"255"}' })
     expect(await commit()).toEqual([200, 2])
   })
+})
+
+test('a transaction goes on after the engine was built again', async () => {
+  const web = await openWeb()
+  const { ask } = web
+  await ask('PUT /kv/v1/keys/a', { body: 'old' })
+  const id = await begin(web)
+  await ask('PUT /kv/v1/keys/b', { body: 'later' })
+  await ask(`PUT /kv/v1/keys/c?transaction=${id}`, { body: 'mine' })
+  await web.rebuild()
+  expect((await ask(`GET /kv/v1/keys/a?transaction=${id}`)).body).toBe('old')
+  expect((await ask(`POST /kv/v1/transactions/${id}/commit`)).status).toBe(200)
+  expect((await ask('GET /kv/v1/keys/c')).body).toBe('mine')
+})
+
+test('a transaction ends when a snapshot is restored, because its revision means something else', async () => {
+  const web = await openWeb()
+  const id = await begin(web)
+  await Promise.all([web.node.store.region.propose({ restore: bumpRevision(1, 0) }), web.clock.settle()])
+  expect((await web.ask(`POST /kv/v1/transactions/${id}/commit`)).status).toBe(404)
 })
 
 test('transactions end when they are rolled back or idle, and their number is limited', async () => {

@@ -83,7 +83,7 @@ export class StoreWeb {
         return await this.#transactions.answer(transactionPath, { request, store, gate, rights })
       if (keyPath === undefined) return json(404, { message: 'there is no such path' })
       const id = query.get('transaction')
-      const transaction = id === null ? undefined : this.#transactions.use(id)
+      const transaction = id === null ? undefined : this.#transactions.use(id, store)
       const { clock } = this.#options
       return await answerKeys(keyPath, { request, query, store, clock, gate, rights, transaction })
     } catch (error) {

@@ -38,7 +38,9 @@ interface Written {
 }
 
 export class Transaction {
-  readonly #store: Store
+  #store: Store
+  /** The restores that the store had at the beginning. After another one, revisions mean something else. */
+  readonly #restores: number
   /** Revision of the store that the transaction reads. */
   readonly revision: number
   /** Conditions of the commit, by a name that avoids repetition. */
@@ -51,8 +53,18 @@ export class Transaction {
   /** `requireRoom` throws if the transaction must not keep this many more bytes. */
   constructor(store: Store, revision: number, requireRoom: (bytes: number) => void) {
     this.#store = store
+    this.#restores = store.region.machine.restores
     this.revision = revision
     this.#requireRoom = requireRoom
+  }
+
+  /**
+   * Goes on with the store that the broker has now, which is another one after its engine was built again.
+   * Returns false if that is not possible, because a snapshot was restored.
+   */
+  continueIn(store: Store): boolean {
+    this.#store = store
+    return store.region.machine.restores === this.#restores
   }
 
   /** Size of the writes, and of the keys that were read. */
@@ -126,9 +138,10 @@ export class Transaction {
     return succeeded ? header?.revision : undefined
   }
 
-  /** Reads on this broker, which has applied the revision since the transaction began. */
+  /** Reads on this broker. A new engine may not have the revision yet. */
   #read(range: Partial<RangeRequest>): Promise<Items> {
-    return readItems(this.#store, { ...range, revision: this.revision }, { level: 'local' })
+    const { revision } = this
+    return readItems(this.#store, { ...range, revision }, { level: 'local', minRevision: revision })
   }
 
   #expect(key: Buffer, modRevision: number): void {

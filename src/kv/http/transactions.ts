@@ -6,6 +6,8 @@
  *
  * The answer to a commit is kept for the same time, because the client may not have received it. With a
  * session, the store itself keeps the answer, and every broker can repeat it.
+ *
+ * Once a commit may have reached the log, its transaction can be neither changed nor rolled back.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -44,6 +46,9 @@ interface Open {
 
 interface Answered {
   readonly answer: Promise<WebAnswer>
+  readonly session: Session | undefined
+  /** `unknown` if the store has not answered. The commit may take effect all the same. */
+  outcome: 'pending' | 'known' | 'unknown'
   readonly timer: Timer
 }
 
@@ -69,18 +74,14 @@ export class Transactions {
     const { method } = one.request
     const [, id = '', action] = path.split('/')
     if (id === '') return method === 'POST' ? this.#begin(one) : refuse('POST')
-    if (action === undefined && method === 'DELETE') {
-      this.#require(id)
-      this.#end(id)
-      return { status: 204 }
-    }
+    if (action === undefined && method === 'DELETE') return this.#rollBack(id, one.store)
     if (action !== 'commit') return refuse('DELETE')
     return method === 'POST' ? this.#commit(id, one) : refuse('POST')
   }
 
   /** Returns the transaction of a request. */
-  use(id: string): Transaction {
-    return this.#require(id).transaction
+  use(id: string, store: Store): Transaction {
+    return this.#require(id, store).transaction
   }
 
   close(): void {
@@ -90,7 +91,8 @@ export class Transactions {
   }
 
   /** Returns a transaction, which then has its full time again. */
-  #require(id: string): Open {
+  #require(id: string, store: Store): Open {
+    if (this.#open.get(id)?.transaction.continueIn(store) === false) this.#end(id)
     const open = this.#open.get(id)
     if (!open) {
       const text = 'there is no such transaction: it has ended, or another broker has it'
@@ -125,34 +127,46 @@ export class Transactions {
     return json(201, { id, revision: transaction.revision }, { location: `${TRANSACTIONS_PATH}/${id}` })
   }
 
+  #rollBack(id: string, store: Store): WebAnswer {
+    const { outcome = 'known' } = this.#answered.get(id) ?? {}
+    if (outcome !== 'known')
+      return json(409, { message: 'the commit may have taken effect, so it is too late for a rollback' })
+    this.#require(id, store)
+    this.#end(id)
+    return { status: 204 }
+  }
+
   async #commit(id: string, { request, store, gate, rights }: TransactionRequest): Promise<WebAnswer> {
     const session = await sessionOf(request.header, gate)
     const answered = this.#answered.get(id)
-    if (answered) return answered.answer
+    if (answered) return session && canRecall(answered, session) ? recall(store, session) : answered.answer
     if (session && !this.#open.has(id)) return recall(store, session)
-    const open = this.#require(id)
+    const open = this.#require(id, store)
     const answer = open.transaction.commit(callerOf(request), rights, session).then(revision => {
       if (revision !== undefined) return json(200, { revision })
       return json(409, { message: 'something that the transaction has read was changed: begin again' })
     })
     this.#end(id)
-    this.#keep(id, answer)
+    const kept = this.#keep(id, answer, session)
     try {
-      return await answer
+      await answer
+      kept.outcome = 'known'
     } catch (error) {
-      // Without a session, a commit whose outcome is unknown must not be carried out again.
-      if (session || isRefusal(error)) this.#reopen(id, open)
-      throw error
+      if (isRefusal(error)) this.#reopen(id, open)
+      else kept.outcome = 'unknown'
     }
+    return answer
   }
 
   /** Keeps the answer to a commit for a while. */
-  #keep(id: string, answer: Promise<WebAnswer>): void {
+  #keep(id: string, answer: Promise<WebAnswer>, session: Session | undefined): Answered {
     const [oldest] = this.#answered.keys()
     if (this.#answered.size >= ANSWERS_MAX) this.#forget(oldest!)
     const { clock, idleMs } = this.#options
     const timer = clock.after(idleMs, () => this.#answered.delete(id), 'kv-transaction')
-    this.#answered.set(id, { answer, timer })
+    const answered: Answered = { answer, session, outcome: 'pending', timer }
+    this.#answered.set(id, answered)
+    return answered
   }
 
   #forget(id: string): void {
@@ -176,9 +190,14 @@ export class Transactions {
   }
 }
 
+/** Returns whether the store knows more about a commit than this broker, if it is asked in a session. */
+function canRecall({ outcome, session: first }: Answered, { lease, sequence, user }: Session): boolean {
+  return outcome === 'unknown' && first?.lease === lease && first.sequence === sequence && first.user === user
+}
+
 /**
- * Returns the answer to the commit that a session has sent to another broker, or long ago. If the commit was
- * not carried out, it never will be, because the session has used its number now.
+ * Returns the answer to a commit that a session has sent before: in vain, to another broker, or long ago. If
+ * it was not carried out, it never will be, because the session has used its number now.
  */
 async function recall(store: Store, session: Session): Promise<WebAnswer> {
   const never = { key: Buffer.of(0), target: CompareTarget.VERSION, result: CompareResult.LESS, version: 0 }
