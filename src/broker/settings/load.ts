@@ -61,6 +61,8 @@ export interface Flag {
   flag: string
   /** Whether another program has given it, and no user has asked for this value. */
   isDefault?: boolean
+  /** Whether the text is one item of a list, even if it has commas. */
+  isOneItem?: boolean
 }
 
 /** A setting before it is checked, with the text from its source. */
@@ -71,6 +73,7 @@ interface RawSetting {
   origin: string
   /** Whether it is a default that differs from the usual one. */
   isDefault?: boolean
+  isOneItem?: boolean
 }
 
 /** A setting that was checked. It can come from any source. */
@@ -108,9 +111,10 @@ const devSettings: readonly RawSetting[] = [
 export function loadConfig(sources: ConfigSources = {}): Config {
   const problems: string[] = []
   const given = new Map<string, GivenSetting>()
-  for (const { name, raw, origin, isDefault = false } of rawSettings(sources, problems)) {
+  for (const { name, raw, origin, isDefault = false, isOneItem } of rawSettings(sources, problems)) {
     const entry = findMeantSetting(name)
-    const parsed = entry ? entry.setting.parse(raw) : { text: raw, value: raw }
+    const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
+    const parsed = entry && !isOneItem ? entry.setting.parse(raw) : unparsed
     if (parsed) given.set(name, { name, raw, origin, isDefault, ...parsed })
     else problems.push(problemLine(name, raw, origin, entry!.setting.allowed))
   }

@@ -157,6 +157,9 @@ export const loggerheadSettings = {
   'loggerhead.kv.member.names': list('', {
     doc: 'Names of the brokers 1, 2, 3 and so on, as clients of etcd see them. The default is broker-1 and so on.',
   }),
+  'loggerhead.kv.member.peer.urls': list('http://localhost:2380', {
+    doc: 'The peer URLs that a broker without others shows to clients of etcd. It does not listen there.',
+  }),
   'loggerhead.kv.memory.bytes': int(33_554_432, {
     min: 1_048_576,
     doc: 'Memory for the caches of the key-value store.',

@@ -94,8 +94,18 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
 }
 
 /** Returns where the log goes. Like etcd, this command logs to standard error unless it is told otherwise. */
-function logOutput(name: string): (line: string) => void {
-  if (name === 'stdout') return line => void process.stdout.write(line)
-  if (name === 'default' || name === 'stderr') return line => void process.stderr.write(line)
-  throw new UsageError(`--log-outputs ${name}: must be stderr or stdout, which can be redirected to a file`)
+function logOutput(names: string): (line: string) => void {
+  const streams = new Set(
+    names.split(',').map(name => {
+      if (name === 'stdout') return process.stdout
+      // systemd sends the standard error of a service to its journal.
+      if (['default', 'stderr', 'systemd/journal'].includes(name)) return process.stderr
+      throw new UsageError(
+        `--log-outputs ${name}: must be stderr or stdout, which can be redirected to a file`,
+      )
+    }),
+  )
+  return line => {
+    for (const stream of streams) stream.write(line)
+  }
 }

@@ -35,10 +35,10 @@ export const FOLLOWED = {
   'cipher-suites': ['', 'the allowed ciphers; empty for all that are safe'],
   'tls-min-version': ['TLS1.2', 'TLS1.2 or TLS1.3'],
   'tls-max-version': ['TLS1.3', 'TLS1.2 or TLS1.3'],
-  'auth-token': ['simple', 'simple; other tokens are not supported'],
+  'auth-token': ['simple', 'simple or jwt; of the options of jwt, only ttl has an effect'],
   'auth-token-ttl': ['', 'seconds until a client that has been idle must log in again'],
   'log-level': ['info', 'debug, info, warn, error, panic or fatal'],
-  'log-outputs': ['default', 'stderr (the default) or stdout'],
+  'log-outputs': ['default', 'stderr (the default), stdout or both'],
   'log-format': ['json', 'json or console'],
 } as const satisfies Record<string, readonly [defaultText: string, description: string]>
 
@@ -55,6 +55,20 @@ const IGNORED = [
   ...['log-rotation-config-json', 'logger', 'max-concurrent-streams', 'max-learners'],
   ...['max-snapshots', 'max-wals', 'metrics', 'raft-read-timeout', 'raft-write-timeout', 'snapshot-count'],
   ...['snapshot-catchup-entries', 'v2-deprecation', 'wal-dir', 'warning-apply-duration'],
+  // These only say how to do something that needs another flag, which is refused.
+  ...['discovery-cacert', 'discovery-cert', 'discovery-dial-timeout', 'discovery-fallback', 'discovery-key'],
+  ...['discovery-keepalive-time', 'discovery-keepalive-timeout', 'discovery-password', 'discovery-proxy'],
+  ...[
+    'discovery-request-timeout',
+    'discovery-user',
+    'distributed-tracing-address',
+    'self-signed-cert-validity',
+  ],
+  ...[
+    'distributed-tracing-instance-id',
+    'distributed-tracing-sampling-rate',
+    'distributed-tracing-service-name',
+  ],
   // In etcd, its gateway for JSON connects to the server with these.
   ...['warning-unary-request-duration', 'client-cert-file', 'client-key-file'],
 ] as const
@@ -62,7 +76,7 @@ const IGNORED = [
 const IGNORED_SWITCHES = [
   ...['enable-grpc-gateway', 'enable-log-rotation', 'enable-pprof', 'initial-election-tick-advance'],
   ...['memory-mlock', 'pre-vote', 'socket-reuse-address', 'socket-reuse-port', 'strict-reconfig-check'],
-  ...['unsafe-no-fsync'],
+  ...['unsafe-no-fsync', 'discovery-insecure-skip-tls-verify', 'discovery-insecure-transport'],
 ] as const
 
 /** The flags that ask for what members do anyway. */
@@ -83,12 +97,10 @@ const REFUSED: readonly (readonly [names: readonly string[], remedy: string])[] 
     ['peer-client-cert-file', 'peer-client-key-file'],
     'members show the certificate in --peer-cert-file in both directions: leave the flag out',
   ],
-  [['self-signed-cert-validity'], NO_AUTO_TLS],
   [
     ['discovery', 'discovery-token', 'discovery-endpoints', 'discovery-srv', 'discovery-srv-name'],
     NO_DISCOVERY,
   ],
-  [['discovery-proxy', 'discovery-fallback', 'discovery-user', 'discovery-password'], NO_DISCOVERY],
   [['listen-client-http-urls'], 'one port serves everything: use --listen-client-urls'],
   [['config-file'], 'files are not read: pass its settings as flags or ETCD_ variables'],
 ]

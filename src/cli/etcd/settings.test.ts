@@ -64,6 +64,24 @@ describe('the flags of etcd become settings:', () => {
     expect(config.value('loggerhead.kv.token.lifetime.ms')).toBe(60_000)
   })
 
+  test('with jwt, the time of a token is among its options', () => {
+    const lifetimeOf = (token: string) =>
+      configOf({ 'auth-token': token, 'auth-token-ttl': '1' }).value('loggerhead.kv.token.lifetime.ms')
+    expect(lifetimeOf('jwt,pub-key=a.pub,priv-key=a.key,sign-method=RS512,ttl=10m')).toBe(600_000)
+    expect(lifetimeOf('jwt,priv-key=a.key,sign-method=HS256')).toBe(300_000)
+  })
+
+  test('a folder and a name may have commas and spaces', () => {
+    expect(configOf({ 'data-dir': '/data/a, b ' }).logDirs).toEqual(['/data/a, b '])
+    const config = configOf({ name: 'a,b' })
+    expect([config.logDirs, config.value('loggerhead.kv.member.names')]).toEqual([['a,b.etcd'], ['a,b']])
+  })
+
+  test('a member without others shows its advertised URL for peers', () => {
+    const config = configOf({ 'initial-advertise-peer-urls': 'https://10.0.0.1:2380' })
+    expect(config.value('loggerhead.kv.member.peer.urls')).toEqual(['https://10.0.0.1:2380'])
+  })
+
   test('HTTP is served under the names of the whitelist', () => {
     const config = configOf({ 'host-whitelist': 'a.example,b.example' })
     expect(config.value('loggerhead.http.names')).toEqual(['a.example', 'b.example'])
@@ -92,7 +110,8 @@ describe('a flag is refused with a remedy:', () => {
   test.each<[Texts, string]>([
     [{ 'auto-tls': 'true' }, '--auto-tls: certificates are not made here: set --cert-file and --key-file'],
     [{ 'peer-crl-file': 'x' }, '--peer-crl-file: revoked certificates are not recognized'],
-    [{ 'auth-token': 'jwt,sign-method=RS256' }, '--auth-token jwt: must be simple'],
+    [{ 'auth-token': 'other' }, '--auth-token other: must be simple or jwt'],
+    [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token has ttl=5: must be a time'],
     [{ 'auth-token-ttl': '5m' }, '--auth-token-ttl 5m: must be a number of seconds'],
     [{ discovery: 'x' }, '--discovery: discovery is not supported: name all members in --initial-cluster'],
     [
@@ -109,7 +128,6 @@ describe('a flag is refused with a remedy:', () => {
       { 'watch-progress-notify-interval': '5' },
       '--watch-progress-notify-interval 5: must be a time such as 5s',
     ],
-    [{ 'data-dir': '/data/a,b' }, '--data-dir /data/a,b: must not have a comma'],
     [{ 'initial-cluster-state': 'old' }, '--initial-cluster-state old: must be new or existing'],
   ])('%o', (flags, message) => {
     expect(() => configOf(flags)).toThrow(message)
@@ -132,6 +150,11 @@ test('flags without effect are accepted, and listed for the log', () => {
     '--snapshot-count',
     '--pre-vote',
   ])
+})
+
+test('a flag that only tunes a refused one has no effect, as in etcd', () => {
+  const env = { ETCD_DISCOVERY_FALLBACK: 'exit', ETCD_DISTRIBUTED_TRACING_ADDRESS: 'a:1' }
+  expect(readFlags(new Map([['self-signed-cert-validity', '1']]), env).ignored).toHaveLength(3)
 })
 
 test('the command prints the version of etcd, and refuses what it cannot do', async () => {

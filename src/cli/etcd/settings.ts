@@ -15,7 +15,7 @@ const SAME: readonly (readonly [flag: FollowedFlag, setting: string])[] = [
   ['max-request-bytes', 'loggerhead.kv.request.max.bytes'],
 ]
 
-const LEVELS: Readonly<Record<string, string>> = { panic: 'error', fatal: 'error' }
+const LEVELS: Readonly<Record<string, string>> = { dpanic: 'error', panic: 'error', fatal: 'error' }
 
 /** Returns the settings of this member. Throws if a flag cannot be followed. */
 export function settingsOf(given: GivenFlags): Setting[] {
@@ -23,10 +23,8 @@ export function settingsOf(given: GivenFlags): Setting[] {
   const setting = (name: string, text: string, flag: FollowedFlag) => ({ name, text, flag: originOf(flag) })
   const urls = (flag: FollowedFlag) => urlsOf(given, flag)
   const folder = texts['data-dir'] || `${texts.name}.etcd`
-  // The setting is a list, and commas separate its folders.
-  if (folder.includes(',')) throw new UsageError(`${originOf('data-dir')} ${folder}: must not have a comma`)
   const settings = [
-    setting('log.dirs', folder, 'data-dir'),
+    { ...setting('log.dirs', folder, 'data-dir'), isOneItem: true },
     setting('loggerhead.log.level', LEVELS[texts['log-level']] ?? texts['log-level'], 'log-level'),
     setting('loggerhead.kv.listeners', urls('listen-client-urls').join(','), 'listen-client-urls'),
     ...progressOf(given),
@@ -65,18 +63,26 @@ function progressOf({ texts, originOf }: GivenFlags): Setting[] {
   return [{ name: 'loggerhead.kv.watch.progress.ms', text: String(Math.ceil(ms)), flag }]
 }
 
-/** Returns how long a client stays logged in. */
+/**
+ * Returns how long a client stays logged in. Clients do not look into tokens, and ours are valid on all
+ * members, which is what `jwt` is chosen for. So only its time counts, and not its keys.
+ */
 function loginsOf({ texts, originOf }: GivenFlags): Setting[] {
-  const [kind] = texts['auth-token'].split(',')
-  if (kind !== 'simple') {
-    const remedy = 'must be simple: clients log in with a password, and get a token that all members know'
-    throw new UsageError(`${originOf('auth-token')} ${kind}: ${remedy}`)
+  const name = 'loggerhead.kv.token.lifetime.ms'
+  const [kind, ...options] = texts['auth-token'].split(',')
+  if (kind === 'jwt') {
+    const flag = originOf('auth-token')
+    const ttl = options.find(option => option.startsWith('ttl='))?.slice('ttl='.length) || '5m'
+    const ms = parseDurationMs(ttl)
+    if (ms === undefined) throw new UsageError(`${flag} has ttl=${ttl}: must be a time such as 30s or 10m`)
+    return [{ name, text: String(Math.ceil(ms)), flag }]
   }
+  if (kind !== 'simple') throw new UsageError(`${originOf('auth-token')} ${kind}: must be simple or jwt`)
   const text = texts['auth-token-ttl']
   const flag = originOf('auth-token-ttl')
   if (text === '') return []
   if (!/^\d{1,9}$/.test(text)) throw new UsageError(`${flag} ${text}: must be a number of seconds`)
-  return [{ name: 'loggerhead.kv.token.lifetime.ms', text: `${text}000`, flag }]
+  return [{ name, text: `${text}000`, flag }]
 }
 
 /** Returns where health and metrics are served, which is nowhere by default. */
@@ -113,7 +119,8 @@ function membersOf(given: GivenFlags): Setting[] {
   if (names.length < 2)
     return [
       { name: 'listeners', text: clients, flag },
-      { name: 'loggerhead.kv.member.names', text: texts.name, flag: originOf('name') },
+      { name: 'loggerhead.kv.member.names', text: texts.name, flag: originOf('name'), isOneItem: true },
+      ...ownPeerUrlsOf(given),
     ]
   const [peer] = urlsOf(given, 'listen-peer-urls')
   const other = [...members.values()].find(url => isSecure(url) !== isSecure(peer!))
@@ -140,6 +147,13 @@ function membersOf(given: GivenFlags): Setting[] {
       flag: originOf('initial-cluster-token'),
     },
   ]
+}
+
+/** Returns the URLs that a member without others shows. Tools such as kubeadm recognize it by them. */
+function ownPeerUrlsOf(given: GivenFlags): Setting[] {
+  const text = given.texts['initial-advertise-peer-urls']
+  const flag = given.originOf('initial-advertise-peer-urls')
+  return text === '' ? [] : [{ name: 'loggerhead.kv.member.peer.urls', text, flag }]
 }
 
 /** Parses `a=http://host:2380,b=…`. A member may have several URLs, of which the first one is used. */
