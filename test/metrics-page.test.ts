@@ -76,7 +76,10 @@ const PROMISED = {
 async function scrapeNode(): Promise<Map<string, ReadMetric>> {
   let text = ''
   await SimulatedCluster.play(async cluster => {
-    text = await cluster.brokers.get(1)!.metrics()
+    const broker = cluster.brokers.get(1)!
+    const status = (await broker.context.store.services()).get('/etcdserverpb.Maintenance/Status')!
+    if ('unary' in status) await status.unary(Buffer.alloc(0), () => undefined)
+    text = await broker.metrics()
   })
   return readPrometheusText(text)
 }
@@ -120,7 +123,7 @@ test('reports every metric that dashboards need', async () => {
 test('docs/metrics.md lists all metrics (otherwise run: npm run docs)', async () => {
   const node = await scrapeNode()
   const metrics = Array.from((await scrapeBusyBroker()).values(), metric =>
-    metric.name.startsWith('loggerhead_peer_') ? node.get(metric.name)! : metric,
+    /^(loggerhead_peer|etcd|grpc)_/.test(metric.name) ? node.get(metric.name)! : metric,
   )
   await expect(metricsPage(metrics)).toMatchFileSnapshot('../docs/metrics.md')
 })

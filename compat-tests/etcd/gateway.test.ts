@@ -13,7 +13,7 @@ describe.skipIf(pairMissing !== undefined)('the key-value store answers HTTP as 
   const urlOf = (kind: Kind) => `http://127.0.0.1:${pair.ports[kind]}`
 
   beforeAll(async () => {
-    pair = await startPair({ isAlone: true })
+    pair = await startPair({ isAlone: true, flags: ['--metrics', 'extensive'] })
     for (const url of kinds.map(urlOf))
       await until(`${url} to answer`, async () => (await fetch(`${url}/health`).catch(() => undefined))?.ok)
   }, 600_000)
@@ -33,8 +33,12 @@ describe.skipIf(pairMissing !== undefined)('the key-value store answers HTTP as 
   test('metrics with a name of etcd have its type', async () => {
     const typesOf = async (url: string) => {
       const text = await (await fetch(`${url}/metrics`)).text()
+      // An etcd without others has no metrics of peers.
       return Object.fromEntries(
-        [...text.matchAll(/^# TYPE ((?:etcd|grpc)_\w+) (\w+)$/gm)].map(([, name, type]) => [name, type]),
+        [...text.matchAll(/^# TYPE ((?:etcd|grpc)_(?!network_peer)\w+) (\w+)$/gm)].map(([, name, type]) => [
+          name,
+          type,
+        ]),
       )
     }
     const ours = await typesOf(urlOf('loggerhead'))

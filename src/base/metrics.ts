@@ -52,6 +52,11 @@ export interface Metrics {
   beforeReading(prepare: () => void | Promise<void>): void
 }
 
+/** The upper bounds of the buckets for durations, in seconds. */
+export const SECONDS_BOUNDS = [
+  0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
+]
+
 /** Counts observed values in buckets. Each bucket has an upper bound. */
 export class Histogram {
   readonly bounds: readonly number[]

@@ -70,7 +70,7 @@ export type RpcMethod =
   | { readonly stream: (stream: RpcStream) => Promise<void> }
 
 /** The procedures by path, such as `/etcdserverpb.KV/Range`. */
-export type RpcMethods = ReadonlyMap<string, RpcMethod>
+export type RpcMethods = Pick<ReadonlyMap<string, RpcMethod>, 'get' | 'keys'>
 
 export interface RpcLimits {
   /** Size of the largest message that a client can send. */

@@ -294,6 +294,11 @@ export class Quorum {
     return this.#links.traffic
   }
 
+  /** Returns where the other nodes reach a node, or undefined if that is not known yet. */
+  addressOf(nodeId: number): Address | undefined {
+    return this.#links.addressOf(nodeId)
+  }
+
   /** Id of the controller, or −1 if none is known. */
   get controllerId(): number {
     return this.replicas.leaders.find(METADATA_LOG)?.nodeId ?? -1

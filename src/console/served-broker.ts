@@ -39,7 +39,7 @@ export async function startServedBroker(options: StartOptions): Promise<ServedBr
       admit: admission.admitToStore,
       open: async () => {
         const opened = await keys.promise
-        return { methods: await opened.services(), limits: opened.rpcLimits }
+        return { methods: await opened.methods(), limits: opened.rpcLimits }
       },
       // Clients of etcd expect the metrics on the port of the store.
       answer: async request =>

@@ -105,6 +105,7 @@ const errors = {
     'clients of the key-value store must log in as long as authorizer.class.name is set',
   ],
   ACCESS_NOT_CHANGED: [Status.FAILED_PRECONDITION, 'users and roles cannot be changed now'],
+  UNKNOWN_METHOD: [Status.UNIMPLEMENTED, 'unknown method'],
   UNKNOWN_SERVICE: [Status.NOT_FOUND, 'unknown service'],
   LOCK_LOST: [Status.UNKNOWN, 'mutex: session is expired'],
   NOT_LEADER: [Status.UNKNOWN, 'election: not leader'],

@@ -10,6 +10,8 @@ import { KeyValue } from './messages.ts'
 import type { View } from './view.ts'
 
 const EVERYTHING = { from: Buffer.alloc(0) }
+/** The checksum without any keys, as in etcd. A client would take 0 for a missing answer. */
+const EMPTY_HASH = 1_084_519_789
 
 /** `pause` lets others do something. It is called often, because there may be many keys. */
 export async function hashOf(view: View, pause: () => Promise<void>): Promise<number> {
@@ -24,5 +26,5 @@ export async function hashOf(view: View, pause: () => Promise<void>): Promise<nu
     }
     await pause()
   }
-  return hash
+  return hash || EMPTY_HASH
 }

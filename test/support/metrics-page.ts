@@ -12,6 +12,7 @@ interface Section {
 
 const isProcess = (name: string) => /^(process|nodejs)_/.test(name)
 const isOwn = (name: string) => name.startsWith('loggerhead_')
+const isEtcd = (name: string) => /^(etcd|grpc)_/.test(name)
 const isExporter = (name: string) => /^kafka_(brokers?|topic|consumergroup)(_|$)/.test(name)
 
 const SECTIONS: readonly Section[] = [
@@ -21,13 +22,20 @@ const SECTIONS: readonly Section[] = [
 \`strimzi-kraft\` work with them, except for their panels about the JVM, the container and its volume. A sample without the label \`topic\` is the total of all topics.
 In a cluster, the leader of a partition reports which replicas are in sync, and the controller reports what concerns the whole cluster. So dashboards can add up the values of
 all nodes.`,
-    has: name => !isProcess(name) && !isOwn(name) && !isExporter(name),
+    has: name => !isProcess(name) && !isOwn(name) && !isExporter(name) && !isEtcd(name),
   },
   {
     title: 'As kafka_exporter',
     text: `These have the names of [kafka_exporter](https://github.com/danielqsj/kafka_exporter). Grafana's dashboard 7589 and \`strimzi-kafka-exporter\` work without it. A group has one
 series for each partition in which it has committed an offset.`,
     has: isExporter,
+  },
+  {
+    title: 'As etcd',
+    text: `These have the names of etcd's metrics, and samples once the [key-value store](kv.md) exists. They include all that etcd's own dashboard and alerts (its mixin) read.
+Labels name members by their ids in hexadecimal digits. The alerts about fragmentation and slow commits mean less here: the engine tidies up by itself, and no write waits for its commit.
+There are no metrics for parts that Loggerhead lacks: bbolt and its defragmentation, the files and transfers of Raft's snapshots, and Go's runtime.`,
+    has: isEtcd,
   },
   {
     title: 'The process',

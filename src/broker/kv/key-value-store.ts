@@ -5,15 +5,11 @@
 import type { RpcLimits, RpcMethods } from '../../base/rpc.ts'
 import type { WebAnswer, WebRequest } from '../../base/web.ts'
 import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
-import type { CallCount } from '../../kv/etcd/call-counts.ts'
-import type { StoreNode } from '../../kv/etcd/store-node.ts'
 import { KV_TOPIC } from '../../kv/region-log.ts'
 import type { Store } from '../../kv/store.ts'
 import type { StoreFigures } from '../../kv/store-figures.ts'
 import type { Config } from '../settings/load.ts'
 import type { KeyValueStoreOptions, RunningStore } from './running-store.ts'
-
-const NO_CALLS: readonly CallCount[] = []
 
 /** Room for the framing of a message beside its request, as in etcd. */
 const FRAMING_BYTES = 512 << 10
@@ -42,13 +38,9 @@ export class KeyValueStore {
     return this.#running?.figures
   }
 
-  /** The node that serves clients of etcd, once there was one. */
-  get node(): StoreNode | undefined {
-    return this.#running?.node
-  }
-
-  get calls(): readonly CallCount[] {
-    return this.#running?.calls ?? NO_CALLS
+  /** The parts that the metrics read. Undefined until the store is used. */
+  get measured(): Pick<RunningStore, 'node' | 'calls' | 'activity'> | undefined {
+    return this.#running
   }
 
   /** Returns the store for a program in this process. Opens it, and creates its topic, if necessary. */
@@ -59,6 +51,11 @@ export class KeyValueStore {
   /** Returns the procedures for clients. Opens the store, and creates its topic, if necessary. */
   async services(): Promise<RpcMethods> {
     return (await this.#load()).services()
+  }
+
+  /** Returns the procedures for clients, without waiting for the store. Their first call opens it. */
+  async methods(): Promise<RpcMethods> {
+    return (await this.#load()).methods
   }
 
   /** The limits for one client of etcd. */

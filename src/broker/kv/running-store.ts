@@ -10,23 +10,22 @@ import { isError } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { CorruptionError, type Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
-import { formatAddress } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import type { RpcMethod, RpcMethods } from '../../base/rpc.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
 import type { Partition } from '../../cluster/partition.ts'
-import { identityOf } from '../../cluster/partitions.ts'
 import { Gate } from '../../kv/access/gate.ts'
 import { AutoCompaction } from '../../kv/auto-compaction.ts'
-import { type CallCount, CallCounts } from '../../kv/etcd/call-counts.ts'
+import { CallCounts } from '../../kv/etcd/call-counts.ts'
 import { etcdServices, rpcMethodsOf } from '../../kv/etcd/etcd-methods.ts'
-import type { NodeReadiness, StoreNode } from '../../kv/etcd/store-node.ts'
+import type { StoreNode } from '../../kv/etcd/store-node.ts'
+import { methodsOnceOpen } from '../../kv/etcd/store-opening.ts'
 import { type ServedStore, StoreWeb } from '../../kv/http/store-web.ts'
 import type { Limits } from '../../kv/limits.ts'
 import { Region } from '../../kv/region.ts'
 import { KV_TOPIC } from '../../kv/region-log.ts'
 import { Store } from '../../kv/store.ts'
+import { StoreActivity } from '../../kv/store-activity.ts'
 import { figuresOf, type StoreFigures } from '../../kv/store-figures.ts'
 import { StoreSpace } from '../../kv/store-space.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -36,20 +35,15 @@ import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
 import { readCommitted } from '../committed-records.ts'
 import type { Housekeeping } from '../housekeeping.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
-import type { Config } from '../settings/load.ts'
-import { announcedStore, type StoreAddress } from '../settings/store-listeners.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 import { StoreAccounts } from './store-accounts.ts'
 import { retentionOf, storeLimitsOf } from './store-limits.ts'
-import { membersOf } from './store-members.ts'
+import { identityOfMember, type MemberOptions, storeNodeOf } from './store-members.ts'
 
 const SYNC_MS = 60_000
 
-export interface KeyValueStoreOptions {
-  config: Config
-  cluster: Cluster
-  readiness: NodeReadiness
+export interface KeyValueStoreOptions extends MemberOptions {
   topicCreation: TopicCreation
   disk: Disk
   clock: Clock
@@ -58,11 +52,10 @@ export interface KeyValueStoreOptions {
   limitHits: LimitHits
   housekeeping: Pick<Housekeeping, 'space'>
   passwords: PasswordLogins
-  /** The addresses at which clients of etcd connect to this broker. */
-  storeListeners: readonly StoreAddress[]
 }
 
 interface OpenStore {
+  readonly node: StoreNode
   readonly store: Store
   readonly engine: KeyValueEngine
   readonly log: PartitionRegionLog
@@ -82,8 +75,6 @@ export class RunningStore {
   #node: StoreNode | undefined
   /** The procedures for clients. The same map has those of the new store when the store was opened again. */
   readonly #methods = new Map<string, RpcMethod>()
-  #calls = new CallCounts()
-  #store: Store | undefined
   /** The replica on which the store was opened last. */
   #partition: Partition | undefined
   #syncs: Timer | undefined
@@ -99,18 +90,25 @@ export class RunningStore {
 
   /** Answers the clients that use HTTP/1.1. */
   readonly web: StoreWeb
+  /** The procedures for clients with gRPC. A call opens the store, and creates its topic, if necessary. */
+  readonly methods: RpcMethods
+  readonly calls: CallCounts
+  readonly activity = new StoreActivity()
 
   constructor(options: KeyValueStoreOptions) {
     this.#options = options
     this.#limits = storeLimitsOf(options.config, options.limitHits)
     this.accounts = new StoreAccounts(options)
     this.gate = new Gate(this.accounts)
-    const { cluster, config } = options
+    const { cluster, config, clock } = options
+    const hasController = () => cluster.controllerId >= 0
+    const opening = { ...options, gate: this.gate, identity: identityOfMember(cluster), hasController }
+    this.calls = new CallCounts(clock)
+    this.methods = methodsOnceOpen(opening, () => this.services())
     this.web = new StoreWeb({
-      ...options,
+      ...opening,
       idleMs: config.value('loggerhead.kv.transaction.idle.ms'),
       open: () => this.#serve(),
-      hasController: () => cluster.controllerId >= 0,
       isUsed: () => cluster.metadata.findTopic(KV_TOPIC) !== undefined,
     })
   }
@@ -121,18 +119,14 @@ export class RunningStore {
     return (await this.#open()).store
   }
 
-  /** The store, once a client has used it. */
+  /** The store as clients of etcd see it, once it is open. */
   get node(): StoreNode | undefined {
     return this.#node
   }
 
-  get calls(): readonly CallCount[] {
-    return this.#calls.all
-  }
-
   /** The state of the store in numbers. Undefined until it is open. */
   get figures(): StoreFigures | undefined {
-    return this.#store && figuresOf(this.#store)
+    return this.#node && figuresOf(this.#node.store)
   }
 
   /** Returns the procedures for clients. Opens the store, and creates its topic, if necessary. */
@@ -150,42 +144,13 @@ export class RunningStore {
   }
 
   async #openServices(): Promise<ServedStore> {
-    const { cluster, config, storeListeners } = this.#options
-    const clientUrls = announcedStore(config, storeListeners).map(
-      one => `${one.scheme}://${formatAddress(one)}`,
-    )
     await this.#requirePartition()
-    const { store, partition } = await this.#open()
-    const node: StoreNode = {
-      store,
-      readiness: this.#options.readiness,
-      clusterId: idOf(cluster.clusterId),
-      memberId: BigInt(cluster.nodeId),
-      get term() {
-        return partition.leaderEpoch + 1 // terms of etcd begin at 1
-      },
-      get leaderId() {
-        const topic = cluster.metadata.findTopicById(partition.topicId)
-        return topic ? Math.max(0, cluster.leadershipOf(topic, 0).leaderId) : 0
-      },
-      handOver: successor => {
-        const topic = cluster.metadata.findTopicById(partition.topicId)
-        const { leaders, handOvers } = cluster.quorum?.replicas ?? {}
-        const claim = topic && leaders?.find(identityOf(topic, 0))
-        if (claim) handOvers?.ask([claim], successor)
-      },
-      members: () =>
-        membersOf(cluster.metadata.brokers, config).map(member =>
-          member.id === cluster.nodeId ? { ...member, clientUrls } : member,
-        ),
-    }
-    this.#node = node
-    const progressMs = config.value('loggerhead.kv.watch.progress.ms')
-    this.#calls = new CallCounts()
-    const { gate } = this
-    const services = this.#calls.count(etcdServices(node, { ...this.#options, progressMs, gate }))
-    for (const [path, method] of rpcMethodsOf(services)) this.#methods.set(path, method)
-    return { node, services, gate }
+    const { node } = await this.#open()
+    const progressMs = this.#options.config.value('loggerhead.kv.watch.progress.ms')
+    const services = this.calls.count(etcdServices(node, { ...this.#options, progressMs, gate: this.gate }))
+    for (const [path, method] of rpcMethodsOf(services))
+      this.#methods.set(path, this.calls.countBytes(method))
+    return { node, services }
   }
 
   /** Opens the store, whose topic exists, so that leases end although no client asks this broker. */
@@ -262,7 +227,7 @@ export class RunningStore {
     if (this.#closing.signal.aborted) return
     this.#opening = undefined
     this.#serving = undefined
-    const opening = this.#node ? this.#serve() : this.#open()
+    const opening = this.#methods.size > 0 ? this.#serve() : this.#open()
     opening.then(
       () => this.start(),
       () => this.#reopenAfter(RESTART_MS),
@@ -322,10 +287,12 @@ export class RunningStore {
       this.#syncLater(engine)
       const space = this.#watchSpace(region, partition)
       const featureLevel = () => cluster.metadata.featureLevel
-      this.#store = new Store({ ...this.#options, region, limits: this.#limits, space, featureLevel })
+      const store = new Store({ ...this.#options, region, limits: this.#limits, space, featureLevel })
+      this.#node = storeNodeOf(store, partition, this.#options)
+      region.observe(this.activity)
       const retention = retentionOf(config)
       const compaction = retention && new AutoCompaction({ ...this.#options, region, retention })
-      return { store: this.#store, engine, log, partition, space, compaction }
+      return { node: this.#node, store, engine, log, partition, space, compaction }
     } catch (error) {
       if (isError(error)) this.#noteFailure(error, partition)
       await engine.close().catch(() => {}) // it may be the engine that has failed
@@ -339,7 +306,7 @@ export class RunningStore {
       region,
       limits: this.#limits,
       clock,
-      memberId: BigInt(cluster.nodeId),
+      memberId: identityOfMember(cluster).memberId,
       isDiskFull: () => housekeeping.space.refusalOf(log.root) !== undefined,
       onDiskFull: () => limitHits.note('loggerhead.disk.reserve.bytes'),
     })
@@ -375,17 +342,14 @@ export class RunningStore {
   /** Makes the state durable now and then, so that a start after a crash has less to repeat. */
   #syncLater(engine: KeyValueEngine): void {
     if (this.#closing.signal.aborted) return
-    this.#syncs = this.#options.clock.after(
-      SYNC_MS,
-      () => {
-        // If the disk is full, the next attempt may succeed.
-        engine.sync().then(
-          () => this.#syncLater(engine),
-          () => this.#syncLater(engine),
-        )
-      },
-      'kv-sync',
-    )
+    const { clock } = this.#options
+    const sync = async () => {
+      const began = clock.mono()
+      await engine.sync().catch(() => {}) // if the disk is full, the next attempt may succeed
+      this.activity.syncSeconds.observe((clock.mono() - began) / 1_000)
+      this.#syncLater(engine)
+    }
+    this.#syncs = clock.after(SYNC_MS, () => void sync(), 'kv-sync')
   }
 }
 
@@ -396,9 +360,4 @@ const RESTART_MS = 30_000
 /** Returns the folder of the engine. */
 function folderOf({ log }: Partition): string {
   return `${log.root}/${KV_ENGINE_FOLDER}`
-}
-
-/** Returns the number by which etcd's clients know a cluster. */
-function idOf(clusterId: string): bigint {
-  return Buffer.from(clusterId.padEnd(12, '_'), 'base64url').readBigUInt64BE() >> 1n
 }

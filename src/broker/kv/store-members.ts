@@ -1,8 +1,25 @@
-/** Describes the brokers of a cluster as clients of etcd see them: as members with names and URLs. */
+/**
+ * Describes the brokers of a cluster as clients of etcd see them: as members with ids, names and URLs.
+ *
+ * The id of a member is that of its node, unless this is 0, which means "nobody" in etcd.
+ */
 import { type Address, formatAddress } from '../../base/network.ts'
-import type { StoreMember } from '../../kv/etcd/store-node.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Partition } from '../../cluster/partition.ts'
+import { identityOf } from '../../cluster/partitions.ts'
+import type { NodeIdentity, NodeReadiness, StoreMember, StoreNode } from '../../kv/etcd/store-node.ts'
+import type { Store } from '../../kv/store.ts'
 import { KV_LISTENER } from '../cluster-options.ts'
 import type { Config } from '../settings/load.ts'
+import { announcedStore, type StoreAddress } from '../settings/store-listeners.ts'
+
+export interface MemberOptions {
+  readonly config: Config
+  readonly cluster: Cluster
+  readonly readiness: NodeReadiness
+  /** The addresses at which clients of etcd connect to this broker. */
+  readonly storeListeners: readonly StoreAddress[]
+}
 
 /** The brokers that have registered, by their ids. */
 type Brokers = ReadonlyMap<number, { readonly listeners: readonly RegisteredListener[] }>
@@ -12,20 +29,71 @@ interface RegisteredListener extends Address {
   readonly securityProtocol?: string
 }
 
-/** Returns the members in the order of their ids. */
-export function membersOf(brokers: Brokers, config: Config): StoreMember[] {
+/** The first number that is too large for the id of a node. */
+const MEMBER_OF_NODE_0 = 2 ** 31
+
+export function memberIdOf(nodeId: number): number {
+  return nodeId === 0 ? MEMBER_OF_NODE_0 : nodeId
+}
+
+/** Returns the numbers by which etcd's clients know this broker and its cluster. */
+export function identityOfMember({ clusterId, nodeId }: Cluster): NodeIdentity {
+  const bits = Buffer.from(clusterId.padEnd(12, '_'), 'base64url').readBigUInt64BE()
+  return { clusterId: bits >> 1n, memberId: BigInt(memberIdOf(nodeId)) }
+}
+
+/** Returns this broker as the services of etcd's API see it. `partition` is the log of the store. */
+export function storeNodeOf(store: Store, partition: Partition, options: MemberOptions): StoreNode {
+  const { cluster, config, readiness, storeListeners } = options
+  const clientUrls = announcedStore(config, storeListeners).map(
+    one => `${one.scheme}://${formatAddress(one)}`,
+  )
+  const findTopic = () => cluster.metadata.findTopicById(partition.topicId)
+  return {
+    ...identityOfMember(cluster),
+    store,
+    readiness,
+    get term() {
+      return partition.leaderEpoch + 1 // terms of etcd begin at 1
+    },
+    get leaderId() {
+      const topic = findTopic()
+      const nodeId = topic ? cluster.leadershipOf(topic, 0).leaderId : -1
+      return nodeId < 0 ? 0 : memberIdOf(nodeId)
+    },
+    handOver: successor => {
+      const topic = findTopic()
+      const { leaders, handOvers } = cluster.quorum?.replicas ?? {}
+      const claim = topic && leaders?.find(identityOf(topic, 0))
+      if (claim) handOvers?.ask([claim], successor === MEMBER_OF_NODE_0 ? 0 : successor)
+    },
+    members: () =>
+      membersOf(cluster.metadata.brokers, config, nodeId => cluster.quorum?.addressOf(nodeId)).map(member =>
+        member.id === memberIdOf(cluster.nodeId) ? { ...member, clientUrls } : member,
+      ),
+  }
+}
+
+/** Returns the members in the order of their nodes. `addressOf` tells where the others reach a node. */
+export function membersOf(
+  brokers: Brokers,
+  config: Config,
+  addressOf: (nodeId: number) => Address | undefined,
+): StoreMember[] {
   const names = config.value('loggerhead.kv.member.names')
   const urlOf = (address: Address, isSecure: boolean) =>
     `${isSecure ? 'https' : 'http'}://${formatAddress(address)}`
-  const { servers = [], listener } = config.quorum ?? {}
+  const peerUrlsOf = (nodeId: number) => {
+    if (!config.quorum) return config.value('loggerhead.kv.member.peer.urls')
+    const address = addressOf(nodeId)
+    return address ? [urlOf(address, config.quorum.listener.protocol === 'SSL')] : []
+  }
   return [...brokers]
     .sort(([a], [b]) => a - b)
-    .map(([id, { listeners }]) => ({
-      id,
-      name: names[id - 1] ?? `broker-${id}`,
-      peerUrls: servers
-        .filter(({ nodeId }) => nodeId === id)
-        .map(server => urlOf(server, listener?.protocol === 'SSL')),
+    .map(([nodeId, { listeners }]) => ({
+      id: memberIdOf(nodeId),
+      name: names[nodeId - 1] ?? `broker-${nodeId}`,
+      peerUrls: peerUrlsOf(nodeId),
       clientUrls: listeners
         .filter(({ name }) => name === KV_LISTENER)
         .map(one => urlOf(one, one.securityProtocol === 'SSL')),

@@ -109,7 +109,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
   registerProcessMetrics(metrics, host)
   metrics.gauge('loggerhead_timers', 'Active timers.', () => parts.clock.timers)
   registerTelemetryMetrics(metrics, parts.telemetry)
-  registerEtcdMetrics(metrics, parts.store)
+  registerEtcdMetrics(metrics, parts)
   metrics.gauge(
     'loggerhead_metrics_left_out',
     'Series of a metric that the last scrape left out, because there were too many.',
@@ -372,7 +372,7 @@ function registerDirectories(metrics: Metrics, { directories }: MeasuredParts): 
   metrics.counter(
     'loggerhead_journal_synced_seconds_total',
     'Time that the synced writes to the journal took.',
-    ofEach(({ journal }) => journal.counters.syncedMs / 1_000),
+    ofEach(({ journal }) => journal.syncSeconds.sum),
   )
   metrics.counter(
     'loggerhead_journal_bytes_total',

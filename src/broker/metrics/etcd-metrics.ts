@@ -2,29 +2,45 @@
  * Registers metrics of the key-value store with etcd's names, so that dashboards and alerts for etcd work.
  * Only those are included whose values mean the same here. They have no samples until the store is open.
  */
-import type { Metrics, Sample } from '../../base/metrics.ts'
+import type { Histogram, Metrics, Sample } from '../../base/metrics.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { PeerTraffic } from '../../cluster/links/peer-links.ts'
 import type { CallCount } from '../../kv/etcd/call-counts.ts'
 import { ETCD_VERSION } from '../../kv/etcd/maintenance-methods.ts'
 import type { StoreNode } from '../../kv/etcd/store-node.ts'
+import { KV_TOPIC } from '../../kv/region-log.ts'
+import type { StoreFigures } from '../../kv/store-figures.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { KeyValueStore } from '../kv/key-value-store.ts'
+import { memberIdOf } from '../kv/store-members.ts'
 
 export interface EtcdParts {
-  /** The store, once it is open. */
-  readonly node: StoreNode | undefined
-  readonly calls: readonly CallCount[]
+  readonly store: KeyValueStore
+  readonly cluster: Cluster
+  readonly directories: readonly LogDirectory[]
 }
+
+type Measured = NonNullable<KeyValueStore['measured']>
+type Open = Pick<Measured, 'calls' | 'activity'> & StoreNode & { readonly figures: StoreFigures }
+type Read = (pick: (open: Open) => number | boolean) => () => Sample[]
 
 export function registerEtcdMetrics(metrics: Metrics, parts: EtcdParts): void {
-  const read = (pick: (node: StoreNode) => number | boolean) => () =>
-    parts.node ? [{ labels: {}, value: Number(pick(parts.node)) }] : []
+  let open: Open | undefined
+  metrics.beforeReading(() => {
+    const { measured, figures } = parts.store
+    open = measured?.node &&
+      figures && { ...measured.node, calls: measured.calls, activity: measured.activity, figures }
+  })
+  const read: Read = pick => () => (open ? [{ labels: {}, value: Number(pick(open)) }] : [])
   registerServer(metrics, read)
   registerState(metrics, read)
-  registerCalls(metrics, parts)
+  registerDisk(metrics, parts, () => open)
+  registerClients(metrics, read, () => open?.calls.all ?? [])
+  registerPeers(metrics, () => (open && parts.cluster.quorum?.traffic) ?? [])
   metrics.gauge('etcd_server_version', 'Version of etcd whose API is served. The value is always 1.', () =>
-    parts.node ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : [],
+    open ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : [],
   )
 }
-
-type Read = (pick: (node: StoreNode) => number | boolean) => () => Sample[]
 
 function registerServer(metrics: Metrics, read: Read): void {
   metrics.gauge(
@@ -45,12 +61,27 @@ function registerServer(metrics: Metrics, read: Read): void {
   metrics.gauge(
     'etcd_server_proposals_committed_total',
     'End of the committed part of the log of the key-value store.',
-    read(({ store }) => store.region.committedEnd),
+    read(({ figures }) => figures.committedOffset),
   )
   metrics.gauge(
     'etcd_server_proposals_applied_total',
     'End of the part of this log that is applied.',
-    read(({ store }) => store.region.machine.appliedEnd),
+    read(({ figures }) => figures.appliedOffset),
+  )
+  metrics.gauge(
+    'etcd_server_proposals_pending',
+    'Writes through this broker that are not applied yet.',
+    read(({ figures }) => figures.proposalsPending),
+  )
+  metrics.counter(
+    'etcd_server_proposals_failed_total',
+    'Writes through this broker that were not confirmed in time, or had no leader.',
+    read(({ figures }) => figures.proposalsFailed),
+  )
+  metrics.gauge(
+    'etcd_server_quota_backend_bytes',
+    'The setting loggerhead.kv.quota.bytes.',
+    read(({ figures }) => figures.quotaBytes),
   )
 }
 
@@ -58,43 +89,122 @@ function registerState(metrics: Metrics, read: Read): void {
   metrics.gauge(
     'etcd_mvcc_db_total_size_in_bytes',
     'Size of the key-value store on this broker.',
-    read(({ store }) => {
-      const { diskBytes, memoryBytes } = store.region.machine.engine.stats()
-      return Math.max(diskBytes, memoryBytes)
-    }),
+    read(({ figures }) => figures.diskBytes),
+  )
+  metrics.gauge(
+    'etcd_mvcc_db_total_size_in_use_in_bytes',
+    'Size of its keys and values in all revisions, which the quota limits.',
+    read(({ figures }) => figures.bytes),
+  )
+  metrics.counter(
+    'etcd_mvcc_put_total',
+    'Puts that this broker has applied.',
+    read(({ activity }) => activity.puts),
+  )
+  metrics.counter(
+    'etcd_mvcc_delete_total',
+    'Keys that this broker has deleted. etcd counts a range of keys as one.',
+    read(({ activity }) => activity.deletions),
   )
   metrics.gauge(
     'etcd_debugging_mvcc_current_revision',
     'Newest revision of the key-value store.',
-    read(({ store }) => store.revision),
+    read(({ figures }) => figures.revision),
   )
   metrics.gauge(
     'etcd_debugging_mvcc_compact_revision',
     'Revision of the last compaction.',
-    read(({ store }) => store.region.machine.compactedRevision),
+    read(({ figures }) => figures.compactedRevision),
   )
   metrics.gauge(
     'etcd_debugging_mvcc_watcher_total',
     'Watches of the key-value store on this broker.',
-    read(({ store }) => store.watches.count),
+    read(({ figures }) => figures.watchers),
+  )
+  metrics.gauge(
+    'etcd_debugging_mvcc_slow_watcher_total',
+    'Watches that are behind, and read older changes.',
+    read(({ figures }) => figures.slowWatchers),
   )
 }
 
-function registerCalls(metrics: Metrics, parts: EtcdParts): void {
+function registerDisk(
+  metrics: Metrics,
+  { cluster, directories }: EtcdParts,
+  open: () => Open | undefined,
+): void {
+  const only = (histogram: Histogram | undefined) => (histogram ? [{ labels: {}, histogram }] : [])
+  metrics.histogram(
+    'etcd_disk_wal_fsync_duration_seconds',
+    'Time of the synced writes to the journal that has the log of the key-value store.',
+    () => {
+      const root = open() && cluster.partitions.find(KV_TOPIC, 0)?.log.root
+      return only(directories.find(one => one.root === root)?.journal.syncSeconds)
+    },
+  )
+  metrics.histogram(
+    'etcd_disk_backend_commit_duration_seconds',
+    'Time in which the engine of the key-value store has made its state durable, once a minute.',
+    () => only(open()?.activity.syncSeconds),
+  )
+}
+
+function registerClients(metrics: Metrics, read: Read, calls: () => readonly CallCount[]): void {
   const labelsOf = ({ service, method, type }: CallCount) => ({
     grpc_service: service,
     grpc_method: method,
     grpc_type: type,
   })
   metrics.counter('grpc_server_started_total', 'Calls of the API of etcd, over gRPC and as JSON.', () =>
-    parts.calls.map(call => ({ labels: labelsOf(call), value: call.started })),
+    calls().map(call => ({ labels: labelsOf(call), value: call.started })),
   )
   metrics.counter('grpc_server_handled_total', 'Calls of the API of etcd that have ended, by status.', () =>
-    parts.calls.flatMap(call =>
+    calls().flatMap(call =>
       Array.from(call.handled, ([code, value]) => ({
         labels: { ...labelsOf(call), grpc_code: code },
         value,
       })),
+    ),
+  )
+  metrics.histogram('grpc_server_handling_seconds', 'Time of the calls that have one response.', () =>
+    calls()
+      .filter(({ type, started }) => type === 'unary' && started > 0)
+      .map(call => ({ labels: labelsOf(call), histogram: call.seconds })),
+  )
+  metrics.counter(
+    'etcd_network_client_grpc_received_bytes_total',
+    'Bytes of the requests with gRPC.',
+    read(open => open.calls.receivedBytes),
+  )
+  metrics.counter(
+    'etcd_network_client_grpc_sent_bytes_total',
+    'Bytes of the responses with gRPC.',
+    read(open => open.calls.sentBytes),
+  )
+}
+
+function registerPeers(metrics: Metrics, peers: () => readonly PeerTraffic[]): void {
+  const labelsOf = (name: string, { nodeId }: PeerTraffic) => ({ [name]: memberIdOf(nodeId).toString(16) })
+  const ofEach = (label: string, pick: (peer: PeerTraffic) => number) => () =>
+    peers().map(peer => ({ labels: labelsOf(label, peer), value: pick(peer) }))
+  metrics.counter(
+    'etcd_network_peer_sent_bytes_total',
+    'Bytes sent to another broker, also those of topics.',
+    ofEach('To', peer => peer.sentBytes),
+  )
+  metrics.counter(
+    'etcd_network_peer_received_bytes_total',
+    'Bytes received from another broker, also those of topics.',
+    ofEach('From', peer => peer.receivedBytes),
+  )
+  metrics.counter(
+    'etcd_network_peer_sent_failures_total',
+    'Messages that could not be sent to another broker.',
+    ofEach('To', peer => peer.droppedFrames),
+  )
+  metrics.histogram('etcd_network_peer_round_trip_time_seconds', 'Time of a ping to another broker.', () =>
+    peers().flatMap(peer =>
+      peer.roundTripSeconds ? { labels: labelsOf('To', peer), histogram: peer.roundTripSeconds } : [],
     ),
   )
 }

@@ -7,7 +7,7 @@
  * client learns which versions the broker supports.
  */
 import type { Lease } from '../../base/buffer-pool.ts'
-import { Histogram } from '../../base/metrics.ts'
+import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { decodeLeading } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { encodeResponse, readRequestHeader } from '../../protocol/header.ts'
@@ -27,8 +27,6 @@ class RefusedRequest extends Error {
 export type Answer = Buffer[] | null
 
 const API_KEYS_MAX = 100
-/** The upper bounds, in seconds, of the histogram buckets for request times. */
-const SECONDS_BOUNDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 
 /** The number of requests that were served for one API, and how long they took. */
 export interface Traffic {

@@ -9,7 +9,9 @@
  * When the connection closes, the link dials again at once. If the other process has died, its machine
  * refuses the connection, so the link knows within milliseconds.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts'
+import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { TlsError } from '../../base/tls.ts'
@@ -92,6 +94,9 @@ export class PeerLink {
   /** Number and total size of the frames that were sent. */
   sentFrames = 0
   sentBytes = 0
+  /** Number of frames that could not be sent. Heartbeats count, so it grows while the broker is away. */
+  droppedFrames = 0
+  readonly roundTripSeconds = new Histogram(SECONDS_BOUNDS)
   readonly #options: PeerLinkOptions
   #connection: Connection | undefined
   /** Undefined until the other broker accepts frames. */
@@ -146,7 +151,10 @@ export class PeerLink {
    */
   send(parts: readonly Buffer[], onSent?: () => void, stream?: string): boolean {
     if (!this.#outbox) onSent?.()
-    if (!this.#outbox?.send(parts, onSent, stream)) return false
+    if (!this.#outbox?.send(parts, onSent, stream)) {
+      this.droppedFrames++
+      return false
+    }
     this.#count(parts)
     return true
   }
@@ -163,6 +171,11 @@ export class PeerLink {
     this.#outbox.ping()
     this.#count(PING)
     return true
+  }
+
+  #ponged(outbox: Outbox): void {
+    outbox.ponged()
+    this.roundTripSeconds.observe(outbox.roundTripMs / 1_000)
   }
 
   #count(parts: readonly Buffer[]): void {
@@ -236,7 +249,7 @@ export class PeerLink {
       frameBytesMax: HANDSHAKE_BYTES_MAX,
       deliver: frame => {
         if (!this.#outbox) refusal = this.#welcome(connection, frame, { nonce, isEncrypted })
-        else if (openFrame(frame).kind === FrameKind.PONG) this.#outbox.ponged()
+        else if (openFrame(frame).kind === FrameKind.PONG) this.#ponged(this.#outbox)
       },
       keep: (chunk, start) => Buffer.from(chunk.subarray(start)),
     })

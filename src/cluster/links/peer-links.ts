@@ -18,6 +18,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
+import type { Histogram } from '../../base/metrics.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
@@ -97,6 +98,9 @@ export interface PeerTraffic {
   /** Bytes that wait to be sent. */
   readonly pendingBytes: number
   readonly timesLost: number
+  readonly droppedFrames: number
+  /** Undefined until the address of the broker is known. */
+  readonly roundTripSeconds: Histogram | undefined
 }
 
 export class PeerLinks {
@@ -178,10 +182,18 @@ export class PeerLinks {
     const ids = new Set([...this.#links.flatMap(({ nodeId }) => nodeId ?? []), ...this.#peers.keys()])
     return [...ids].map(nodeId => {
       const peer = this.#peers.get(nodeId)
-      const { sentFrames = 0, sentBytes = 0, pendingBytes = 0 } = peer?.link ?? {}
+      const link = peer?.link ?? this.#links.find(one => one.nodeId === nodeId)
+      const {
+        sentFrames = 0,
+        sentBytes = 0,
+        pendingBytes = 0,
+        droppedFrames = 0,
+        roundTripSeconds,
+      } = link ?? {}
       const { isAlive = false, receivedFrames = 0, receivedBytes = 0, timesLost = 0 } = peer ?? {}
       const received = { receivedFrames, receivedBytes }
-      return { nodeId, isAlive, sentFrames, sentBytes, ...received, pendingBytes, timesLost }
+      const sent = { sentFrames, sentBytes, pendingBytes, droppedFrames }
+      return { nodeId, isAlive, ...sent, ...received, timesLost, roundTripSeconds }
     })
   }
 

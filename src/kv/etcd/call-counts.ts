@@ -1,4 +1,7 @@
-/** Counts the calls of etcd's procedures, for the metrics. */
+/** Counts the calls of etcd's procedures, their times and their bytes, for the metrics. */
+import type { Clock } from '../../base/clock.ts'
+import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
+import type { RpcMessage, RpcMethod } from '../../base/rpc.ts'
 import { Status } from '../errors.ts'
 import type { EtcdMethod, EtcdMethods } from './method.ts'
 
@@ -10,6 +13,8 @@ export interface CallCount {
   started: number
   /** Number of finished calls by the name of their status code. */
   readonly handled: Map<string, number>
+  /** The times of the finished calls. */
+  readonly seconds: Histogram
 }
 
 /** The names of gRPC's status codes, as etcd's metrics spell them, by number. */
@@ -20,7 +25,19 @@ const CODES = [
 ]
 
 export class CallCounts {
-  readonly all: CallCount[] = []
+  /** Size of the messages of all calls with gRPC. */
+  receivedBytes = 0
+  sentBytes = 0
+  readonly #clock: Clock
+  readonly #counts = new Map<string, CallCount>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  get all(): CallCount[] {
+    return [...this.#counts.values()]
+  }
 
   /** Returns procedures that do the same, and are counted. */
   count(services: Readonly<Record<string, EtcdMethods>>): Readonly<Record<string, EtcdMethods>> {
@@ -29,25 +46,70 @@ export class CallCounts {
     )
   }
 
+  /** Returns a procedure that does the same, and counts the bytes of its messages. */
+  countBytes(method: RpcMethod): RpcMethod {
+    const sent = (response: RpcMessage) => this.#sent(response)
+    if ('unary' in method) {
+      return {
+        unary: (request, headers, caller) => {
+          this.receivedBytes += request.length
+          return method.unary(request, headers, caller).then(sent)
+        },
+      }
+    }
+    return {
+      stream: call =>
+        method.stream({
+          ...call,
+          requests: this.#received(call.requests),
+          send: one => call.send(sent(one)),
+        }),
+    }
+  }
+
+  async *#received(requests: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+    for await (const request of requests) {
+      this.receivedBytes += request.length
+      yield request
+    }
+  }
+
+  #sent(response: RpcMessage): RpcMessage {
+    if (Buffer.isBuffer(response)) {
+      this.sentBytes += response.length
+      return response
+    }
+    const measure = async () => {
+      const bytes = await response.measure()
+      this.sentBytes += bytes
+      return bytes
+    }
+    return { measure, parts: () => response.parts(), release: () => response.release() }
+  }
+
   #counted(service: string, name: string, method: EtcdMethod): EtcdMethod {
     const type = !('stream' in method) ? 'unary' : method.hasOneRequest ? 'server_stream' : 'bidi_stream'
-    const count: CallCount = { service, method: name, type, started: 0, handled: new Map() }
-    this.all.push(count)
+    const path = `${service}/${name}`
+    const fresh = { started: 0, handled: new Map(), seconds: new Histogram(SECONDS_BOUNDS) }
+    const count = this.#counts.get(path) ?? { service, method: name, type, ...fresh }
+    this.#counts.set(path, count)
+    const clock = this.#clock
     if ('unary' in method) {
       const { unary } = method
-      return { ...method, unary: (...call) => note(count, () => unary(...call)) }
+      return { ...method, unary: (...call) => note(count, clock, () => unary(...call)) }
     }
     if ('wait' in method) {
       const { wait } = method
-      return { ...method, wait: (...call) => note(count, () => wait(...call)) }
+      return { ...method, wait: (...call) => note(count, clock, () => wait(...call)) }
     }
     const { stream } = method
-    return { ...method, stream: one => note(count, () => stream(one)) }
+    return { ...method, stream: one => note(count, clock, () => stream(one)) }
   }
 }
 
-async function note<T>(count: CallCount, call: () => Promise<T>): Promise<T> {
+async function note<T>(count: CallCount, clock: Clock, call: () => Promise<T>): Promise<T> {
   count.started++
+  const began = clock.mono()
   let code = 0
   try {
     return await call()
@@ -56,6 +118,7 @@ async function note<T>(count: CallCount, call: () => Promise<T>): Promise<T> {
     code = typeof failure === 'number' ? failure : Status.INTERNAL
     throw error
   } finally {
+    count.seconds.observe((clock.mono() - began) / 1_000)
     const name = CODES[code] ?? 'Unknown'
     count.handled.set(name, (count.handled.get(name) ?? 0) + 1)
   }

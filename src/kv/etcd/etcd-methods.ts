@@ -1,6 +1,6 @@
 /** Lists the procedures of etcd's API that the store serves. */
 import type { Random } from '../../base/random.ts'
-import type { RpcMethods } from '../../base/rpc.ts'
+import type { RpcMethod } from '../../base/rpc.ts'
 import { authMethods } from './auth-methods.ts'
 import { clusterMethods } from './cluster-methods.ts'
 import { electionMethods } from './election-methods.ts'
@@ -43,7 +43,7 @@ export function etcdServices(
 }
 
 /** Returns the procedures as a server for gRPC needs them. */
-export function rpcMethodsOf(services: Readonly<Record<string, EtcdMethods>>): RpcMethods {
+export function rpcMethodsOf(services: Readonly<Record<string, EtcdMethods>>): Map<string, RpcMethod> {
   return new Map(
     Object.entries(services).flatMap(([service, methods]) =>
       Object.entries(methods).map(([name, method]) => [`/${service}/${name}`, rpcMethodOf(method)] as const),

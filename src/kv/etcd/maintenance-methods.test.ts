@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { post } from '../../../test/support/store-gateway.ts'
 import { maintenanceMethods } from './maintenance-methods.ts'
 import type { EtcdMethod } from './method.ts'
 import type { StoreNode } from './store-node.ts'
@@ -19,4 +21,12 @@ test('only one client at a time makes the broker read the whole store for a hash
     (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0 }, () => undefined)
   const answers = await Promise.all([ask(HashKV), ask(HashKV), ask(Hash)])
   expect(answers).toMatchObject([{ hash: 7 }, { hash: 7 }, { hash: 7 }])
+})
+
+test('a store has a hash also without keys, and another one with a key', async () => {
+  const store = await StoreBroker.start()
+  const hash = async () => Number((await post(store.broker, 'maintenance/hash')).hash ?? 0)
+  const empty = await hash()
+  await store.put('a')
+  expect(new Set([0, empty, await hash()]).size).toBe(3)
 })

@@ -7,7 +7,7 @@ import type { Store } from '../store.ts'
 export interface StoreMember {
   readonly id: number
   readonly name: string
-  /** Where the other brokers reach it. Empty if it is alone. */
+  /** Where the other brokers reach it. */
   readonly peerUrls: readonly string[]
   /** Where it serves the store. A URL without a host means the address to which the client has connected. */
   readonly clientUrls: readonly string[]
@@ -20,15 +20,19 @@ export interface NodeReadiness {
   readonly whenReady: Promise<void>
 }
 
-export interface StoreNode {
-  readonly store: Store
+export interface NodeIdentity {
   readonly clusterId: bigint
+  /** Never 0. */
   readonly memberId: bigint
+}
+
+export interface StoreNode extends NodeIdentity {
+  readonly store: Store
   /** Term of the region's leader. */
   readonly term: number
-  /** Id of the broker that leads the region; 0 if there is none. */
+  /** Id of the member that leads the region; 0 if there is none. */
   readonly leaderId: number
-  /** Asks the leader to let another broker lead the region. It does so only if that one is in sync. */
+  /** Asks the leader to let another member lead the region. It does so only if that one is in sync. */
   readonly handOver: (successor: number) => void
   readonly members: () => readonly StoreMember[]
   readonly readiness: NodeReadiness

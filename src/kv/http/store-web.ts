@@ -5,10 +5,11 @@
  * without it.
  */
 import type { WebAnswer, WebRequest } from '../../base/web.ts'
-import { ALL_RIGHTS, type Gate } from '../access/gate.ts'
+import { ALL_RIGHTS } from '../access/gate.ts'
 import { KvError, type KvErrorName } from '../errors.ts'
 import type { EtcdMethods } from '../etcd/method.ts'
-import type { NodeReadiness, StoreNode } from '../etcd/store-node.ts'
+import type { StoreNode } from '../etcd/store-node.ts'
+import { type OpeningOptions, StoreOpening, servicesWithoutStore } from '../etcd/store-opening.ts'
 import { failureOf, httpStatusOf, json, RequestError, text } from './answers.ts'
 import { answerGateway } from './gateway.ts'
 import { answerHealth, answerProbe, answerVersion } from './health.ts'
@@ -21,29 +22,27 @@ const PARAMETERS = 'after lease limit prefix redirect revision serializable tran
 const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_TOKEN', 'LOGIN_FAILED'])
 
 export interface ServedStore {
-  readonly gate: Gate
   readonly node: StoreNode
   /** The procedures of etcd's API, by service. */
   readonly services: Readonly<Record<string, EtcdMethods>>
 }
 
-export interface StoreWebOptions extends TransactionsOptions {
+export interface StoreWebOptions extends TransactionsOptions, OpeningOptions {
   /** Opens the store if necessary. */
   readonly open: () => Promise<ServedStore>
   /** Whether any client of the cluster has used the store before. */
   readonly isUsed: () => boolean
-  /** Whether the cluster could create the store now. */
-  readonly hasController: () => boolean
-  readonly readiness: Pick<NodeReadiness, 'reason'>
 }
 
 export class StoreWeb {
   readonly #options: StoreWebOptions
   readonly #transactions: Transactions
+  readonly #opening: StoreOpening<ServedStore>
 
   constructor(options: StoreWebOptions) {
     this.#options = options
     this.#transactions = new Transactions(options)
+    this.#opening = new StoreOpening(options, options.open)
   }
 
   /** Ends all transactions. */
@@ -52,10 +51,9 @@ export class StoreWeb {
   }
 
   async answer(request: WebRequest): Promise<WebAnswer> {
-    const { open } = this.#options
     const [target, query] = splitUrl(request.url)
     const path = target.replace(/^\/v3beta\//, '/v3/')
-    if (path.startsWith('/v3/')) return answerGateway(path, request, async () => (await open()).services)
+    if (path.startsWith('/v3/')) return answerGateway(path, request, () => this.#servicesFor(path, request))
     if (path.startsWith('/kv/v1/')) return this.#answerKeys(path, query, request)
     switch (path) {
       case '/health':
@@ -67,10 +65,21 @@ export class StoreWeb {
     return probe ? (onlyGet(request) ?? probe) : text(404, '404 page not found\n')
   }
 
+  async #servicesFor(path: string, { header, signal }: WebRequest): Promise<ServedStore['services']> {
+    const isStatus = path === '/v3/maintenance/status'
+    try {
+      return (await this.#opening.wait({ headers: header, signal }, isStatus)).services
+    } catch (error) {
+      if (isStatus) return servicesWithoutStore(this.#options)
+      throw error
+    }
+  }
+
   async #answerKeys(path: string, query: URLSearchParams, request: WebRequest): Promise<WebAnswer> {
     try {
       requireKnownParameters(query)
-      const { node, gate } = await this.#options.open()
+      const { gate } = this.#options
+      const { node } = await this.#opening.wait({ headers: request.header, signal: request.signal })
       const rights = gate.isOpen ? ALL_RIGHTS : await gate.rightsOf(request.header)
       rights.requireLogin()
       const leader = query.get('redirect') === 'true' ? addressOfLeader(node) : undefined

@@ -37,11 +37,12 @@ test('appends of the same turn share a frame', async () => {
 
 test('counts the time that the disk needs for synced writes', async () => {
   const one = await openOneLog()
-  const { counters } = one.directory.journal
-  const { syncedRounds, syncedMs } = counters
+  const { counters, syncSeconds } = one.directory.journal
+  const [{ syncedRounds }, { sum }] = [counters, syncSeconds]
   one.disk.beforeChange = () => one.clock.freeze(7)
   await append(one, [{ key: 'k', value: 'v' }])
-  expect(counters).toMatchObject({ syncedRounds: syncedRounds + 1, syncedMs: syncedMs + 7 })
+  expect(counters.syncedRounds).toBe(syncedRounds + 1)
+  expect(syncSeconds.sum).toBeCloseTo(sum + 0.007, 6)
 })
 
 test('files are reused many times, and no record is lost', async () => {

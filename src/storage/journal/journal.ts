@@ -21,9 +21,11 @@
  *   directory is offline until the broker is restarted.
  * - A full disk is not a failure. The appends of the round are rejected, but later rounds may succeed.
  */
+
 import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
+import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { FRAME_HEADER_BYTES, sealFrame } from '../frame.ts'
 import type { Flight } from './flight.ts'
@@ -110,8 +112,10 @@ export class Journal {
   onRound: () => void = () => {}
   /** Called once when the journal has failed, after `onFailure` of the options. */
   onFailed: () => void = () => {}
-  /** Totals since startup, for metrics. `syncedMs` is the time that the synced rounds took. */
-  readonly counters = { rounds: 0, syncedRounds: 0, syncedMs: 0, bytes: 0, flights: 0, directFlights: 0 }
+  /** Totals since startup, for metrics. */
+  readonly counters = { rounds: 0, syncedRounds: 0, bytes: 0, flights: 0, directFlights: 0 }
+  /** The times that the synced rounds took. */
+  readonly syncSeconds = new Histogram(SECONDS_BOUNDS)
 
   constructor(options: JournalOptions) {
     this.#options = options
@@ -413,7 +417,7 @@ export class Journal {
   }
 
   #finishRound(round: Round, lease: Lease, frame: Buffer, places: number[], sequence: number): void {
-    if (round.sync) this.counters.syncedMs += this.stalledMs
+    if (round.sync) this.syncSeconds.observe(this.stalledMs / 1_000)
     this.#isRunning = false
     this.#writingSince = Infinity
     this.#writtenSequence = sequence
