@@ -124,6 +124,7 @@ const scripts: Record<string, readonly Request[]> = {
     { to: 'GET /readyz/missing' },
   ],
   'puts, ranges and deletes': [
+    { to: '/v3/maintenance/hashkv' },
     { to: '/v3/kv/put', body: { key: a, value: base64('1') } },
     { to: '/v3/kv/put', body: { key: a, value: base64('2'), prev_kv: true } },
     { to: '/v3/kv/put', body: { key: b, value: '', prevKv: true } },
@@ -186,6 +187,7 @@ const scripts: Record<string, readonly Request[]> = {
     },
   ],
   compaction: [
+    { to: '/v3/kv/compaction', body: { revision: 0 } },
     { to: '/v3/kv/compaction', body: { revision: 3 } },
     { to: '/v3/kv/compaction', body: { revision: 3 } },
     { to: '/v3/kv/compaction', body: { revision: 999 } },
@@ -277,7 +279,7 @@ const scripts: Record<string, readonly Request[]> = {
     ...EXTREMES.map(revision => ({ to: '/v3/kv/range', body: { key: a, revision } })),
     ...EXTREMES.map(revision => ({ to: '/v3/kv/compaction', body: { revision } })),
     { to: '/v3/kv/txn', body: { success: [{ request_range: { key: a, revision: MAX } }, put] } },
-    { to: '/v3/maintenance/hashkv', body: { revision: MAX } },
+    ...EXTREMES.map(revision => ({ to: '/v3/maintenance/hashkv', body: { revision } })),
     { to: '/v3/kv/range', body: `{"key": "${a}", "limit": 9.223372036854775807e18}` },
     { to: '/v3/kv/range', body: { key: a, limit: '9223372036854775808' } },
     { to: '/v3/kv/range', body: { key: a, sort_order: 2 ** 32 } },

@@ -230,7 +230,7 @@ const scripts: Record<string, Script> = {
     const { version, errors, downgradeInfo, dbSizeQuota } = (await ask('Status')) as Record<string, unknown>
     note([String(version).split('.', 2), errors, downgradeInfo, dbSizeQuota])
     note(withoutHash(await ask('Hash')))
-    for (const revision of [0, 1, 60, 99_999]) note(withoutHash(await ask('HashKV', { revision })))
+    for (const revision of [0n, 1n, 60n, 99_999n]) note(withoutHash(await ask('HashKV', { revision })))
     note(await ask('MoveLeader', { targetId: 12n }))
     for (const wanted of ['', 'x', '3.7', '3.5.0', '9.9']) {
       note(await ask('Downgrade', { action: 0, version: wanted }))

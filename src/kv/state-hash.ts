@@ -11,7 +11,7 @@ import type { View } from './view.ts'
 
 const EVERYTHING = { from: Buffer.alloc(0) }
 /** The checksum without any keys, as in etcd. A client would take 0 for a missing answer. */
-const EMPTY_HASH = 1_084_519_789
+export const EMPTY_HASH = 1_084_519_789
 
 /** `pause` lets others do something. It is called often, because there may be many keys. */
 export async function hashOf(view: View, pause: () => Promise<void>): Promise<number> {

@@ -52,7 +52,16 @@ const FileDescriptor = {
 }
 
 const Label = { OPTIONAL: 1, REPEATED: 3 } as const
-const Type = { INT64: 3, UINT64: 4, BOOL: 8, STRING: 9, MESSAGE: 11, BYTES: 12, ENUM: 14 } as const
+const Type = {
+  INT64: 3,
+  UINT64: 4,
+  BOOL: 8,
+  STRING: 9,
+  MESSAGE: 11,
+  BYTES: 12,
+  UINT32: 13,
+  ENUM: 14,
+} as const
 const scalars = {
   int64: Type.INT64,
   id64: Type.INT64,
@@ -180,7 +189,7 @@ class FileWriter {
     const inner = fields ?? json?.fields?.()
     if (inner) return { type: Type.MESSAGE, typeName: this.#typeOf(inner, pascalCase(name)) }
     if (kind === 'message') throw new Error(`${parent}.${name} has no fields`)
-    if (!json?.values) return { type: scalars[kind] }
+    if (!json?.values) return { type: json?.isUint32 ? Type.UINT32 : scalars[kind] }
     return { type: Type.ENUM, typeName: `.${this.#package}.${parent}.${pascalCase(name)}` }
   }
 }

@@ -54,9 +54,12 @@ export function kvMethods(node: StoreNode, gate: Gate): EtcdMethods {
     Txn: unary(TxnRequest, TxnResponse, async (request, headers, caller) =>
       store.serveTxn(request, await writeOf(headers, caller)),
     ),
-    Compact: unary(CompactionRequest, CompactionResponse, async ({ revision }) => ({
-      header: headerOf(node, await store.compact(revision)),
-    })),
+    Compact: unary(CompactionRequest, CompactionResponse, async ({ revision }) => {
+      if (revision === 0) await store.region.whenCurrent()
+      // In etcd, a new store counts as compacted at −1, so this succeeds and has nothing to do.
+      const isIdle = revision === 0 && store.region.machine.compactedRevision === 0
+      return { header: headerOf(node, isIdle ? undefined : await store.compact(revision)) }
+    }),
   }
 }
 

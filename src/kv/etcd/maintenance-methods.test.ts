@@ -18,14 +18,14 @@ test('only one client at a time makes the broker read the whole store for a hash
   const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as unknown as StoreNode
   const { HashKV, Hash } = maintenanceMethods(node, new ManualClock())
   const ask = (method: EtcdMethod | undefined) =>
-    (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0 }, () => undefined)
+    (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0n }, () => undefined)
   const answers = await Promise.all([ask(HashKV), ask(HashKV), ask(Hash)])
   expect(answers).toMatchObject([{ hash: 7 }, { hash: 7 }, { hash: 7 }])
 })
 
 test('a store has a hash also without keys, and another one with a key', async () => {
   const store = await StoreBroker.start()
-  const hash = async () => Number((await post(store.broker, 'maintenance/hash')).hash ?? 0)
+  const hash = async () => (await post(store.broker, 'maintenance/hash')).hash ?? 0
   const empty = await hash()
   await store.put('a')
   expect(new Set([0, empty, await hash()]).size).toBe(3)

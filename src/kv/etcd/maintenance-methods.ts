@@ -3,6 +3,7 @@ import { type Clock, pause } from '../../base/clock.ts'
 import { Lanes } from '../../base/lanes.ts'
 import {
   bool,
+  id64,
   int64,
   message,
   repeated,
@@ -12,7 +13,7 @@ import {
 import { nameOfAlarm } from '../alarms.ts'
 import { KvError } from '../errors.ts'
 import { ResponseHeader } from '../messages.ts'
-import { hashOf } from '../state-hash.ts'
+import { EMPTY_HASH, hashOf } from '../state-hash.ts'
 import { engineBytesOf } from '../store-size.ts'
 import { alarmMethod } from './alarm-method.ts'
 import { type EtcdMethods, unary } from './method.ts'
@@ -42,8 +43,8 @@ export const StatusResponse = {
   ),
 }
 export const DefragmentResponse = { header }
-const HashResponse = { header, hash: int64(2) }
-const HashKvResponse = { ...HashResponse, compactRevision: int64(3), hashRevision: int64(4) }
+const HashResponse = { header, hash: int64(2, { isUint32: true }) }
+const HashKvResponse = { ...HashResponse, compactRevision: int64(3), hashRevision: id64(4) }
 export const MoveLeaderRequest = { targetId: unsignedId64(1, { name: 'targetID' }) }
 export const MoveLeaderResponse = { header }
 const DowngradeAction = { VALIDATE: 0, ENABLE: 1, CANCEL: 2 } as const
@@ -86,10 +87,12 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
       const { hash, newest } = await hashAt(0)
       return { header: headerOf(node, newest), hash }
     }),
-    HashKV: unary({ revision: int64(1) }, HashKvResponse, async ({ revision }) => {
-      const { hash, newest } = await hashAt(revision)
+    HashKV: unary({ revision: id64(1) }, HashKvResponse, async ({ revision }) => {
+      // Before the first revision, there were no keys.
+      const nothing = { hash: EMPTY_HASH, newest: region.machine.revision }
+      const { hash, newest } = revision < 0n ? nothing : await hashAt(Number(revision))
       const compactRevision = region.machine.compactedRevision || -1
-      const hashRevision = revision > 0 ? revision : newest
+      const hashRevision = revision || BigInt(newest)
       return { header: headerOf(node, newest), hash, compactRevision, hashRevision }
     }),
     MoveLeader: unary(MoveLeaderRequest, MoveLeaderResponse, async ({ targetId }) => {

@@ -151,7 +151,7 @@ function writeValue({ kind, fields, json: options }: ProtobufField, value: unkno
   switch (kind) {
     case 'int64':
       if (options?.values) return nameOf(options.values, value as number)
-      return String(value)
+      return options?.isUint32 ? value : String(value)
     case 'id64':
     case 'unsignedId64':
       return String(value)

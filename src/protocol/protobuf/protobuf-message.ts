@@ -23,6 +23,8 @@ type Kind = 'int64' | 'id64' | 'unsignedId64' | 'bool' | 'bytes' | 'string' | 'e
 export interface JsonOptions {
   /** Name of the field in the `.proto` file, unless it is the name here in snake_case. */
   readonly name?: string
+  /** Whether the integer is a `uint32`, which is a number in JSON. Larger types are strings. */
+  readonly isUint32?: boolean
   /** The names of an enum's values. */
   readonly values?: Readonly<Record<string, number>>
   /** Returns the fields of a nested message that is left encoded. */
