@@ -103,7 +103,7 @@ export class Region {
   /** The callers that wait for the outcome of their command, by the number of the proposal. */
   readonly #callers = new Map<number, Wait<Outcome>>()
   /** Callers that wait for a state of the machine. */
-  #waiting: { readonly isMet: () => boolean; readonly promise: PromiseWithResolvers<void> }[] = []
+  readonly #waiting = new Map<PromiseWithResolvers<void>, () => boolean>()
   readonly #observers: RegionObserver[] = []
   /** The restores of the machine of which the observers know. */
   #restores: number
@@ -130,9 +130,9 @@ export class Region {
       clock,
       catchUp: async byLease => {
         const end = await log.findReadEnd(byLease)
-        await this.#patience.until(this.#whenApplied(end))
+        await this.#untilSoon(() => machine.appliedEnd >= end)
       },
-      whenRevision: revision => this.#patience.until(this.#until(() => machine.revision >= revision)),
+      whenRevision: revision => this.#untilSoon(() => machine.revision >= revision),
     })
     this.#trimmer = new LogTrimmer({ ...options, machine })
     this.#applier = new Applier({
@@ -326,15 +326,21 @@ export class Region {
   }
 
   async #whenApplied(end: number): Promise<void> {
-    await this.#until(() => this.machine.appliedEnd >= end)
+    const isMet = () => this.machine.appliedEnd >= end
+    if (!isMet()) await this.#until(isMet, Promise.withResolvers())
   }
 
-  /** Resolves when the machine has reached a state. `isMet` is called after each part of the log. */
-  async #until(isMet: () => boolean): Promise<void> {
+  /** Like `#until`, but rejects after the timeout. */
+  async #untilSoon(isMet: () => boolean): Promise<void> {
     if (isMet()) return
-    const promise = Promise.withResolvers<void>()
-    this.#waiting.push({ isMet, promise })
-    await promise.promise
+    const wait = this.#patience.begin<void>()
+    await this.#until(isMet, wait).finally(() => this.#patience.end(wait))
+  }
+
+  /** Resolves `wait` when the machine has reached a state. `isMet` is called after each part of the log. */
+  async #until(isMet: () => boolean, wait: PromiseWithResolvers<void>): Promise<void> {
+    this.#waiting.set(wait, isMet)
+    await wait.promise.finally(() => this.#waiting.delete(wait))
   }
 
   async close(): Promise<void> {
@@ -346,7 +352,7 @@ export class Region {
     const error = new KvError('STOPPED')
     for (const { reject } of this.#callers.values()) reject(error)
     this.#callers.clear()
-    for (const { promise } of this.#waiting.splice(0)) promise.reject(error)
+    for (const { reject } of this.#waiting.keys()) reject(error)
     await this.#trimmer.close()
     await this.cleaner.close()
     this.machine.isClosed = true
@@ -419,11 +425,7 @@ export class Region {
   }
 
   #wake(): void {
-    if (this.#waiting.length === 0) return
-    for (const one of this.#waiting.splice(0)) {
-      if (one.isMet()) one.promise.resolve()
-      else this.#waiting.push(one)
-    }
+    for (const [{ resolve }, isMet] of this.#waiting) if (isMet()) resolve()
   }
 
   /** Without a state that it can change, this replica serves nobody. */
