@@ -2,10 +2,10 @@
  * Counts the keys of a span at any revision without reading them. Every page of a range needs this, because
  * its response says how many keys the whole range has.
  *
- * The keys are divided into segments of about 128. A segment knows in which revisions keys were created and
+ * The keys are divided into segments of about 64. A segment knows in which revisions keys were created and
  * deleted in it, so it knows their number at every revision. Only the segments at both ends are scanned:
  *
- *     segments   │ unknown │  128  │  131  │  97  │  128  │ unknown
+ *     segments   │ unknown │   64  │   67  │  33  │   64  │ unknown
  *     span                     └───┴───────┴──────┴──┘
  *                              scan    add    add  scan
  *
@@ -17,7 +17,7 @@
  */
 import { Lanes } from '../base/lanes.ts'
 import type { KvEvent } from './draft.ts'
-import { historyRange, nameOf, parseHistoryKey, type Span } from './keys.ts'
+import { historyRange, keyOfHistory, nameOf, parseHistoryKey, type Span } from './keys.ts'
 import { mergeByKey } from './merge-by-key.ts'
 import { EventType } from './messages.ts'
 import { NO_END, namesOf, partitionPoint } from './span-set.ts'
@@ -61,9 +61,9 @@ interface Change {
 
 type Names = readonly [from: string, to: string]
 
-const SEGMENT_KEYS = 128
+const SEGMENT_KEYS = 64
 /** A span with up to this many keys is scanned. */
-const SCANNED_MAX = 2 * SEGMENT_KEYS
+const SCANNED_MAX = 4 * SEGMENT_KEYS
 /** Number of changes that are noted before others are served. */
 const NOTED_TOGETHER = 2_048
 /** After a compaction, the index may have this many revisions for each key, and a few more. */
@@ -253,7 +253,7 @@ async function* endedIn(engine: EngineReader, span: Span): AsyncIterable<readonl
   for await (const entries of chunksOf(engine, historyRange(span))) {
     const lifetimes: Lifetime[] = []
     for (const { key: entry, value } of entries) {
-      if (value.length > 0 && deletion?.key.equals(parseHistoryKey(entry).key)) {
+      if (value.length > 0 && deletion?.key.equals(keyOfHistory(entry))) {
         const { key, modRevision } = deletion
         lifetimes.push({ key, created: decodeVersion(key, value).createRevision, deleted: modRevision })
       }

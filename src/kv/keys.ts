@@ -121,8 +121,11 @@ export function historyOf(key: Buffer, newest: ChangePlace): Required<KeyRange> 
 
 /** Returns the key and the change in an engine key that `historyKey` has made. */
 export function parseHistoryKey(engineKey: Buffer): { key: Buffer } & ChangePlace {
-  const keyEnd = engineKey.length - CHANGE_BYTES - KEY_END.length
-  return { key: parseEscaped(engineKey.subarray(1, keyEnd)), ...placeOfHistory(engineKey) }
+  return { key: keyOfHistory(engineKey), ...placeOfHistory(engineKey) }
+}
+
+export function keyOfHistory(engineKey: Buffer): Buffer {
+  return parseEscaped(engineKey.subarray(1, engineKey.length - CHANGE_BYTES - KEY_END.length))
 }
 
 export function placeOfHistory(engineKey: Buffer): ChangePlace {

@@ -8,8 +8,16 @@
  * A scan costs as much as the keys that it passes, however many versions they have.
  */
 import { isPromise } from '../base/built-ins.ts'
-import { bytes, decodeStored, encodeMessage, id64, int64 } from '../protocol/protobuf/protobuf-message.ts'
-import type { Entry, KeyRange, KeyValueEngine, Scan, ScanOptions } from '../storage/engine.ts'
+import { bytes, encodeMessage, id64, int64 } from '../protocol/protobuf/protobuf-message.ts'
+import { ProtobufReader } from '../protocol/protobuf/protobuf-reader.ts'
+import {
+  type Entry,
+  type KeyRange,
+  type KeyValueEngine,
+  NO_VALUE,
+  type Scan,
+  type ScanOptions,
+} from '../storage/engine.ts'
 import { KvError } from './errors.ts'
 import {
   type ChangePlace,
@@ -19,11 +27,11 @@ import {
   historyRange,
   isIn,
   isSameHistory,
+  keyOfHistory,
   keyOfLatest,
   latestKey,
   latestRange,
   nameOf,
-  parseHistoryKey,
   placeOfHistory,
   restOf,
   type Span,
@@ -100,6 +108,8 @@ const LOOKUP_ENTRIES = 8
 const RECENT_CHANGES = 16
 /** Number of versions of a key from which on it is faster to seek the next key. */
 const SEEK_VERSIONS = 12
+/** Size of older versions from which on it is faster to look up those that are needed. */
+const SEEK_BYTES = 64 << 10
 
 /** How a version is stored. The key is in the engine's key. */
 const StoredVersion = {
@@ -115,9 +125,29 @@ export function encodeVersion(version: Version): Buffer {
   return version.stored ?? encodeMessage(StoredVersion, version)
 }
 
+/** Hot path: written out, because `decodeStored` would take a fifth of the time of a page. */
 export function decodeVersion(key: Buffer, stored: Buffer): Version {
-  const { createRevision, modRevision, version, value, lease, change } = decodeStored(StoredVersion, stored)
-  return { key, createRevision, modRevision, version, value, lease, change, stored }
+  const version = {
+    key,
+    createRevision: 0,
+    modRevision: 0,
+    version: 0,
+    value: NO_VALUE,
+    lease: 0n,
+    change: 0,
+    stored,
+  }
+  for (const reader = new ProtobufReader(stored); !reader.isAtEnd; ) {
+    const number = reader.tag() >>> 3
+    if (number === StoredVersion.createRevision.number) version.createRevision = reader.integer()
+    else if (number === StoredVersion.modRevision.number) version.modRevision = reader.integer()
+    else if (number === StoredVersion.version.number) version.version = reader.integer()
+    else if (number === StoredVersion.value.number) version.value = reader.bytes()
+    else if (number === StoredVersion.lease.number) version.lease = BigInt.asIntN(64, reader.varint())
+    else if (number === StoredVersion.change.number) version.change = reader.integer()
+    else reader.refuse(number << 3)
+  }
+  return version
 }
 
 /** The newest revision. */
@@ -148,6 +178,8 @@ export class LatestView implements View {
 interface Older {
   readonly key: Buffer
   entry: Buffer | undefined
+  /** The value of that entry, if it was read. */
+  stored: Buffer | undefined
 }
 
 /** The store just after one of its changes. */
@@ -183,7 +215,7 @@ class PastView implements View {
           shownKey = this.#shows(item) ? item.key : undefined
           if (shownKey) found.push(item)
         } else if (item.entry && !shownKey?.equals(item.key)) {
-          const reading = this.#engine.get(item.entry)
+          const reading = item.stored ?? this.#engine.get(item.entry)
           // The cleaner may have removed the entry of a deletion since, if the engine is no snapshot.
           const stored = isPromise(reading) ? await reading : reading
           if (stored?.length) found.push(decodeVersion(item.key, stored))
@@ -198,7 +230,7 @@ class PastView implements View {
   }
 
   count(span: Span, max?: number): Promise<number> {
-    return countOf(this.scan(span), max)
+    return countOf(this.scan(span, { expected: CHUNK }), max)
   }
 
   #shows({ modRevision, change }: ChangePlace): boolean {
@@ -216,35 +248,48 @@ class PastView implements View {
     return [older.sort((a, b) => (reverse ? b.key.compare(a.key) : a.key.compare(b.key)))]
   }
 
-  /** Yields every key that has older versions. Reads no values, because most of them are not needed. */
-  async *#olderIn(span: Span, { reverse = false, expected }: ChunkOptions): AsyncIterable<readonly Older[]> {
-    let options: ChunkOptions = { reverse, keysOnly: true, ...(expected && { expected }) }
-    for (let rest = span; ; options = { reverse, keysOnly: true }) {
+  /**
+   * Yields every key that has older versions. Most versions are not needed. So after a key with many of them,
+   * or after large ones, the scan begins again at the next key, and reads no values any more.
+   */
+  async *#olderIn(span: Span, first: ChunkOptions): AsyncIterable<readonly Older[]> {
+    const { reverse = false } = first
+    for (let [rest, options] = [span, first]; ; options = { reverse, keysOnly: true }) {
       let open: (Older & { readonly first: Buffer; versions: number }) | undefined
+      let [bytes, isAtEnd] = [0, true]
       for await (const entries of chunksOf(this.#engine, historyRange(rest), options)) {
         const done: Older[] = []
-        for (const { key: entry } of entries) {
+        for (const { key: entry, value } of entries) {
           if (!open || !isSameHistory(open.first, entry)) {
             if (open) done.push(open)
-            open = { key: parseHistoryKey(entry).key, entry: undefined, first: entry, versions: 0 }
+            open = {
+              key: keyOfHistory(entry),
+              entry: undefined,
+              stored: undefined,
+              first: entry,
+              versions: 0,
+            }
           }
           open.versions++
+          bytes += value.length
           // Newer versions come first, unless the scan is reversed.
-          if ((reverse || !open.entry) && this.#shows(placeOfHistory(entry))) open.entry = entry
+          if ((open.entry && !reverse) || !this.#shows(placeOfHistory(entry))) continue
+          open.entry = entry
+          open.stored = options.keysOnly ? undefined : value
         }
         yield done
-        if (open!.versions >= SEEK_VERSIONS) break
+        isAtEnd = open!.versions < SEEK_VERSIONS && bytes < SEEK_BYTES
+        if (!isAtEnd) break
       }
-      if (!open) return
-      yield [open.versions < SEEK_VERSIONS ? open : await this.#seek(open.key)]
-      if (open.versions < SEEK_VERSIONS) return
-      rest = restOf(rest, open.key, reverse)
+      if (open) yield [isAtEnd ? open : await this.#seek(open.key)]
+      if (isAtEnd) return
+      rest = restOf(rest, open!.key, reverse)
     }
   }
 
   async #seek(key: Buffer): Promise<Older> {
     const [entry] = await firstOf(this.#engine, historyOf(key, this.#last), { limit: 1, keysOnly: true })
-    return { key, entry: entry?.key }
+    return { key, entry: entry?.key, stored: undefined }
   }
 }
 

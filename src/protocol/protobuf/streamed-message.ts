@@ -165,10 +165,8 @@ async function merge(fields: ProtobufFields, message: AnyStreamed): Promise<Reco
     for (const [name, value] of Object.entries(isNested(part) ? await mergeNested(fields, part) : part)) {
       if (value === undefined) continue
       if (!fields[name]!.isRepeated) whole[name] = value
-      else {
-        whole[name] ??= []
-        for (const element of value) (whole[name] as unknown[]).push(element)
-      }
+      else if (!whole[name]) whole[name] = value.slice()
+      else for (const element of value) (whole[name] as unknown[]).push(element)
     }
   }
   return whole
