@@ -180,7 +180,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.kv.requests.memory.bytes': long(67_108_864, {
     min: 8_388_608,
-    doc: 'Maximum memory for the requests to the key-value store that are not answered yet.',
+    doc: 'Memory for the writes to the key-value store that are not answered yet. Further writes wait.',
   }),
   'loggerhead.kv.stream.watchers.max': int(5_000, {
     min: 1,
