@@ -27,6 +27,14 @@ export class Queue<T> {
     return this.#items[this.#head]
   }
 
+  /** Replaces the element at an index, if there is one, and returns it. The oldest element has index 0. */
+  replace(index: number, item: T): T | undefined {
+    if (index >= this.length) return undefined
+    const old = this.#items[this.#head + index]
+    this.#items[this.#head + index] = item
+    return old
+  }
+
   /** Removes and returns the oldest element, or returns undefined if the queue is empty. */
   shift(): T | undefined {
     if (this.#head === this.#items.length) return undefined

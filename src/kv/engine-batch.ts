@@ -21,7 +21,7 @@ export class EngineBatch implements EngineReader {
   #scanned = 0
   #operations: Operation[] = []
   /** The changed values that may be looked up, by key as a latin1 string; null if a key was deleted. */
-  readonly #values = new Map<string, Buffer | null>()
+  #values = new Map<string, Buffer | null>()
 
   /** Whether nothing counts that the engine has. */
   #isEmptied = false
@@ -62,7 +62,7 @@ export class EngineBatch implements EngineReader {
   take(): Operation[] {
     const operations = this.#operations
     this.#operations = []
-    this.#values.clear()
+    this.#values = new Map() // after `clear`, an old table would keep the next one in memory
     this.#isEmptied = false
     return operations
   }

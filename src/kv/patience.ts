@@ -1,20 +1,30 @@
 /**
  * Lets callers wait for a limited time, which is the same for all of them. So the one that began first also
  * ends first, and one timer is enough for all.
+ *
+ * Hot path: the waits are in a queue, and not in a map. V8 links each outgrown table of a map to the next
+ * one. As soon as one of them is old, the garbage collector takes all later ones for alive, and with them the
+ * outcomes of all commands.
  */
 import type { Clock, Timer } from '../base/clock.ts'
+import { Queue } from '../base/queue.ts'
 import { KvError } from './errors.ts'
 
 /** A promise that rejects with TIMED_OUT unless the wait ends before. */
 export interface Wait<T> extends PromiseWithResolvers<T> {
+  /** Identifies the wait. It has 32 bits. */
+  readonly number: number
   readonly deadline: number
 }
 
-export class Patience {
+export class Patience<T> {
   readonly #clock: Clock
   readonly #timeoutMs: number
-  /** The waits that have not ended, oldest first. */
-  readonly #waits = new Set<Pick<Wait<unknown>, 'deadline' | 'reject'>>()
+  /** The waits from the oldest one on that has not ended. Those that have ended are undefined. */
+  readonly #waits = new Queue<Wait<T> | undefined>()
+  #firstNumber = 0
+  /** Number of waits that have not ended. */
+  size = 0
   #timer: Timer | undefined
 
   constructor(clock: Clock, timeoutMs: number) {
@@ -22,32 +32,42 @@ export class Patience {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Begins to wait. The caller must call `end`, whatever comes of it. */
-  begin<T>(): Wait<T> {
+  begin(): Wait<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
-    const wait = { promise, resolve, reject, deadline: this.#clock.mono() + this.#timeoutMs }
-    this.#waits.add(wait)
+    const number = (this.#firstNumber + this.#waits.length) >>> 0
+    const wait = { promise, resolve, reject, number, deadline: this.#clock.mono() + this.#timeoutMs }
+    this.#waits.push(wait)
+    this.size++
     if (!this.#timer) this.#watch(this.#timeoutMs)
     return wait
   }
 
-  end<T>(wait: Wait<T>): void {
-    this.#waits.delete(wait)
+  /** Ends a wait, and returns it, so that the caller can settle it. Undefined if it has ended before. */
+  end(number: number): Wait<T> | undefined {
+    const wait = this.#waits.replace((number - this.#firstNumber) >>> 0, undefined)
+    if (wait) this.size--
+    while (this.#waits.length > 0 && !this.#waits.peek()) {
+      this.#waits.shift()
+      this.#firstNumber = (this.#firstNumber + 1) >>> 0
+    }
+    return wait
   }
 
   /** Resolves like a promise, or rejects with TIMED_OUT. */
-  async until<T>(promise: Promise<T>): Promise<T> {
-    const wait = this.begin<never>()
-    try {
-      return await Promise.race([promise, wait.promise])
-    } finally {
-      this.end(wait)
-    }
+  until<Result extends T>(promise: Promise<Result>): Promise<Result> {
+    const wait = this.begin()
+    promise.then(
+      result => this.end(wait.number)?.resolve(result),
+      error => this.end(wait.number)?.reject(error),
+    )
+    return wait.promise as Promise<Result>
   }
 
+  /** Rejects all waits with STOPPED. */
   close(): void {
     this.#timer?.cancel()
     this.#timer = undefined
+    while (this.size > 0) this.end(this.#firstNumber)!.reject(new KvError('STOPPED'))
   }
 
   #watch(delayMs: number): void {
@@ -57,12 +77,12 @@ export class Patience {
   #expire(): void {
     this.#timer = undefined
     const now = this.#clock.mono()
-    for (const { deadline, reject } of this.#waits) {
-      if (deadline > now) {
-        this.#watch(deadline - now)
+    for (let oldest = this.#waits.peek(); oldest; oldest = this.#waits.peek()) {
+      if (oldest.deadline > now) {
+        this.#watch(oldest.deadline - now)
         return
       }
-      reject(new KvError('TIMED_OUT'))
+      this.end(oldest.number)!.reject(new KvError('TIMED_OUT'))
     }
   }
 }

@@ -96,14 +96,13 @@ export class Region {
   readonly #applier: Applier
   readonly #trimmer: LogTrimmer
   readonly #options: RegionOptions
-  readonly #patience: Patience
+  readonly #patience: Patience<unknown>
   readonly #name: Buffer
-  #proposed = 0
   #proposals: Proposal[] = []
   /** The callers that wait for the outcome of their command, by the number of the proposal. */
-  readonly #callers = new Map<number, Wait<Outcome>>()
+  readonly #callers: Patience<Outcome>
   /** Callers that wait for a state of the machine. */
-  readonly #waiting = new Map<PromiseWithResolvers<void>, () => boolean>()
+  readonly #waiting = new Map<PromiseWithResolvers<unknown>, () => boolean>()
   readonly #observers: RegionObserver[] = []
   /** The restores of the machine of which the observers know. */
   #restores: number
@@ -118,6 +117,7 @@ export class Region {
       this.#tell({ revision, events, firstChange, isLast: false })
     this.#name = options.random.bytes(NAME_BYTES)
     this.#patience = new Patience(options.clock, options.timeoutMs)
+    this.#callers = new Patience(options.clock, options.timeoutMs)
     this.cleaner = new HistoryCleaner(machine)
     this.leases = new Leases({
       clock: options.clock,
@@ -260,34 +260,21 @@ export class Region {
   }
 
   /** Names a command, lets `append` write it to the log, and resolves with its outcome. */
-  async #carryOut(command: Buffer, append: (proposal: Proposal) => void): Promise<Outcome> {
-    if (this.#isClosed) throw new KvError('STOPPED')
-    this.#proposed = (this.#proposed + 1) >>> 0
-    const number = this.#proposed
+  #carryOut(command: Buffer, append: (proposal: Proposal) => void): Promise<Outcome> {
+    if (this.#isClosed) return Promise.reject(new KvError('STOPPED'))
+    const { number, promise } = this.#callers.begin()
     const origin = Buffer.allocUnsafe(NAME_BYTES + 4)
-    this.#name.copy(origin)
+    origin.set(this.#name)
     origin.writeUInt32BE(number, NAME_BYTES)
-    const caller = this.#patience.begin<Outcome>()
-    this.#callers.set(number, caller)
     append({ origin, command })
-    try {
-      const outcome = await caller.promise
-      if (outcome.error) throw new KvError(outcome.error)
-      return outcome
-    } finally {
-      this.#callers.delete(number)
-      this.#patience.end(caller)
-    }
+    return promise
   }
 
   /** Returns the caller that waits for the outcome of a command, if it was proposed here, and forgets it. */
   #takeCaller(origin: Buffer): Wait<Outcome> | undefined {
     // A checkpoint has no origin.
-    if (origin.length <= NAME_BYTES || this.#name.compare(origin, 0, NAME_BYTES) !== 0) return undefined
-    const number = origin.readUInt32BE(NAME_BYTES)
-    const caller = this.#callers.get(number)
-    this.#callers.delete(number)
-    return caller
+    const isOwn = origin.length > NAME_BYTES && this.#name.compare(origin, 0, NAME_BYTES) === 0
+    return isOwn ? this.#callers.end(origin.readUInt32BE(NAME_BYTES)) : undefined
   }
 
   /** Returns the time that a lease has left. With `isRenewal`, the lease first gets its full time again. */
@@ -333,12 +320,12 @@ export class Region {
   /** Like `#until`, but rejects after the timeout. */
   async #untilSoon(isMet: () => boolean): Promise<void> {
     if (isMet()) return
-    const wait = this.#patience.begin<void>()
-    await this.#until(isMet, wait).finally(() => this.#patience.end(wait))
+    const wait = this.#patience.begin()
+    await this.#until(isMet, wait).finally(() => this.#patience.end(wait.number))
   }
 
   /** Resolves `wait` when the machine has reached a state. `isMet` is called after each part of the log. */
-  async #until(isMet: () => boolean, wait: PromiseWithResolvers<void>): Promise<void> {
+  async #until(isMet: () => boolean, wait: PromiseWithResolvers<unknown>): Promise<void> {
     this.#waiting.set(wait, isMet)
     await wait.promise.finally(() => this.#waiting.delete(wait))
   }
@@ -349,10 +336,8 @@ export class Region {
     this.#applier.close()
     this.leases.close()
     this.#patience.close()
-    const error = new KvError('STOPPED')
-    for (const { reject } of this.#callers.values()) reject(error)
-    this.#callers.clear()
-    for (const { reject } of this.#waiting.keys()) reject(error)
+    this.#callers.close()
+    for (const { reject } of this.#waiting.keys()) reject(new KvError('STOPPED'))
     await this.#trimmer.close()
     await this.cleaner.close()
     this.machine.isClosed = true
@@ -402,9 +387,9 @@ export class Region {
     this.#leaseCommands.noteApplied(command, offset)
     const { revision, events, firstChange, reads } = outcome
     if (firstChange + events.length > 0) this.#tell({ revision, events, firstChange, isLast: true })
-    this.#takeCaller(origin)?.resolve(
-      reads.length > 0 ? { ...outcome, snapshot: this.machine.snapshot() } : outcome,
-    )
+    const caller = this.#takeCaller(origin)
+    if (outcome.error) caller?.reject(new KvError(outcome.error))
+    else caller?.resolve(reads.length > 0 ? { ...outcome, snapshot: this.machine.snapshot() } : outcome)
   }
 
   #tell(changes: RevisionChanges): void {
@@ -425,7 +410,7 @@ export class Region {
   }
 
   #wake(): void {
-    for (const [{ resolve }, isMet] of this.#waiting) if (isMet()) resolve()
+    for (const [{ resolve }, isMet] of this.#waiting) if (isMet()) resolve(undefined)
   }
 
   /** Without a state that it can change, this replica serves nobody. */
