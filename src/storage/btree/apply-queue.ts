@@ -37,9 +37,10 @@ export interface TreeChange {
   /**
    * Applies the change, and returns true when it is complete. Returns false if `mayContinue` returns false
    * before that. Throws a `PageMiss` if a page is not in memory. In these two cases, the caller must call
-   * `apply` again, which continues where the last call stopped.
+   * `apply` again, which continues where the last call stopped. `steps` says how many operations
+   * the next piece of work is worth.
    */
-  apply(tree: Tree, mayContinue: () => boolean): boolean
+  apply(tree: Tree, mayContinue: (steps?: number) => boolean): boolean
   /** Returns up to `max` pages that are not in memory and will be needed soon. */
   pagesToPrefetch(tree: Tree, max: number): readonly PageRef[]
 }
@@ -80,7 +81,10 @@ export class ApplyQueue {
   readonly #clock: Clock
   readonly #views = new Views()
   readonly #waiting = new Queue<Waiting>()
-  readonly #mayContinue = () => this.#steps++ < STEPS_PER_TURN && !this.#isPoolFull
+  readonly #mayContinue = (steps = 1) => {
+    this.#steps += steps
+    return this.#steps <= STEPS_PER_TURN && !this.#isPoolFull
+  }
   #isDraining = false
   /** Number of operations applied in this turn of the event loop. */
   #steps = 0

@@ -19,6 +19,8 @@ import { deleteFromLeaf, deleteKey, put } from './update.ts'
 const PUT = 1
 const DELETE = 2
 const DELETE_RANGE = 3
+/** Emptying a leaf and merging it with the next one takes as long as this many puts. */
+const STEPS_PER_LEAF = 16
 
 /** A batch that is being applied to the tree. */
 export class BatchApplier implements TreeChange {
@@ -52,9 +54,9 @@ export class BatchApplier implements TreeChange {
     return this.#bytes.length
   }
 
-  apply(tree: Tree, mayContinue: () => boolean): boolean {
+  apply(tree: Tree, mayContinue: (steps?: number) => boolean): boolean {
     while (this.#at < this.#bytes.length) {
-      if (!mayContinue()) return false
+      if (!mayContinue(this.#rangeStart ? STEPS_PER_LEAF : 1)) return false
       tree.pool.beginStep()
       this.#applyStep(tree)
       this.#isLeafChanged = false

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { durableBySync } from '../../../test/support/durable-by-sync.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
@@ -178,4 +178,17 @@ test('takes checkpoints only between batches, even when the next batch begins at
   expect(found.size).toBe(1)
   await Promise.all(written)
   await engine.close()
+})
+
+test('lets other work run while it deletes a range with many leaves', async () => {
+  const clock = new ManualClock()
+  const disk = new MemoryDisk({ folders: ['/engine'] })
+  const engine = await openBtree({ disk, clock, folder: '/engine', isLogged: false })
+  const value = Buffer.alloc(900)
+  await engine.write(
+    Array.from({ length: 1_500 }, (_, i) => ({ type: 'put', key: Buffer.from(String(1_000 + i)), value })),
+  )
+  const pauses = vi.spyOn(clock, 'soon')
+  await engine.write([{ type: 'deleteRange', from: Buffer.from('0'), to: Buffer.from('9') }])
+  expect(pauses.mock.calls.length).toBeGreaterThanOrEqual(4)
 })

@@ -85,10 +85,12 @@ export function deleteFromLeaf(tree: Tree, from: Buffer, to: Buffer): Buffer | u
   const leaf = path.descend(tree.root, from, 0, from.length)
   const next = path.wholeHighFence(path.depth)
   const hasMore = next !== undefined && Buffer.compare(next, to) < 0
-  const first = leaf.find(from, 0, from.length, readOverflow)
-  const start = first < 0 ? ~first : first
-  let end = leaf.count
-  if (!hasMore) while (end > start && Buffer.compare(leaf.key(end - 1, readOverflow), to) >= 0) end--
+  const indexFrom = (key: Buffer) => {
+    const found = leaf.find(key, 0, key.length, readOverflow)
+    return found < 0 ? ~found : found
+  }
+  const start = indexFrom(from)
+  const end = hasMore || next?.equals(to) ? leaf.count : indexFrom(to)
   if (end > start) {
     const edited = tree.edit(path.depth)
     for (let index = start; index < end; index++) tree.freeOverflow(edited, index)
