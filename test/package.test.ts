@@ -18,6 +18,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
+import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ApiVersions } from '../src/protocol/messages/api-versions.ts'
 import { createTopic, fetchAll, produce } from './support/live-broker.ts'
@@ -166,6 +167,37 @@ test('has embedded stores, however they are loaded', () => {
     expect(execFileSync(process.execPath, args, { cwd: installed, encoding: 'utf8' })).toBe('1.5 {"c":2}\n')
 })
 
+test.each(['cjs', 'esm'] as const)("has a store that works in an application's bundle (%s)", async format => {
+  const place = join(folder, `bundle-${format}`)
+  const input = join(installed, `bundled-${format}.js`)
+  // The program writes enough for a merge that would run in a thread, and waits until the files shrink.
+  writeFileSync(
+    input,
+    `import { openStore } from 'loggerhead/store'
+    openStore('store', { durable: false }).then(async store => {
+      const value = 'x'.repeat(4_000)
+      for (let round = 0; round < 5; round++)
+        for (let key = 0; key < 2_000; key++) await store.put(String(key), value)
+      while (store.stats().diskBytes > 30e6) await new Promise(resolve => setTimeout(resolve, 20))
+      console.log((await store.get('7')).length)
+      await store.close()
+    })`,
+  )
+  const file = join(place, 'out', format === 'cjs' ? 'app.cjs' : 'app.mjs')
+  // esbuild leaves `import.meta` empty in CommonJS.
+  const define: Record<string, string> = format === 'cjs' ? { 'import.meta.url': 'undefined' } : {}
+  await build({
+    input,
+    platform: 'node',
+    transform: { define },
+    output: { file, format, codeSplitting: false },
+  })
+  writeFileSync(join(place, 'worker.js'), `console.log("the application's own worker")`)
+  expect(execFileSync(process.execPath, [file], { cwd: place, encoding: 'utf8', timeout: 30_000 })).toBe(
+    '4000\n',
+  )
+})
+
 test('compresses and decompresses with the libraries that it depends on', () => {
   const script = `
     import { createBroker } from 'loggerhead'
@@ -183,11 +215,13 @@ test('compresses and decompresses with the libraries that it depends on', () => 
 
 test.each(['parts', 'commonjs'])(
   'dist/%s contains the worker program where the broker looks for it',
-  async build => {
-    const parts = join(installed, 'node_modules', 'loggerhead', 'dist', build)
+  async kind => {
+    const parts = join(installed, 'node_modules', 'loggerhead', 'dist', kind)
     const disk = readdirSync(parts).find(name =>
       readFileSync(join(parts, name), 'utf8').includes('../worker.js'),
     )
+    // Under any other name, this file would count as an application's bundle, which starts no thread.
+    expect(disk).toMatch(/^base\.c?js$/)
     const program = new URL('../worker.js', pathToFileURL(join(parts, disk!)))
     const thread = new Worker(program, { workerData: { syncs: new Int32Array(1) }, execArgv: [] })
     const missing = { number: 7, bytes: 1, from: Buffer.of(1), end: Buffer.of(2) }

@@ -107,6 +107,15 @@ export function describeDisk(name: string, open: () => Promise<Subject>): void {
       await file.close()
     })
 
+    test('exclusive creates a file, and leaves one that exists as it is', async () => {
+      const path = fresh()
+      const file = await disk.open(path, { mode: 'exclusive' })
+      await file.write(0, [bytes('first')])
+      await file.close()
+      await expect(disk.open(path, { mode: 'exclusive' })).rejects.toMatchObject({ code: 'EEXIST' })
+      expect(String(await readWhole(disk, path))).toBe('first')
+    })
+
     test('read and write require a file, create keeps it, and replace empties it', async () => {
       const path = fresh()
       await expect(disk.open(path, { mode: 'read' })).rejects.toMatchObject({ code: 'ENOENT' })

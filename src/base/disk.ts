@@ -49,9 +49,10 @@ export interface File {
 export interface OpenOptions {
   /**
    * The modes `read` and `write` require that the file exists. The modes `create` and `replace` create the
-   * file if it does not exist. If it exists, `replace` empties it, and `create` keeps its contents.
+   * file if it does not exist. If it exists, `replace` empties it, and `create` keeps its contents. The mode
+   * `exclusive` creates the file, and rejects with code EEXIST if it exists.
    */
-  mode: 'read' | 'write' | 'create' | 'replace'
+  mode: 'read' | 'write' | 'create' | 'replace' | 'exclusive'
   /**
    * Whether `write` resolves only after the written bytes are durable (O_DSYNC). This does not make the bytes
    * of other writes durable.
@@ -104,9 +105,23 @@ export interface Disk {
   lock(path: string, holder: string, options?: LockOptions): Promise<DirectoryLock>
   /**
    * Runs a task in a worker thread. This method is undefined if the files are in memory, where other threads
-   * cannot access them. In that case, the caller runs the task on the event loop.
+   * cannot access them. In that case, the caller runs the task on the event loop. The task asks `guard`
+   * before it creates, renames or removes a file.
    */
-  offload?<Input, Output>(task: DiskTask<Input, Output>, input: Input, signal: AbortSignal): Promise<Output>
+  offload?<Input, Output>(
+    task: DiskTask<Input, Output>,
+    input: Input,
+    signal: AbortSignal,
+    guard?: Guard,
+  ): Promise<Output>
+}
+
+/** Says whether files may still be changed. */
+export interface Guard {
+  /** Returns a promise if the answer of `require` may be out of date. It resolves when it is up to date. */
+  settle(): Promise<void> | undefined
+  /** Throws if nothing may be changed. */
+  require(): void
 }
 
 /**
@@ -276,6 +291,18 @@ export async function makeDurableDirectory(disk: Disk, folder: string): Promise<
     made.push(path)
   await disk.makeDirectory(folder)
   for (const path of made) await disk.syncDirectory(parentOf(path))
+}
+
+/** Files that operating systems and tools put into any folder. A folder with only these counts as empty. */
+const CLUTTER = new Set([
+  ...['.gitkeep', '.keep', '.gitignore', '.gitattributes', '.directory', '.stfolder', '@eaDir'],
+  ...['.DS_Store', '.localized', '.Spotlight-V100', '.fseventsd', '.Trashes', '.TemporaryItems'],
+  ...['Thumbs.db', 'desktop.ini', 'System Volume Information', '$RECYCLE.BIN'],
+  ...['lost+found', '.snapshot', '.zfs'],
+])
+
+export function isClutter(name: string): boolean {
+  return CLUTTER.has(name) || /^(\._|\.nfs[0-9a-f]+$|\.Trash-)/.test(name)
 }
 
 /** Returns the path's parent folder. */

@@ -1,33 +1,42 @@
 /**
  * A disk that refuses all changes as soon as its user has lost the right to make them. Reading, syncing and
- * closing still work. A task that already runs in another thread is not stopped.
+ * closing still work.
+ *
+ * A process that was paused may have lost its lock without knowing it. So each change first waits until the
+ * guard is up to date. `writeNow` cannot wait, so meanwhile `isSyncing` tells callers to use `write`.
  */
-import type { DirectoryLock, Disk, DiskSpace, DiskTask, File, LockOptions, OpenOptions } from './disk.ts'
-
-/** Throws if nothing may be changed. */
-type Guard = () => void
+import type {
+  DirectoryLock,
+  Disk,
+  DiskSpace,
+  DiskTask,
+  File,
+  Guard,
+  LockOptions,
+  OpenOptions,
+} from './disk.ts'
 
 export class GuardedDisk implements Disk {
   readonly #disk: Disk
   readonly #guard: Guard
+  readonly #areWritesGuarded: boolean
   readonly offload?: NonNullable<Disk['offload']>
 
-  constructor(disk: Disk, guard: Guard) {
+  /**
+   * Without `areWritesGuarded`, files that are open can still be written. That is safe only for a user that
+   * creates its files exclusively.
+   */
+  constructor(disk: Disk, guard: Guard, { areWritesGuarded = true } = {}) {
     this.#disk = disk
     this.#guard = guard
+    this.#areWritesGuarded = areWritesGuarded
     if (!disk.offload) return
-    this.offload = async <Input, Output>(
-      task: DiskTask<Input, Output>,
-      input: Input,
-      signal: AbortSignal,
-    ) => {
-      guard()
-      return disk.offload!(task, input, signal)
-    }
+    this.offload = <Input, Output>(task: DiskTask<Input, Output>, input: Input, signal: AbortSignal) =>
+      change(guard, () => disk.offload!(task, input, signal, guard))
   }
 
   get isSyncing(): boolean {
-    return this.#disk.isSyncing
+    return this.#disk.isSyncing || (this.#areWritesGuarded && this.#guard.settle() !== undefined)
   }
 
   absolute(path: string): string {
@@ -36,32 +45,28 @@ export class GuardedDisk implements Disk {
 
   async open(path: string, options: OpenOptions): Promise<File> {
     if (options.mode === 'read') return this.#disk.open(path, options)
-    this.#guard()
-    return guarded(await this.#disk.open(path, options), this.#guard)
+    const file = await change(this.#guard, () => this.#disk.open(path, options))
+    return this.#areWritesGuarded ? guarded(file, this.#guard) : file
   }
 
-  async rename(from: string, to: string): Promise<void> {
-    this.#guard()
-    await this.#disk.rename(from, to)
+  rename(from: string, to: string): Promise<void> {
+    return change(this.#guard, () => this.#disk.rename(from, to))
   }
 
-  async remove(path: string): Promise<void> {
-    this.#guard()
-    await this.#disk.remove(path)
+  remove(path: string): Promise<void> {
+    return change(this.#guard, () => this.#disk.remove(path))
   }
 
-  async removeDirectory(path: string): Promise<void> {
-    this.#guard()
-    await this.#disk.removeDirectory(path)
+  removeDirectory(path: string): Promise<void> {
+    return change(this.#guard, () => this.#disk.removeDirectory(path))
   }
 
   list(path: string): Promise<string[]> {
     return this.#disk.list(path)
   }
 
-  async makeDirectory(path: string): Promise<void> {
-    this.#guard()
-    await this.#disk.makeDirectory(path)
+  makeDirectory(path: string): Promise<void> {
+    return change(this.#guard, () => this.#disk.makeDirectory(path))
   }
 
   exists(path: string): Promise<boolean> {
@@ -85,25 +90,26 @@ export class GuardedDisk implements Disk {
   }
 }
 
+async function change<T>(guard: Guard, run: () => Promise<T>): Promise<T> {
+  const pending = guard.settle()
+  if (pending) await pending
+  guard.require()
+  return run()
+}
+
 function guarded(file: File, guard: Guard): File {
   return {
     path: file.path,
     read: (position, into) => file.read(position, into),
     readNow: (position, into) => file.readNow(position, into),
     preload: (position, bytes) => file.preload(position, bytes),
-    async write(position, parts) {
-      guard()
-      await file.write(position, parts)
-    },
+    write: (position, parts) => change(guard, () => file.write(position, parts)),
     writeNow(position, bytes) {
-      guard()
+      guard.require()
       file.writeNow(position, bytes)
     },
     sync: () => file.sync(),
-    async truncate(size) {
-      guard()
-      await file.truncate(size)
-    },
+    truncate: size => change(guard, () => file.truncate(size)),
     size: () => file.size(),
     close: () => file.close(),
   }

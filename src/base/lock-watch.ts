@@ -6,7 +6,7 @@
  * kept writing to its open files, these writes would be missing after the next start.
  */
 import type { Clock, Timer } from './clock.ts'
-import { type DirectoryLock, hasCode, LockedError } from './disk.ts'
+import { type DirectoryLock, type Guard, hasCode, LockedError } from './disk.ts'
 
 /**
  * The interval between two checks. Another process that finds no `.lock` file waits two seconds before it
@@ -19,7 +19,7 @@ const PERIOD_MS = 500
 const OVERDUE_MS = 1_500
 
 /** Checks a lock regularly. `onLost` is called at every check that finds the lock lost. */
-export class LockWatch {
+export class LockWatch implements Guard {
   readonly #clock: Clock
   readonly #lock: DirectoryLock
   readonly #onLost: (error: Error) => void
@@ -27,6 +27,8 @@ export class LockWatch {
   onChecked: () => void = () => {}
   #timer: Timer | undefined
   #checkedAt: number
+  #checking: Promise<void> | undefined
+  #loss: Error | undefined
   #isStopped = false
 
   constructor(clock: Clock, lock: DirectoryLock, onLost: (error: Error) => void) {
@@ -45,19 +47,35 @@ export class LockWatch {
     return this.#clock.mono() - this.#checkedAt > OVERDUE_MS ? this.check() : undefined
   }
 
+  /** Throws if a check has found the lock lost. */
+  require(): void {
+    if (this.#loss) throw this.#loss
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
   }
 
-  /** Checks the lock now. */
+  /** Checks the lock now. Checks never overlap, because one would take the other's lock for foreign. */
   async check(): Promise<void> {
+    // A check that is under way may have looked at the lock before a pause, so its result does not count.
+    await this.#checking
+    this.#checking ??= this.#renew().finally(() => {
+      this.#checking = undefined
+    })
+    await this.#checking
+  }
+
+  async #renew(): Promise<void> {
     const began = this.#clock.mono()
     await this.#lock.renew().catch(error => {
       // Errors such as a full disk or too many open files do not mean that the lock is lost. The next check
       // tries again.
       const isLost = error instanceof LockedError || hasCode(error, 'ENOENT')
-      if (isLost && !this.#isStopped) this.#onLost(new Error(`its lock is lost: ${error.message}`))
+      if (!isLost || this.#isStopped) return
+      this.#loss = new Error(`its lock is lost: ${error.message}`)
+      this.#onLost(this.#loss)
     })
     this.#checkedAt = began
   }

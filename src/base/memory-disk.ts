@@ -182,7 +182,7 @@ export class MemoryDisk implements Disk {
   }
 
   async open(path: string, options: OpenOptions): Promise<File> {
-    const isMade = options.mode === 'create' || options.mode === 'replace'
+    const isMade = options.mode !== 'read' && options.mode !== 'write'
     await this.#enterOrFail(isMade && !this.#find(path)?.node ? 'create' : 'open', path)
     const place = this.#find(path)
     if (!place) throw systemError('ENOENT', 'open', path)
@@ -192,7 +192,8 @@ export class MemoryDisk implements Disk {
       if (!isMade) throw systemError('ENOENT', 'open', path)
       node = new FileNode(this.#isTracked, undefined, this.#options.birth?.())
       place.folder.change({ type: 'link', sequence: ++this.#sequence, name: place.name, node })
-    } else if (options.mode === 'replace' && node.visible.size > 0) {
+    } else if (options.mode === 'exclusive') throw systemError('EEXIST', 'open', path)
+    else if (options.mode === 'replace' && node.visible.size > 0) {
       node.truncate(0, ++this.#sequence)
     }
     return new MemoryFile(this.#host, path, node, place.folder, options)

@@ -37,6 +37,7 @@ export class OverlayDisk implements Disk {
     let layers = this.#upper.get(path)
     const isMissing = layers === null || (!layers && !(await this.#lower.exists(path)))
     if (isMissing && (mode === 'read' || mode === 'write')) throw systemError('ENOENT', 'open', path)
+    if (!isMissing && mode === 'exclusive') throw systemError('EEXIST', 'open', path)
     if (!layers && mode === 'read') return this.#lower.open(path, { mode })
     if (!layers || mode === 'replace') {
       const isEmpty = isMissing || mode === 'replace'

@@ -15,6 +15,8 @@
  * This file is long because it connects all parts of the broker.
  */
 import { BufferPool } from '../base/buffer-pool.ts'
+import type { Disk } from '../base/disk.ts'
+import { GuardedDisk } from '../base/guarded-disk.ts'
 import { LockWatch } from '../base/lock-watch.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry } from '../base/metrics.ts'
@@ -154,6 +156,8 @@ interface Start extends StartOptions {
   admission: Admission
   /** Undefined until they are open. */
   directories: readonly LogDirectory[] | undefined
+  /** For each log directory, the disk of its engines. It refuses changes once the lock is lost. */
+  engineDisks: Map<string, Disk>
   backups?: BackupRequests
 }
 
@@ -175,6 +179,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     limitHits,
     admission: new Admission({ ...options, settings: options.config, limitHits, descriptors }),
     directories: undefined,
+    engineDisks: new Map(),
     serveForwarded: refuseEarly,
     serveStore: refuseEarly,
     serveBroker: refuseEarly,
@@ -230,6 +235,7 @@ async function openStorage(start: Start) {
     const onLost = (error: Error) => void (directory.isOffline || directory.environment.fail(error))
     const watch = new LockWatch(clock, lock, onLost)
     watch.onChecked = () => start.backups?.check(directory.root)
+    start.engineDisks.set(directory.root, new GuardedDisk(start.disk, watch))
     stops.push(() => watch.stop())
   }
   stops.push(() => Promise.all(directories.map(directory => directory.close())).then(() => {}))

@@ -7,15 +7,7 @@
  *   ends. So the broker can neither do anything nor report an error, and the garbage collector frees it.
  */
 import type { Clock, Timer } from '../base/clock.ts'
-import type {
-  DirectoryLock,
-  Disk,
-  DiskSpace,
-  DiskTask,
-  File,
-  LockOptions,
-  OpenOptions,
-} from '../base/disk.ts'
+import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../base/disk.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import type { Http, Respond } from '../base/http.ts'
 import type {
@@ -245,18 +237,14 @@ function listenerOf(life: Life, listener: Listener): Listener {
 class LifeDisk implements Disk {
   readonly #life: Life
   readonly #disk: Disk
-  readonly offload?: <Input, Output>(
-    task: DiskTask<Input, Output>,
-    input: Input,
-    signal: AbortSignal,
-  ) => Promise<Output>
+  readonly offload?: NonNullable<Disk['offload']>
 
   constructor(life: Life, disk: Disk) {
     this.#life = life
     this.#disk = disk
     if (!disk.offload) return
-    this.offload = (task, input, signal) =>
-      life.wait(() => disk.offload!(task, input, AbortSignal.any([signal, life.aborting.signal])))
+    this.offload = (task, input, signal, guard) =>
+      life.wait(() => disk.offload!(task, input, AbortSignal.any([signal, life.aborting.signal]), guard))
   }
 
   get isSyncing(): boolean {

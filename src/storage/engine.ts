@@ -80,7 +80,8 @@ export interface Entry {
 export interface Scan extends AsyncIterable<Entry> {
   /**
    * Returns the next entries, at most `max`, and fewer if they are large. Returns an empty array at the end
-   * of the scan. Returns a promise only if the disk has to be read.
+   * of the scan. Returns a promise only if the disk has to be read, or if the scan pauses for other work
+   * while it passes a long stretch of deleted entries.
    */
   take(max: number): readonly Entry[] | Promise<readonly Entry[]>
   /**

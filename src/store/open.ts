@@ -8,12 +8,12 @@
  */
 import { refuse, requireWhole } from '../base/arguments.ts'
 import type { Clock } from '../base/clock.ts'
-import { type Disk, hasCode, isSystemError, makeDurableDirectory } from '../base/disk.ts'
+import { type Disk, hasCode, isClutter, isSystemError, makeDurableDirectory } from '../base/disk.ts'
 import { GuardedDisk } from '../base/guarded-disk.ts'
 import { LockWatch } from '../base/lock-watch.ts'
 import { OverlayDisk } from '../base/overlay-disk.ts'
 import { TREE_FILE } from '../storage/btree/page-file.ts'
-import { findEngine } from '../storage/directory/engine-kind.ts'
+import { findEngine, findRemains } from '../storage/directory/engine-kind.ts'
 import type { KeyValueEngine } from '../storage/engine.ts'
 import { MANIFEST_NAME } from '../storage/lsm/manifest.ts'
 import type { Encoding } from './encodings.ts'
@@ -66,9 +66,7 @@ interface Place {
 
 const CACHE_BYTES = 32 << 20
 /** Files that a folder without a store may have: those of a lock, and those that a crash has left. */
-const HARMLESS = new Set(['.lock', '.lock-holder', 'lost+found', `${TREE_FILE}.tmp`, `${MANIFEST_NAME}.tmp`])
-/** Files that only an LSM tree has. */
-const LSM_FILE = /^\d{20}\.(table|values|wal)$/
+const HARMLESS = new Set(['.lock', '.lock-holder', `${TREE_FILE}.tmp`, `${MANIFEST_NAME}.tmp`])
 /** Files by which other stores are recognized, with the names of their programs. */
 const OTHER_PROGRAMS = { CURRENT: 'LevelDB', 'data.mdb': 'LMDB', 'meta.properties': 'a Kafka broker' }
 
@@ -86,7 +84,7 @@ export async function openStoreIn<K, V>(
     for (const close of ends.splice(0).reverse()) await close()
   }
   try {
-    const found = await findStore(place)
+    const found = await findStore(place, options.engine)
     if (found && options.errorIfExists)
       throw new StoreError('EXISTS', `the store ${place.folder} exists already`)
     if (!found && (readOnly || options.createIfMissing === false))
@@ -113,7 +111,10 @@ export async function openStoreIn<K, V>(
     })
     ends.push(() => state.lock!.stop())
     // The engine also writes by itself, in the background and when it is closed.
-    const guarded = new GuardedDisk(disk, () => state.requireUnrefused())
+    const guarded = new GuardedDisk(disk, {
+      settle: () => state.lock!.settle(),
+      require: () => state.requireUnrefused(),
+    })
     const engine = await openEngine(kind, { ...place, disk: guarded }, options, false)
     return new Store({ ...encodings, engine, state, isDurable, end })
   } catch (error) {
@@ -152,16 +153,18 @@ export async function openStoreInMemory<K, V>(
 
 /**
  * Returns the engine of the store in a folder, or undefined if there is none. Refuses files of other
- * programs.
+ * programs, and a store that has lost the file by which it is recognized.
  */
-async function findStore({ disk, folder }: Place): Promise<EngineName | undefined> {
+async function findStore(
+  { disk, folder }: Place,
+  wanted: EngineName | undefined,
+): Promise<EngineName | undefined> {
   const kind = await findEngine(disk, folder)
   if (kind) return kind
-  const others = (await namesIn(disk, folder)).filter(name => !HARMLESS.has(name))
-  // Without its manifest, an LSM tree is damaged. Opening it reports this.
-  const log = others.includes('wal') ? await namesIn(disk, `${folder}/wal`) : []
-  if ([...others, ...log].some(name => LSM_FILE.test(name))) return 'lsm'
+  const others = (await namesIn(disk, folder)).filter(name => !HARMLESS.has(name) && !isClutter(name))
   if (others.length === 0) return undefined
+  const remains = await findRemains(disk, folder, wanted)
+  if (remains) throw remains
   const [, program = 'another program'] =
     Object.entries(OTHER_PROGRAMS).find(([name]) => others.includes(name)) ?? []
   const examples = others.slice(0, 3).join(', ')
@@ -180,7 +183,7 @@ function namesIn(disk: Disk, folder: string): Promise<string[]> {
 }
 
 async function chooseEngine(place: Place, wanted: EngineName | undefined): Promise<EngineName> {
-  const found = await findStore(place)
+  const found = await findStore(place, wanted)
   if (found && wanted && found !== wanted)
     throw new StoreError('OTHER_FILES', `${place.folder} has a store with the engine ${found}, not ${wanted}`)
   return found ?? wanted ?? 'lsm'

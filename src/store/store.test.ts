@@ -3,6 +3,7 @@ import { contentsOf } from '../../test/support/folder-contents.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { LockedError, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
+import { checkEngine } from '../storage/directory/engine-check.ts'
 import { bytes, text } from './encodings.ts'
 import { openStoreIn, openStoreInMemory, type StoreOptions } from './open.ts'
 import type { Store } from './store.ts'
@@ -291,6 +292,68 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
     const before = await contentsOf(disk, FOLDER)
     await store.close()
     expect(await contentsOf(disk, FOLDER)).toEqual(before)
+  })
+
+  test('is not changed by a write that was under way when the process was paused and lost its lock', async () => {
+    const disk = newDisk()
+    const clock = new ManualClock()
+    const lock = disk.lock.bind(disk)
+    const renew = () => Promise.reject(new LockedError(FOLDER, 'another process'))
+    disk.lock = async (...given) => ({ ...(await lock(...given)), renew })
+    const store = await openStoreIn({ disk, clock, folder: FOLDER }, texts, { engine, durable: false })
+    await store.put('a', '1')
+    const before = await contentsOf(disk, FOLDER)
+    const written = codeOf(store.put('a', '2'))
+    clock.freeze(2_000)
+    expect(await written).not.toBe('none')
+    await store.close()
+    expect(await contentsOf(disk, FOLDER)).toEqual(before)
+  })
+
+  test.each(['.gitkeep', '.DS_Store', '._notes', 'Thumbs.db'])('is created beside %s', async name => {
+    const disk = new MemoryDisk({ folders: [FOLDER] })
+    await replaceFile(disk, `${FOLDER}/${name}`, Buffer.alloc(0))
+    await (await open(disk, { engine })).close()
+    expect(await disk.list(FOLDER)).toContain(name)
+  })
+
+  test.each(['folder', 'segments'])('is refused after a crash without the %s of its log', async lost => {
+    const disk = newDisk()
+    await fill(disk, { engine })
+    await (await open(disk)).put('a', '1')
+    const crashed = disk.crash()
+    await crashed.removeDirectory(`${FOLDER}/wal`)
+    if (lost === 'segments') await crashed.makeDirectory(`${FOLDER}/wal`)
+    const before = await contentsOf(crashed, FOLDER)
+    const refusal = { code: 'DAMAGED', message: expect.stringContaining(`or remove ${FOLDER}/wal-needed`) }
+    for (const readOnly of [true, false])
+      await expect(open(crashed, { readOnly })).rejects.toMatchObject(refusal)
+    expect(await Array.fromAsync(checkEngine(crashed, FOLDER))).toMatchObject([{ file: `${FOLDER}/wal` }])
+    expect(await contentsOf(crashed, FOLDER)).toEqual(before)
+    await crashed.remove(`${FOLDER}/wal-needed`)
+    await using store = await open(crashed)
+    expect([await store.has('1000'), await store.has('a')]).toEqual([true, false])
+  })
+
+  test('opens without its log if it was closed', async () => {
+    const disk = newDisk()
+    const keys = await fill(disk, { engine })
+    await disk.removeDirectory(`${FOLDER}/wal`)
+    await using store = await open(disk)
+    expect(await Array.fromAsync(store.keys())).toEqual(keys)
+  })
+
+  test('is refused without the main file of its engine, which the error names', async () => {
+    const disk = newDisk()
+    await fill(disk, { engine })
+    const name = engine === 'lsm' ? 'manifest' : 'tree.btree'
+    await disk.remove(`${FOLDER}/${name}`)
+    await expect(open(disk)).rejects.toMatchObject({
+      code: 'DAMAGED',
+      message: expect.stringContaining(name),
+    })
+    await expect(open(disk, { engine })).rejects.toThrow(`${FOLDER}/${name} is damaged`)
+    expect(await Array.fromAsync(checkEngine(disk, FOLDER))).toHaveLength(1)
   })
 
   test('keeps the files of others, and everything if it is refused', async () => {

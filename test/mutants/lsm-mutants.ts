@@ -78,8 +78,8 @@ export const lsmMutants: readonly Mutant[] = [
   {
     breaks: 'sequences begin again after all batches were flushed',
     file: flush,
-    text: 'const { tombstones, walEnd: walStart, lastSequence } = memtable',
-    instead: 'const { tombstones, walEnd: walStart } = memtable\n  const lastSequence = 0',
+    text: 'const { walEnd: walStart, lastSequence } = memtable',
+    instead: 'const { walEnd: walStart } = memtable\n  const lastSequence = 0',
   },
   {
     breaks: 'a newer table moves below an older one that it overlaps',
@@ -91,6 +91,12 @@ export const lsmMutants: readonly Mutant[] = [
     breaks: 'files are removed while a scan reads them',
     file: engine,
     text: 'version.retain()',
+  },
+  {
+    breaks: 'scans skip a key that was put into a range that they remember as empty',
+    file: 'src/storage/lsm/memtable.ts',
+    text: 'empty.notePut(bytes, entry.keyStart, entry.keyEnd)',
+    instead: '{}',
   },
   {
     breaks: 'the checksum of a block is not compared',

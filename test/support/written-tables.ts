@@ -35,7 +35,11 @@ export async function writeTables(
 ): Promise<WrittenTables> {
   const disk = new MemoryDisk({ folders: [FOLDER] })
   const memtable = new Memtable(0)
-  memtable.apply(new Arena(1 << 20).encode(batch), 0)
+  const arena = new Arena(1 << 20)
+  const moments = batch.flatMap((operation, before) => {
+    const sequence = memtable.apply(arena.encode([operation]), before)
+    return snapshots.includes(sequence) ? [{ sequence, ranges: memtable.ranges }] : []
+  })
   const tableOptions: TableOptions = {
     blockBytes: 300,
     filterBitsPerKey: 10,
@@ -44,7 +48,8 @@ export async function writeTables(
   }
   const tables = await mergeRuns(
     [new SkipListCursor(memtable.entries)],
-    { tombstones: memtable.tombstones, snapshots, isBottom },
+    memtable.fragmentsFor(moments),
+    { snapshots, isBottom },
     {
       context: contextOn(disk),
       sizes: { tableOptions, tableBytes, largeValueBytes: NO_LIMIT, valueFileBytes: NO_LIMIT },
@@ -80,7 +85,7 @@ export async function tableLines({ disk, tables }: WrittenTables): Promise<strin
     const cursor = new TableCursor(table, { keeps: true })
     await cursor.seek(undefined)
     lines.push(...(await entryLines(cursor)))
-    for (const { from, to, sequences } of table.tombstones.fragments)
+    for (const { from, to, sequences } of table.tombstones.fragments())
       lines.push(`${from} to ${to}: ${sequences}`)
   }
   return lines

@@ -1,20 +1,31 @@
 /** Implements `Disk` with the files of the operating system, through `node:fs`. */
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import type { DirectoryLock, Disk, DiskSpace, DiskTask, File, LockOptions, OpenOptions } from '../disk.ts'
+import type {
+  DirectoryLock,
+  Disk,
+  DiskSpace,
+  DiskTask,
+  File,
+  Guard,
+  LockOptions,
+  OpenOptions,
+} from '../disk.ts'
+import { GuardedDisk } from '../guarded-disk.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { lockFolder } from './folder-lock.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeFile } from './node-file.ts'
 import { TaskThread, ThreadLostError } from './task-thread.ts'
 
-const { O_CREAT, O_DSYNC, O_RDONLY, O_RDWR, O_TRUNC } = fs.constants
+const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC } = fs.constants
 
 const FLAGS: Record<OpenOptions['mode'], number> = {
   read: O_RDONLY,
   write: O_RDWR,
   create: O_RDWR | O_CREAT,
   replace: O_RDWR | O_CREAT | O_TRUNC,
+  exclusive: O_RDWR | O_CREAT | O_EXCL,
 }
 
 /**
@@ -133,12 +144,17 @@ export class NodeDisk implements Disk {
     task: DiskTask<Input, Output>,
     input: Input,
     signal: AbortSignal,
+    guard?: Guard,
   ): Promise<Output> {
     try {
-      return await this.#thread.run(task, input, signal)
+      return await this.#thread.run(task, input, signal, guard)
     } catch (error) {
       if (!(error instanceof ThreadLostError)) throw error
-      return task.run({ disk: this, clock: new NodeClock() }, input, signal)
+      return task.run(
+        { disk: guard ? new GuardedDisk(this, guard) : this, clock: new NodeClock() },
+        input,
+        signal,
+      )
     }
   }
 }

@@ -1,9 +1,13 @@
 /**
  * Runs tasks in the worker thread of a disk. `task-thread.ts` sends the tasks from the main thread. Several
  * tasks can run at the same time.
+ *
+ * Only the main thread knows whether the folder is still locked. So a task asks it before it creates, renames
+ * or removes a file. Writes to open files do not ask, because a task writes only to its own new files.
  */
 import { parentPort, workerData } from 'node:worker_threads'
-import type { DiskTask } from '../disk.ts'
+import type { DiskTask, Guard } from '../disk.ts'
+import { GuardedDisk } from '../guarded-disk.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withOwnBuffers } from './own-buffers.ts'
@@ -11,21 +15,22 @@ import type { TaskAnswer, TaskRequest, ThreadStart } from './task-thread.ts'
 
 export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
   const { syncs } = workerData as ThreadStart
-  const world = {
-    disk: new NodeDisk({ syncs: new SharedCount(syncs), isBlocking: true }),
-    clock: new NodeClock(),
-  }
-  const underWay = new Map<number, AbortController>()
+  const nodeDisk = new NodeDisk({ syncs: new SharedCount(syncs), isBlocking: true })
+  const clock = new NodeClock()
+  const underWay = new Map<number, { aborted: AbortController; guard: RemoteGuard }>()
   const answer = (message: TaskAnswer) => parentPort!.postMessage(message)
   parentPort!.on('message', async (request: TaskRequest) => {
     const { id } = request
-    if ('isAborted' in request) return underWay.get(id)?.abort()
+    if ('isAborted' in request) return underWay.get(id)?.aborted.abort()
+    if ('refusal' in request) return underWay.get(id)?.guard.noteAnswer(request.refusal)
     const aborted = new AbortController()
-    underWay.set(id, aborted)
+    const guard = new RemoteGuard(() => answer({ id, asksGuard: true }))
+    underWay.set(id, { aborted, guard })
     try {
       const task = tasks.find(({ name }) => name === request.name)!
       const input = withOwnBuffers(request.input) as never
-      answer({ id, output: withOwnBuffers(await task.run(world, input, aborted.signal)) })
+      const disk = new GuardedDisk(nodeDisk, guard, { areWritesGuarded: false })
+      answer({ id, output: withOwnBuffers(await task.run({ disk, clock }, input, aborted.signal)) })
     } catch (error) {
       const { name, message, code, path } = error as NodeJS.ErrnoException
       answer({ id, error: { name, message, ...(code && { code }), ...(path && { path }) } })
@@ -33,6 +38,31 @@ export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
       underWay.delete(id)
     }
   })
+}
+
+/** Asks the guard of a task, which is in the main thread. */
+class RemoteGuard implements Guard {
+  readonly #ask: () => void
+  readonly #waiting: (() => void)[] = []
+  #refusal: string | undefined
+
+  constructor(ask: () => void) {
+    this.#ask = ask
+  }
+
+  settle(): Promise<void> {
+    this.#ask()
+    return new Promise(resolve => this.#waiting.push(resolve))
+  }
+
+  require(): void {
+    if (this.#refusal !== undefined) throw new Error(this.#refusal)
+  }
+
+  noteAnswer(refusal: string | undefined): void {
+    this.#refusal ??= refusal
+    this.#waiting.shift()!()
+  }
 }
 
 /** A counter that one thread changes and others read. */

@@ -1,8 +1,12 @@
 /** @module-tag system */
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'
 import type { DiskTask } from '../disk.ts'
+import { GuardedDisk } from '../guarded-disk.ts'
 import { NodeDisk } from './node-disk.ts'
 import { TaskThread } from './task-thread.ts'
 
@@ -100,3 +104,34 @@ test.each([
   expect(await Promise.all(both)).toEqual(['done on the event loop', 'done on the event loop'])
   expect(await disk.offload(taskNamed('any'), undefined, never)).toBe('done on the event loop')
 })
+
+test.each(['in a thread', 'on the event loop'])(
+  'a task %s neither creates nor removes a file once the lock is lost',
+  async place => {
+    const folder = await mkdtemp(join(tmpdir(), 'guarded-task-'))
+    const run: DiskTask<string, string[]>['run'] = async ({ disk }, folder) => {
+      await (await disk.open(`${folder}/first`, { mode: 'exclusive' })).close()
+      const changes = [disk.remove(`${folder}/first`), disk.open(`${folder}/second`, { mode: 'exclusive' })]
+      return Promise.all(changes.map(change => change.then(String, error => error.message)))
+    }
+    const thread =
+      place === 'in a thread' ? threadWith(`{ name: 'change', run: ${run} }`) : new TaskThread(program(''))
+    let isLost = false
+    const guard = {
+      // The lock is lost as soon as the task has created a file. Only a check shows this.
+      settle: async () => {
+        isLost = (await readdir(folder)).length > 0
+      },
+      require: () => {
+        if (isLost) throw new Error('its lock is lost')
+      },
+    }
+    const disk = new GuardedDisk(new NodeDisk({ thread }), guard)
+    expect(await disk.offload!({ name: 'change', run }, folder, never)).toEqual([
+      'its lock is lost',
+      'its lock is lost',
+    ])
+    expect(await readdir(folder)).toEqual(['first'])
+    await rm(folder, { recursive: true })
+  },
+)

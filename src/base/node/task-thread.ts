@@ -4,7 +4,7 @@
  * inside the thread is in `task-server.ts`.
  */
 import type { Worker } from 'node:worker_threads'
-import type { DiskTask } from '../disk.ts'
+import type { DiskTask, Guard } from '../disk.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 
 const IDLE_MS = 10_000
@@ -13,22 +13,22 @@ const IDLE_MS = 10_000
  * would only wait longer before it frees unused objects.
  */
 const YOUNG_MIB = 8
-/**
- * The program of the worker thread. If the source runs directly, this is `src/worker.ts`. In a build, it is
- * `worker.js`, one folder above the bundled file that contains this code.
- */
-const PROGRAM = new URL(import.meta.url.endsWith('.ts') ? '../../worker.ts' : '../worker.js', import.meta.url)
 
-/** A message to the worker thread, which starts a task or aborts it. */
-export type TaskRequest = { id: number; name: string; input: unknown } | { id: number; isAborted: true }
+/** A message to the worker thread. It starts a task, aborts it, or answers its question to the guard. */
+export type TaskRequest =
+  | { id: number; name: string; input: unknown }
+  | { id: number; isAborted: true }
+  | { id: number; refusal: string | undefined }
 
 /**
- * A message from the worker thread, with the output or the error of a task. The properties of an error are
- * sent as plain data, because an error object would lose its class and code on the way.
+ * A message from the worker thread, with the output or the error of a task, or with its question whether it
+ * may still change files. The properties of an error are sent as plain data, because an error object would
+ * lose its class and code on the way.
  */
 export type TaskAnswer =
   | { id: number; output: unknown }
   | { id: number; error: { name: string; message: string; code?: string; path?: string } }
+  | { id: number; asksGuard: true }
 
 /**
  * Data that the thread receives at its start. `syncs` is in shared memory, and counts the syncs that are in
@@ -47,12 +47,13 @@ export class ThreadLostError extends Error {
 }
 
 interface Waiting {
+  guard: Guard | undefined
   resolve(output: unknown): void
   reject(error: Error): void
 }
 
 export class TaskThread {
-  readonly #program: URL
+  readonly #program: URL | undefined
   readonly #syncs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   readonly #waiting = new Map<number, Waiting>()
   #worker: Worker | undefined
@@ -60,7 +61,7 @@ export class TaskThread {
   #idle: NodeJS.Timeout | undefined
   #nextId = 0
 
-  constructor(program = PROGRAM) {
+  constructor(program = programFor(import.meta.url)) {
     this.#program = program
   }
 
@@ -73,6 +74,7 @@ export class TaskThread {
     task: DiskTask<Input, Output>,
     input: Input,
     signal: AbortSignal,
+    guard?: Guard,
   ): Promise<Output> {
     clearTimeout(this.#idle)
     const worker = this.#require()
@@ -86,7 +88,7 @@ export class TaskThread {
         // This line throws if the input cannot be sent. In that case, no response will arrive, so the task
         // must not be added to `#waiting`.
         send({ id, name: task.name, input: withOwnBuffers(input) })
-        this.#waiting.set(id, { resolve: output => resolve(output as Output), reject })
+        this.#waiting.set(id, { guard, resolve: output => resolve(output as Output), reject })
         if (signal.aborted) abort()
       })
     } finally {
@@ -97,8 +99,9 @@ export class TaskThread {
 
   #require(): Worker {
     if (this.#isLost) throw new ThreadLostError('it has ended before')
+    if (!this.#program) throw new ThreadLostError('a bundle does not have its program')
     try {
-      this.#worker ??= this.#start()
+      this.#worker ??= this.#start(this.#program)
       return this.#worker
     } catch (error) {
       // Node's permission model can forbid worker threads.
@@ -107,10 +110,10 @@ export class TaskThread {
     }
   }
 
-  #start(): Worker {
+  #start(program: URL): Worker {
     // The module for worker threads is loaded on demand, because most processes never need it.
     const { Worker } = process.getBuiltinModule('node:worker_threads')
-    const worker = new Worker(this.#program, {
+    const worker = new Worker(program, {
       workerData: { syncs: this.#syncs } satisfies ThreadStart,
       // The thread does not get the options of the process. Options such as `--input-type` may be valid only
       // for the main program.
@@ -120,6 +123,12 @@ export class TaskThread {
     })
     worker.on('message', (answer: TaskAnswer) => {
       const waiting = this.#waiting.get(answer.id)!
+      if ('asksGuard' in answer) {
+        void refusalOf(waiting.guard).then(refusal =>
+          worker.postMessage({ id: answer.id, refusal } satisfies TaskRequest),
+        )
+        return
+      }
       this.#waiting.delete(answer.id)
       if ('error' in answer) waiting.reject(Object.assign(new Error(answer.error.message), answer.error))
       else waiting.resolve(withOwnBuffers(answer.output))
@@ -153,5 +162,27 @@ export class TaskThread {
     const lost = new ThreadLostError(failure?.message ?? 'it has ended', { cause: failure })
     for (const { reject } of this.#waiting.values()) reject(lost)
     this.#waiting.clear()
+  }
+}
+
+/**
+ * Returns the program of the worker thread, given the address of the file with this code. If the source runs
+ * directly, it is `src/worker.ts`. In our build, it is `worker.js`, one folder above. Returns undefined if an
+ * application has put this code into a bundle of its own: a `worker.js` near it would be another program, and
+ * a CommonJS bundle does not even know its address.
+ */
+function programFor(url: string | undefined): URL | undefined {
+  if (url?.endsWith('/base/node/task-thread.ts')) return new URL('../../worker.ts', url)
+  return /\/(parts\/base\.js|commonjs\/base\.cjs)$/.test(url ?? '') ? new URL('../worker.js', url) : undefined
+}
+
+/** Returns the reason why nothing may be changed, or undefined if there is none. */
+async function refusalOf(guard: Guard | undefined): Promise<string | undefined> {
+  try {
+    await guard?.settle()
+    guard?.require()
+    return undefined
+  } catch (error) {
+    return (error as Error).message
   }
 }

@@ -7,6 +7,7 @@
  * new directory has no state for the partition, and the broker rebuilds it from the log.
  */
 import { assert } from '../../base/assert.ts'
+import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Partition } from '../../cluster/partition.ts'
@@ -30,6 +31,8 @@ export interface StateEnginesOptions extends Pick<World, 'disk' | 'clock'> {
   logger: Logger
   /** The paths of all available log directories. */
   roots: readonly string[]
+  /** For each log directory, the disk through which its engine is changed. */
+  engineDisks: ReadonlyMap<string, Disk>
 }
 
 /** Manages one engine for each log directory. */
@@ -134,7 +137,8 @@ export class StateEngines {
   }
 
   #engineIn(root: string): StateEngine {
-    const { disk, clock, logger, config } = this.#options
+    const { engineDisks, clock, logger, config } = this.#options
+    const disk = engineDisks.get(root)!
     const folder = `${root}/${engineFolderName(this.#kind)}`
     const memoryBytes = config.value('loggerhead.offsets.memory.bytes')
     return new StateEngine({

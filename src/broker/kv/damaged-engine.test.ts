@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest'
+import { contentsOf } from '../../../test/support/folder-contents.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { LockedError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
 
@@ -38,5 +40,29 @@ test.each(['lsm', 'btree'] as const)(
     // The damage may be where only a write comes across it.
     await vi.waitFor(() => store.put('key 1', 'new'), { timeout: 30_000 })
     await vi.waitFor(async () => expect(await store.get('key 1')).toBe('new'), { timeout: 30_000 })
+  },
+)
+
+test.each(['lsm', 'btree'] as const)(
+  'a broker that has lost its lock leaves its %s engine alone',
+  { tags: 'system' },
+  async kind => {
+    const disk = new MemoryDisk()
+    const lock = disk.lock.bind(disk)
+    const noticed = Promise.withResolvers<void>()
+    let isLost = false
+    const renew = async () => {
+      if (!isLost) return
+      setImmediate(noticed.resolve)
+      throw new LockedError('/data', 'another process')
+    }
+    disk.lock = async (...given) => ({ ...(await lock(...given)), renew })
+    const store = await StoreBroker.start({ 'loggerhead.offsets.engine': kind }, disk)
+    await store.put('key', VALUE)
+    const before = await contentsOf(disk, FOLDER)
+    isLost = true
+    await noticed.promise
+    await store.broker.close()
+    expect(await contentsOf(disk, FOLDER)).toEqual(before)
   },
 )

@@ -45,7 +45,8 @@ const SYNC_MS = 60_000
 
 export interface KeyValueStoreOptions extends MemberOptions {
   topicCreation: TopicCreation
-  disk: Disk
+  /** For each log directory, the disk through which its engine is changed. */
+  engineDisks: ReadonlyMap<string, Disk>
   clock: Clock
   random: Random
   logger: Logger
@@ -314,7 +315,8 @@ export class RunningStore {
 
   /** Opens the engine. If it is damaged, it is removed, and filled again from the log. */
   async #openEngine(partition: Partition): Promise<KeyValueEngine> {
-    const { config, disk, clock } = this.#options
+    const { config, engineDisks, clock } = this.#options
+    const disk = engineDisks.get(partition.log.root)!
     const folder = folderOf(partition)
     const kind = config.value('loggerhead.offsets.engine') as EngineKind
     const memoryBytes = config.value('loggerhead.kv.memory.bytes')
@@ -331,11 +333,11 @@ export class RunningStore {
 
   /** Removes a damaged engine. Throws if the log is damaged, too: then the engine may be all that is left. */
   async #discardEngine(partition: Partition, damage: Error): Promise<void> {
-    const { disk, logger } = this.#options
+    const { engineDisks, logger } = this.#options
     for await (const _ of readCommitted(partition, 0)); // this verifies the checksums
     const text = 'the state of the key-value store is damaged, and is built again from its log'
     logger.warn({ event: 'kv-rebuilt', error: damage.message }, text)
-    await disk.removeDirectory(folderOf(partition))
+    await engineDisks.get(partition.log.root)!.removeDirectory(folderOf(partition))
     this.#damage = undefined
   }
 

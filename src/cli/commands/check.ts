@@ -8,7 +8,7 @@ import { checkDirectory } from '../../storage/directory/check.ts'
 import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
-import { findEngine } from '../../storage/directory/engine-kind.ts'
+import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output.ts'
 import { partitionsText } from '../table.ts'
@@ -36,7 +36,7 @@ async function check(dir: string, ownCommand: string): Promise<void> {
 
 async function* lines(disk: NodeDisk, dir: string, ownCommand: string): AsyncGenerator<string> {
   const counts = { damage: 0, missing: 0, note: 0 }
-  const isEngine = (await findEngine(disk, dir)) !== undefined
+  const isEngine = ((await findEngine(disk, dir)) ?? (await findRemains(disk, dir))) !== undefined
   const findings = isEngine ? checkEngine(disk, dir) : checkDirectory(disk, dir)
   let hasDamagedLog = false
   for await (const { kind, file, position, reason } of findings) {

@@ -29,7 +29,7 @@ import { CorruptionError, type Disk, parentOf, replaceFile } from '../../base/di
 import type { KeyValueEngine } from '../engine.ts'
 import { ReadAround } from '../read-around.ts'
 import { type BatchLog, NoLog } from '../wal/batch-log.ts'
-import { openWal } from '../wal/wal.ts'
+import { openEngineLog } from '../wal/engine-log.ts'
 import { BatchApplier } from './batch-applier.ts'
 import { BtreeEngine } from './btree-engine.ts'
 import { writeMeta } from './checkpoint.ts'
@@ -95,7 +95,10 @@ async function openTree(options: BtreeOptions) {
   const path = `${folder}/${TREE_FILE}`
   await disk.makeDirectory(folder)
   await disk.syncDirectory(parentOf(folder))
-  if (!(await disk.exists(path))) await replaceFile(disk, path, emptyTree(pageBytes))
+  if (!(await disk.exists(path))) {
+    if (await disk.exists(`${folder}/wal`)) throw new CorruptionError(path, 0, 'it is missing')
+    await replaceFile(disk, path, emptyTree(pageBytes))
+  }
   const handle = await disk.open(path, { mode: 'write' })
   try {
     const head = Buffer.alloc(PAGE_BYTES_MAX + PAGE_BYTES_MIN)
@@ -126,11 +129,10 @@ async function repairMeta(file: PageFile, meta: MetaPage, bytes: Buffer): Promis
 async function openLog(options: BtreeOptions, start: number, batches: BatchApplier[]): Promise<BatchLog> {
   const { disk, clock, folder, segmentBytes, isLogged = true } = options
   if (!isLogged) return new NoLog(start)
-  const { wal } = await openWal(
-    { disk, clock, folder: `${folder}/wal`, start, ...(segmentBytes !== undefined && { segmentBytes }) },
+  return openEngineLog(
+    { disk, clock, folder, start, ...(segmentBytes !== undefined && { segmentBytes }) },
     (sequence, bytes) => batches.push(new BatchApplier(sequence, Buffer.from(bytes))),
   )
-  return wal
 }
 
 async function readFreePages(file: PageFile, meta: MetaPage): Promise<PageSet> {

@@ -9,15 +9,15 @@ import { TREE_FILE } from '../btree/page-file.ts'
 import { type Finding, findingOf } from '../finding.ts'
 import { checkLsm } from '../lsm/check.ts'
 import { MANIFEST_NAME, readManifest } from '../lsm/manifest.ts'
+import { requireEngineLog } from '../wal/engine-log.ts'
 import { inspectWal } from '../wal/recovery.ts'
-import { findEngine } from './engine-kind.ts'
+import { findEngine, findRemains } from './engine-kind.ts'
 
 export async function* checkEngine(disk: Disk, folder: string): AsyncGenerator<Finding> {
   const kind = await findEngine(disk, folder)
   if (!kind) {
-    const [table] = (await disk.list(folder)).filter(name => name.endsWith('.table'))
-    const reason = 'the manifest of its folder is missing'
-    if (table) yield { kind: 'damage', file: `${folder}/${table}`, position: 0, reason }
+    const remains = await findRemains(disk, folder)
+    if (remains) yield findingOf(remains)
     return
   }
   let isIntact = true
@@ -28,12 +28,14 @@ export async function* checkEngine(disk: Disk, folder: string): AsyncGenerator<F
   }
   // The engine's other files say where the write-ahead log begins. If they are damaged, the write-ahead log
   // cannot be checked.
-  if (isIntact && (await disk.exists(`${folder}/wal`))) yield* checkLog(disk, folder, kind)
+  if (isIntact) yield* checkLog(disk, folder, kind)
 }
 
 async function* checkLog(disk: Disk, folder: string, kind: 'lsm' | 'btree'): AsyncGenerator<Finding> {
   const start = kind === 'btree' ? await treeSequence(disk, folder) : await tableSequence(disk, folder)
   try {
+    await requireEngineLog(disk, folder)
+    if (!(await disk.exists(`${folder}/wal`))) return
     const torn = await inspectWal(disk, `${folder}/wal`, start)
     if (torn)
       yield {

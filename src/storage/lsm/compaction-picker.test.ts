@@ -41,9 +41,10 @@ function open(): (command: string) => string[] {
             end: Buffer.from(end!),
             entries: 100,
             deletes: Number(deletes ?? 0),
-            deletedRanges: deletedFrom
-              ? [{ from: Buffer.from(deletedFrom), to: Buffer.from(deletedTo!) }]
-              : [],
+            tombstones: {
+              isEmpty: !deletedFrom,
+              contains: (from: Buffer, to: Buffer) => deletedFrom! <= `${from}` && `${to}` <= deletedTo!,
+            },
             pointedBytes: new Map(files?.split(',').map(file => [Number(file), 10])),
           }
         })

@@ -31,7 +31,8 @@ export interface LevelTable {
   entries: number
   /** Number of entries that delete a key. */
   deletes: number
-  deletedRanges: readonly { from: Buffer; to: Buffer }[]
+  /** The deleted ranges. `contains` returns true if one of them has all keys from `from` to `to`. */
+  tombstones: { isEmpty: boolean; contains(from: Buffer, to: Buffer): boolean }
 }
 
 export interface LevelLimits {
@@ -142,10 +143,8 @@ function isMostlyDeletes({ entries, deletes }: LevelTable): boolean {
   return deletes > 0 && deletes >= entries / 2
 }
 
-function deletesWhole({ deletedRanges }: LevelTable, deeper: readonly LevelTable[]): boolean {
-  return deletedRanges.some(({ from, to }) =>
-    deeper.some(table => Buffer.compare(from, table.from) <= 0 && Buffer.compare(table.end, to) <= 0),
-  )
+function deletesWhole({ tombstones }: LevelTable, deeper: readonly LevelTable[]): boolean {
+  return !tombstones.isEmpty && deeper.some(({ from, end }) => tombstones.contains(from, end))
 }
 
 function compactionOf<T extends LevelTable>(

@@ -90,7 +90,7 @@ export class Compactor {
 
 function pickedTable(table: Table): PickedTable {
   const { description, pointedBytes, entries, deletes, tombstones } = table
-  return { ...description, table, pointedBytes, entries, deletes, deletedRanges: tombstones.fragments }
+  return { ...description, table, pointedBytes, entries, deletes, tombstones }
 }
 
 function lastEnd(tables: readonly LevelTable[]): Buffer {

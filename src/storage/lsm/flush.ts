@@ -10,12 +10,10 @@ import type { Clock } from '../../base/clock.ts'
 import type { Levels } from './levels.ts'
 import type { LsmContext } from './lsm-context.ts'
 import type { Memtable } from './memtable.ts'
-import { NewTable, type TableSizes, takeFileNumber } from './new-table.ts'
+import { mergeRuns } from './merge.ts'
+import type { TableSizes } from './new-table.ts'
 import { SkipListCursor } from './skip-list.ts'
 import type { Snapshots } from './snapshots.ts'
-import type { TableDescription } from './table/table-builder.ts'
-import { TimeSlices } from './time-slices.ts'
-import { VisibleEntries } from './visible-entries.ts'
 
 /** Dependencies of flushes and compactions. */
 export interface TableWork {
@@ -33,26 +31,16 @@ export interface TableWork {
  * memtable can be flushed again.
  */
 export async function flush(memtable: Memtable, work: TableWork): Promise<void> {
-  const { clock, context, levels, snapshots, sizes, signal } = work
-  const { tombstones, walEnd: walStart, lastSequence } = memtable
-  const visible = new VisibleEntries({ tombstones, snapshots: snapshots.sequences(), isBottom: false })
-  const slices = new TimeSlices(clock, signal)
-  const entry = new SkipListCursor(memtable.entries)
-
-  const table = await NewTable.begin(context, sizes, takeFileNumber(levels.numbers))
-  let finished: TableDescription | undefined
-  try {
-    for (entry.seek(undefined); entry.isValid; entry.next()) {
-      const written = visible.include(entry) ? table.add(entry) : undefined
-      if (written) await written
-      const pause = slices.next()
-      if (pause) await pause
-    }
-    finished = await table.finish(visible.tombstones)
-    await context.disk.syncDirectory(context.folder)
-  } catch (error) {
-    await table.abandon()
-    throw error
-  }
-  await levels.replace([], finished ? [finished] : [], 0, { walStart, lastSequence })
+  const { levels, snapshots } = work
+  const { walEnd: walStart, lastSequence } = memtable
+  // A memtable becomes one table, because the number of tables in level 0 decides when to compact.
+  const { POSITIVE_INFINITY: unlimited } = Number
+  const sizes = { ...work.sizes, tableBytes: unlimited, valueFileBytes: unlimited }
+  const tables = await mergeRuns(
+    [new SkipListCursor(memtable.entries)],
+    memtable.fragmentsFor(snapshots.moments()),
+    { snapshots: snapshots.sequences(), isBottom: false },
+    { ...work, sizes, numbers: levels.numbers, emptied: new Set() },
+  )
+  await levels.replace([], tables, 0, { walStart, lastSequence })
 }

@@ -22,16 +22,19 @@ import {
 import type { BatchLog } from '../wal/batch-log.ts'
 import { WalFailedError } from '../wal/wal.ts'
 import type { Arena } from './arena.ts'
+import { EmptyRanges } from './empty-ranges.ts'
 import type { Levels } from './levels.ts'
 import type { LsmContext } from './lsm-context.ts'
 import { type LsmSettings, levelLimitsOf, tableSizesOf } from './lsm-options.ts'
-import { LsmScan } from './lsm-scan.ts'
+import { LsmScan, type ScanSource } from './lsm-scan.ts'
 import { Maintenance } from './maintenance.ts'
 import type { Memtable } from './memtable.ts'
 import { Memtables } from './memtables.ts'
 import { SkipListCursor } from './skip-list.ts'
-import { Snapshots } from './snapshots.ts'
+import { type Moment, Snapshots } from './snapshots.ts'
 import { hashKey } from './table/bloom-filter.ts'
+import type { Span } from './table/range-tombstones.ts'
+import type { Run, Version } from './version.ts'
 import { WriteGate } from './write-gate.ts'
 
 /** The state of the tree after the log was replayed at startup. */
@@ -52,6 +55,7 @@ export class LsmEngine implements KeyValueEngine {
   readonly #arena: Arena
   readonly #memtables: Memtables
   readonly #snapshots = new Snapshots()
+  readonly #empty = new EmptyRanges()
   readonly #maintenance: Maintenance
   readonly #gate: WriteGate
   /** Sequence number of the newest operation that readers can see. */
@@ -88,13 +92,14 @@ export class LsmEngine implements KeyValueEngine {
 
   get(key: Buffer): Buffer | undefined | Promise<Buffer | undefined> {
     this.#requireOpen()
-    return this.#find(key, this.#sequence)
+    return this.#find(key, undefined)
   }
 
   async write(batch: readonly Operation[], options?: { durable?: boolean }): Promise<void> {
     this.#requireWritable()
     requireSizes(batch)
     assert(this.#log.isKept || !options?.durable, 'without a log, sync makes durable')
+    const operations = batch.length
     let bytes = 0
     for (const operation of batch) bytes += operationBytes(operation)
     const flushesSoon = this.#freesTables(batch)
@@ -107,7 +112,7 @@ export class LsmEngine implements KeyValueEngine {
       const appended = this.#log.append([lease.buffer.subarray(start, end)], options)
       const walSequence = await appended.catch(asEngineFailure)
       const { active } = this.#memtables
-      this.#sequence = active.apply(encoded, this.#sequence)
+      this.#sequence = active.apply(encoded, this.#sequence, this.#empty.isEmpty ? undefined : this.#empty)
       active.walEnd = walSequence + 1
     }
     try {
@@ -117,6 +122,8 @@ export class LsmEngine implements KeyValueEngine {
     }
     this.#writtenBytes += bytes
     if (flushesSoon || this.#memtables.active.bytes >= this.#settings.memtableBytes) this.#rotate()
+    const pause = this.#gate.leave(operations)
+    if (pause) await pause
   }
 
   async sync(): Promise<void> {
@@ -127,22 +134,17 @@ export class LsmEngine implements KeyValueEngine {
 
   scan(range: KeyRange, options?: ScanOptions): Scan {
     this.#requireOpen()
-    return this.#scan(range, options, this.#sequence)
+    return this.#scan(range, options, this.#now())
   }
 
   snapshot(): Snapshot {
     this.#requireOpen()
-    const sequence = this.#sequence
-    let isReleased = false
-    this.#snapshots.open(sequence)
+    const moment = this.#now()
+    this.#snapshots.open(moment)
     return {
-      get: key => this.#find(key, sequence),
-      scan: (range, options) => this.#scan(range, options, sequence),
-      release: () => {
-        assert(!isReleased, 'a snapshot is released once')
-        isReleased = true
-        this.#snapshots.close(sequence)
-      },
+      get: key => this.#find(key, moment),
+      scan: (range, options) => this.#scan(range, options, moment),
+      release: () => assert(this.#snapshots.close(moment), 'a snapshot is released once'),
     }
   }
 
@@ -194,40 +196,38 @@ export class LsmEngine implements KeyValueEngine {
     if (this.#maintenance.failure) throw this.#maintenance.failure
   }
 
-  /**
-   * Returns the value that a key had when `sequence` was the newest sequence number. Searches memtables and
-   * tables from newest to oldest, and stops at the first match. This is the hot path of every `get`.
-   */
-  #find(key: Buffer, sequence: number): Buffer | undefined | Promise<Buffer | undefined> {
-    this.#reads++
-    const hash = hashKey(key)
-    const memtables = this.#memtables.all
-    for (let i = 0; i < memtables.length; i++) {
-      const memtable = memtables[i]!
-      const { tombstones } = memtable
-      const cover = tombstones.isEmpty ? 0 : tombstones.cover(key, sequence)
-      if (memtable.find(key, hash, sequence))
-        return memtable.foundSequence < cover ? undefined : memtable.foundValue()
-      if (cover > 0) return undefined
-    }
-    return this.#levels.version.find(key, hash, sequence)
+  #now(): Moment {
+    return { sequence: this.#sequence, ranges: this.#memtables.active.ranges }
   }
 
-  #scan(range: KeyRange, options: ScanOptions | undefined, sequence: number): Scan {
+  #find(key: Buffer, moment: Moment | undefined): Buffer | undefined | Promise<Buffer | undefined> {
+    this.#reads++
+    return findIn(this.#memtables.all, this.#levels.version, key, moment?.sequence ?? this.#sequence, moment)
+  }
+
+  #scan(range: KeyRange, options: ScanOptions | undefined, moment: Moment): Scan {
     const { version } = this.#levels
+    const { sequence } = moment
     const memtables = this.#memtables.all
-    const { cursors, tombstones } = version.runs(range)
+    const runs: Run[] = []
     version.retain()
     for (const memtable of memtables) {
       memtable.retain()
-      cursors.push(new SkipListCursor(memtable.entries))
-      if (!memtable.tombstones.isEmpty) tombstones.push(memtable.tombstones)
+      const ranges = memtable.rangesAt(moment)
+      runs.push({
+        cursor: new SkipListCursor(memtable.entries),
+        deleted: ranges.isEmpty ? undefined : ranges,
+      })
     }
-    const source = {
-      cursors,
-      tombstones,
-      values: this.#context.values,
+    runs.push(...version.runs(range))
+    const source: ScanSource = {
+      runs,
       sequence,
+      clock: this.#settings.clock,
+      values: this.#context.values,
+      empty: this.#empty,
+      find: key => findIn(memtables, version, key, sequence, moment),
+      mayHaveNewerPut: span => this.#mayHavePutAfter(sequence, span),
       release: () => {
         for (const memtable of memtables) this.#memtables.release(memtable)
         void version.release()
@@ -237,6 +237,12 @@ export class LsmEngine implements KeyValueEngine {
       },
     }
     return new LsmScan(source, range, options)
+  }
+
+  /** Returns false if it is certain that no key in a span was put after a sequence number. */
+  #mayHavePutAfter(sequence: number, span: Span): boolean {
+    if (this.#levels.lastSequence > sequence) return true
+    return this.#memtables.all.some(memtable => memtable.hasPutAfter(sequence, span))
   }
 
   /**
@@ -253,6 +259,7 @@ export class LsmEngine implements KeyValueEngine {
   /** Replaces the active memtable with an empty one, and starts to flush the full one. */
   #rotate(): void {
     this.#memtables.rotate()
+    this.#empty.sweep()
     this.#maintenance.start()
   }
 
@@ -264,6 +271,29 @@ export class LsmEngine implements KeyValueEngine {
     const { lastSequence } = newestFull
     while (this.#levels.lastSequence < lastSequence) await this.#maintenance.nextProgress()
   }
+}
+
+/**
+ * Returns the value that a key had when `sequence` was the newest sequence number. If that is in the past,
+ * `moment` must be given. Searches memtables and tables from newest to oldest, and stops at the first match.
+ * This is the hot path of every `get`.
+ */
+function findIn(
+  memtables: readonly Memtable[],
+  version: Version,
+  key: Buffer,
+  sequence: number,
+  moment?: Moment,
+): Buffer | undefined | Promise<Buffer | undefined> {
+  const hash = hashKey(key)
+  for (let i = 0; i < memtables.length; i++) {
+    const memtable = memtables[i]!
+    const cover = (moment ? memtable.rangesAt(moment) : memtable.ranges).cover(key)
+    if (memtable.find(key, hash, sequence))
+      return memtable.foundSequence < cover ? undefined : memtable.foundValue()
+    if (cover > 0) return undefined
+  }
+  return version.find(key, hash, sequence)
 }
 
 function asEngineFailure(error: unknown): never {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { CorruptionError, readWhole } from '../../base/disk.ts'
+import { CorruptionError, readWhole, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { put, texts } from '../engine/engine.contract.ts'
@@ -10,6 +10,8 @@ import { openLsm } from './lsm.ts'
 import type { LsmOptions } from './lsm-options.ts'
 import { describeManifest, readManifest } from './manifest.ts'
 import { describeTable } from './table/describe-table.ts'
+import { tableName } from './table/table-format.ts'
+import { valueFileName } from './values/value-format.ts'
 
 const FOLDER = '/engine'
 const KEYS = 3_000
@@ -337,4 +339,25 @@ test('dump prints a manifest and a table', async () => {
   expect(blocks[0]).toMatch(
     /^block at 0: \d+ bytes, \d+ entries, keys 6b65792d[0-9a-f]+ to 6b65792d[0-9a-f]+$/,
   )
+})
+
+test('a tree neither empties nor removes a file that another process has created under its next number', async () => {
+  const disk = emptyDisk()
+  const engine = await open(disk, { largeValueBytes: 5 })
+  const foreign = [`${FOLDER}/${tableName(1)}`, `${FOLDER}/${valueFileName(2)}`]
+  for (const path of foreign) await replaceFile(disk, path, Buffer.from('foreign'))
+  await engine.write([put(keyOf(1), Buffer.from('a large value'))])
+  await engine.close()
+  for (const path of foreign) expect(String(await readWhole(disk, path))).toBe('foreign')
+})
+
+test('the number of a leftover is never used again, because its writer may still remove it', async () => {
+  const disk = emptyDisk()
+  await (await open(disk)).close()
+  await replaceFile(disk, `${FOLDER}/${tableName(1)}`, Buffer.from('unfinished'))
+  await (await open(disk)).close()
+  const engine = await open(disk)
+  await engine.write([put(keyOf(1), Buffer.from('value'))])
+  await engine.close()
+  expect((await disk.list(FOLDER)).filter(name => name.endsWith('.table'))).toEqual([tableName(2)])
 })

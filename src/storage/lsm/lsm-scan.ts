@@ -8,24 +8,45 @@
  *
  * Large values are in separate files. A scan returns its entries in chunks. For each chunk, it first collects
  * all entries, and then reads their large values together.
+ *
+ * Between two keys that it returns, a scan may have to pass any number of hidden entries. After every few of
+ * them, it tries to seek instead (`#skip`): over a range that is known to be empty, over the other versions
+ * of a key, or over a deleted range. If it must step on for long, it pauses so that others are served, and
+ * tells `empty-ranges.ts` what it has found.
  */
+import { isPromise } from '../../base/built-ins.ts'
+import type { Clock } from '../../base/clock.ts'
 import { ChunkedScan, FETCH_BYTES } from '../engine/chunked-scan.ts'
 import { type Entry, type KeyRange, NO_VALUE, type ScanOptions } from '../engine.ts'
+import type { EmptyRanges } from './empty-ranges.ts'
 import { MergingCursor } from './merging-cursor.ts'
-import { type Cursor, DELETE, PUT_ELSEWHERE } from './table/cursor.ts'
-import { compareRanges, isSameKey } from './table/key-order.ts'
-import type { RangeTombstones } from './table/range-tombstones.ts'
+import { type Cursor, copyInto, DELETE, type Pending, PUT_ELSEWHERE } from './table/cursor.ts'
+import { compareKeys, compareRanges, isSameKey, successorOf } from './table/key-order.ts'
+import type { DeletedRanges, Span } from './table/range-tombstones.ts'
 import { decodePointer } from './table/value-pointer.ts'
 import { fetchValues } from './values/value-fetch.ts'
 import type { ValueFiles } from './values/value-file.ts'
+import type { Run } from './version.ts'
+
+/** Number of steps without a result after which a scan tries to seek. A seek costs about as much. */
+const STEPS_PER_SKIP = 8
+/** Number of such attempts after which a scan pauses. They take a millisecond or two. */
+const SKIPS_PER_TURN = 256
+/** Number of steps without a result from which on it pays to remember the range as empty. */
+const EMPTY_STEPS_MIN = 64
 
 export interface ScanSource {
+  clock: Clock
   values: ValueFiles
-  cursors: readonly Cursor[]
-  /** Deleted ranges of all memtables and tables in the scan. */
-  tombstones: readonly RangeTombstones[]
+  /** Newest first: for each key, the entries of a run are newer than those of all later runs. */
+  runs: readonly Run[]
   /** Sequence number of the newest operation that the scan sees. */
   sequence: number
+  empty: EmptyRanges
+  /** Returns the value that the scan sees for a key. */
+  find: (key: Buffer) => Buffer | undefined | Promise<Buffer | undefined>
+  /** Returns false if it is certain that no key in a span was put after `sequence`. */
+  mayHaveNewerPut: (span: Span) => boolean
   /** Called once, when the scan ends. */
   release: () => void
   /** Adds to the number of returned entries in the engine's statistics. */
@@ -35,6 +56,7 @@ export interface ScanSource {
 export class LsmScan extends ChunkedScan {
   readonly #source: ScanSource
   readonly #merged: MergingCursor
+  readonly #deleted: DeletedRanges[] = []
   readonly #from: Buffer | undefined
   readonly #to: Buffer | undefined
   readonly #isReverse: boolean
@@ -51,6 +73,13 @@ export class LsmScan extends ChunkedScan {
   #withPointers: Entry[] = []
   /** Size of the values of this fetch, with those that are still pointers. */
   #valueBytes = 0
+  /** Number of steps since the last entry was added to the result. */
+  #steps = 0
+  /** Number of attempts to seek since the scan began. */
+  #skips = 0
+  /** Keys of the first and the last attempt to seek since the last entry was added to the result. */
+  #firstSkipped: Buffer | undefined
+  #lastSkipped: Buffer | undefined
 
   constructor(
     source: ScanSource,
@@ -59,7 +88,11 @@ export class LsmScan extends ChunkedScan {
   ) {
     super(limit)
     this.#source = source
-    this.#merged = new MergingCursor(source.cursors, reverse)
+    this.#merged = new MergingCursor(
+      source.runs.map(({ cursor }) => cursor),
+      reverse,
+    )
+    for (const { deleted } of source.runs) if (deleted) this.#deleted.push(deleted)
     this.#from = from && Buffer.from(from)
     this.#to = to && Buffer.from(to)
     this.#isReverse = reverse
@@ -85,11 +118,16 @@ export class LsmScan extends ChunkedScan {
       const { current } = merged
       if (!current || this.#isBeyond(current)) {
         this.#addCandidate(entries)
+        if (this.#steps >= STEPS_PER_SKIP) this.#endSkipping(this.#lastSkipped!)
         break
       }
-      if (this.#isReverse) this.#visitBackwards(current, entries)
-      else this.#visit(current, entries)
-      const pending = merged.advance()
+      let pending: Pending
+      if (++this.#steps % STEPS_PER_SKIP === 0) pending = this.#skipOrPause(current, entries)
+      else {
+        if (this.#isReverse) this.#visitBackwards(current, entries)
+        else this.#visit(current, entries)
+        pending = merged.advance()
+      }
       if (pending) return pending.then(() => this.#fill(entries, max))
     }
     this.#source.count(entries.length)
@@ -103,7 +141,7 @@ export class LsmScan extends ChunkedScan {
     if (current.sequence > this.#source.sequence || !this.#noteKey(current)) return
     if (current.kind === DELETE) return
     const key = current.copyKey()
-    if (this.#source.tombstones.length > 0 && this.#isCovered(key, current.sequence)) return
+    if (this.#deleted.length > 0 && this.#isCovered(key, current.sequence)) return
     this.#add(this.#entryOf(key, current), this.#isPointing(current), entries)
   }
 
@@ -116,6 +154,77 @@ export class LsmScan extends ChunkedScan {
     if (this.#isCovered(key, current.sequence)) return
     this.#candidate = this.#entryOf(key, current)
     this.#isCandidatePointing = this.#isPointing(current)
+  }
+
+  #skipOrPause(current: Cursor, entries: Entry[]): Pending {
+    // In a reverse scan, entries that are too new may have followed the candidate. It ends the stretch.
+    if (this.#candidate && current.compareKey(this.#candidate.key) !== 0)
+      return void this.#addCandidate(entries)
+    if (++this.#skips % SKIPS_PER_TURN !== 0) return this.#skip(current, entries)
+    // The range is remembered bit by bit, because writes during the pause make it harder to verify.
+    if (this.#lastSkipped && !this.#rememberEmpty(this.#lastSkipped)) this.#firstSkipped = this.#lastSkipped
+    return new Promise<void>(resolve => this.#source.clock.soon(resolve)).then(() =>
+      this.#skip(current, entries),
+    )
+  }
+
+  /** Seeks over hidden entries from the current one on, if it can. */
+  #skip(current: Cursor, entries: Entry[]): Pending {
+    const { runs, sequence, empty } = this.#source
+    const key = current.copyKey()
+    const isSameAsLast = this.#lastSkipped?.equals(key)
+    this.#firstSkipped ??= key
+    this.#lastSkipped = key
+    const known = empty.around(key, sequence)
+    if (known) {
+      this.#candidate = undefined
+      return this.#skipOver(known)
+    }
+    if (isSameAsLast) return this.#skipVersions(current, key, entries)
+    // A deleted range hides all entries of older runs. In its own run, newer entries may be among them.
+    const index = runs.findIndex(({ deleted }) => deleted && deleted.cover(key, sequence) > 0)
+    return index < 0 ? undefined : this.#skipOver(runs[index]!.deleted!.spanAt(key), index + 1)
+  }
+
+  /** Looks up a key with many versions as `get` does, and seeks to the next key. */
+  #skipVersions(current: Cursor, key: Buffer, entries: Entry[]): Pending {
+    // A forward scan may have passed the visible version already.
+    const isOpen = this.#noteKey(current) || this.#isReverse
+    this.#candidate = undefined
+    const pass = (value: Buffer | undefined) => {
+      if (value) {
+        const entry = { key: Buffer.from(key), value: this.#keysOnly ? NO_VALUE : value }
+        this.#isCandidatePointing = false
+        if (this.#isReverse) this.#candidate = entry
+        else this.#add(entry, false, entries)
+      }
+      return this.#skipOver({ from: key, to: successorOf(key) })
+    }
+    const found = isOpen ? this.#source.find(key) : undefined
+    return isPromise(found) ? found.then(pass) : pass(found)
+  }
+
+  #skipOver({ from, to }: Span, firstRun = 0): Pending {
+    return this.#merged.skipTo(this.#isReverse ? from : to, firstRun)
+  }
+
+  /** Ends a stretch without results at a key, and remembers the stretch if it was long. */
+  #endSkipping(key: Buffer): void {
+    if (this.#steps >= EMPTY_STEPS_MIN) this.#rememberEmpty(key)
+    this.#steps = 0
+    this.#firstSkipped = undefined
+    this.#lastSkipped = undefined
+  }
+
+  /**
+   * Remembers that there is no key between `#firstSkipped` and `last`, both excluded. Returns false if that
+   * may no longer be true.
+   */
+  #rememberEmpty(last: Buffer): boolean {
+    const { empty, sequence, mayHaveNewerPut } = this.#source
+    const [low, high] = this.#isReverse ? [last, this.#firstSkipped!] : [this.#firstSkipped!, last]
+    const span = { from: successorOf(low), to: Buffer.from(high) }
+    return compareKeys(span.from, span.to) >= 0 || empty.add(span, sequence, mayHaveNewerPut)
   }
 
   #entryOf(key: Buffer, current: Cursor): Entry {
@@ -132,6 +241,8 @@ export class LsmScan extends ChunkedScan {
   }
 
   #add(entry: Entry, isPointing: boolean, entries: Entry[]): void {
+    if (this.#steps >= STEPS_PER_SKIP) this.#endSkipping(entry.key)
+    this.#steps = 0
     entries.push(entry)
     this.#valueBytes += isPointing ? decodePointer(entry.value, 0).length : entry.value.length
     if (isPointing) this.#withPointers.push(entry)
@@ -145,8 +256,8 @@ export class LsmScan extends ChunkedScan {
   }
 
   #isCovered(key: Buffer, sequence: number): boolean {
-    for (const tombstones of this.#source.tombstones) {
-      if (tombstones.cover(key, this.#source.sequence) > sequence) return true
+    for (const deleted of this.#deleted) {
+      if (deleted.cover(key, this.#source.sequence) > sequence) return true
     }
     return false
   }
@@ -159,8 +270,7 @@ export class LsmScan extends ChunkedScan {
     const length = keyEnd - keyStart
     if (length === this.#keyLength && isSameKey(this.#key, 0, length, key, keyStart, keyEnd)) return false
     if (length > this.#key.length) this.#key = Buffer.allocUnsafeSlow(length * 2)
-    if (length > 32) key.copy(this.#key, 0, keyStart, keyEnd)
-    else for (let i = 0; i < length; i++) this.#key[i] = key[keyStart + i]!
+    copyInto(this.#key, 0, key, keyStart, keyEnd)
     this.#keyLength = length
     return true
   }

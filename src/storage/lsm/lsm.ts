@@ -12,7 +12,8 @@
  * can see any more (`visible-entries.ts`). `compaction-picker.ts` chooses the tables.
  *
  * A read searches the memtables first, and then the levels from top to bottom (`version.ts`). A scan merges
- * the entries of all memtables and tables (`lsm-scan.ts`).
+ * the entries of all memtables and tables (`lsm-scan.ts`). Deleted ranges are kept apart from the entries
+ * (`range-tree.ts`, `table/range-tombstones.ts`).
  *
  * Invariants:
  * - Every operation has a sequence number. A key may have several versions, and a read always finds the
@@ -35,7 +36,7 @@ import { CorruptionError, parentOf } from '../../base/disk.ts'
 import type { KeyValueEngine } from '../engine.ts'
 import { ReadAround } from '../read-around.ts'
 import { NoLog } from '../wal/batch-log.ts'
-import { openWal } from '../wal/wal.ts'
+import { openEngineLog } from '../wal/engine-log.ts'
 import { Arena } from './arena.ts'
 import { Levels } from './levels.ts'
 import { lsmContext } from './lsm-context.ts'
@@ -61,6 +62,8 @@ export async function openLsm(options: LsmOptions): Promise<KeyValueEngine> {
   if (!names.includes(MANIFEST_NAME) && names.some(name => name === 'wal' || TREE_FILE.test(name)))
     throw new CorruptionError(`${folder}/${MANIFEST_NAME}`, 0, 'it is missing')
   const manifest = await Manifest.read(disk, folder, settings.manifestBytes)
+  // A process that has lost the lock may still remove its leftovers, so their numbers are not used again.
+  for (const name of names) if (TREE_FILE.test(name)) manifest.reserve(Number.parseInt(name, 10))
   if (manifest.isNew) await manifest.begin()
   const context = lsmContext(disk, folder, settings.cacheBytes, new ReadAround(settings.clock))
   const levels = await Levels.open(context, manifest)
@@ -97,11 +100,11 @@ async function recover(settings: LsmSettings, manifest: Manifest): Promise<Recov
   const memtables = [new Memtable(walStart)]
   if (!settings.isLogged) return { log: new NoLog(walStart), arena, memtables, sequence: lastSequence }
   let sequence = lastSequence
-  const { wal } = await openWal(
+  const log = await openEngineLog(
     {
       disk,
       clock,
-      folder: `${folder}/wal`,
+      folder,
       start: walStart,
       ...(walSegmentBytes && { segmentBytes: walSegmentBytes }),
     },
@@ -114,5 +117,5 @@ async function recover(settings: LsmSettings, manifest: Manifest): Promise<Recov
       encoded.lease.release()
     },
   )
-  return { log: wal, arena, memtables, sequence }
+  return { log, arena, memtables, sequence }
 }

@@ -101,6 +101,11 @@ export class Manifest {
     this.#position = written.length
   }
 
+  /** Keeps a number from being given to a new file. Must be called before `begin`, which records it. */
+  reserve(number: number): void {
+    if (number >= this.#state.nextNumber) this.#state = { ...this.#state, nextNumber: number + 1 }
+  }
+
   get state(): ManifestState {
     return this.#state
   }

@@ -12,10 +12,17 @@
  */
 import type { Lease } from '../../base/buffer-pool.ts'
 import type { EncodedBatch } from './arena.ts'
-import { type EntryPlace, SkipList } from './skip-list.ts'
+import type { EmptyRanges } from './empty-ranges.ts'
+import type { Fragments } from './merging-fragments.ts'
+import { RangeTree } from './range-tree.ts'
+import { type EntryPlace, SkipList, SkipListCursor } from './skip-list.ts'
+import type { Moment } from './snapshots.ts'
 import { hashKey } from './table/bloom-filter.ts'
-import { copyOf, DELETE, DELETE_RANGE } from './table/cursor.ts'
-import { type RangeTombstone, RangeTombstones } from './table/range-tombstones.ts'
+import { DELETE, DELETE_RANGE, PUT } from './table/cursor.ts'
+import type { Span } from './table/range-tombstones.ts'
+
+/** Memory that a deleted range takes at most: two bounds and their nodes. */
+const RANGE_BYTES = 240
 
 export class Memtable {
   readonly entries = new SkipList()
@@ -24,12 +31,10 @@ export class Memtable {
   /** Reference count; the creator holds the first reference. */
   #users = 1
   #batchBytes = 0
-  #rangeTombstones: RangeTombstone[] = []
-  /**
-   * The deleted ranges in searchable form. Undefined after a range was added. The next read then rebuilds
-   * this field from `#rangeTombstones`.
-   */
-  #tombstones: RangeTombstones | undefined = RangeTombstones.NONE
+  #ranges = RangeTree.EMPTY
+  #rangeBytes = 0
+  /** Sequence number of the oldest operation in this memtable. */
+  #firstSequence = 0
   /**
    * Sequence number of the first entry of the write-ahead log after the batches of this memtable. When the
    * memtable is flushed, all earlier entries of the log are no longer needed.
@@ -44,22 +49,51 @@ export class Memtable {
     this.walEnd = walStart
   }
 
-  /** Size of the encoded batches and of the skip list in bytes. */
+  /** Size of the encoded batches, the skip list and the deleted ranges in bytes. */
   get bytes(): number {
-    return this.#batchBytes + this.entries.bytes
+    return this.#batchBytes + this.entries.bytes + this.#rangeBytes
   }
 
   get memoryBytes(): number {
-    return this.entries.words.byteLength + this.#filter.memoryBytes + this.#batchBytes
+    return this.entries.words.byteLength + this.#filter.memoryBytes + this.#batchBytes + this.#rangeBytes
   }
 
   get batchBytes(): number {
     return this.#batchBytes
   }
 
-  get tombstones(): RangeTombstones {
-    this.#tombstones ??= RangeTombstones.of(this.#rangeTombstones)
-    return this.#tombstones
+  /** The deleted ranges as they are now. */
+  get ranges(): RangeTree {
+    return this.#ranges
+  }
+
+  /** Returns the deleted ranges that this memtable had at a moment. */
+  rangesAt({ sequence, ranges }: Moment): RangeTree {
+    if (sequence >= this.lastSequence) return this.#ranges
+    return sequence >= this.#firstSequence ? ranges : RangeTree.EMPTY
+  }
+
+  /**
+   * Returns the parts of the deleted ranges that a reader can still see, as one run for each snapshot and one
+   * for the present. A run has only deletes that the snapshot before it does not see.
+   */
+  fragmentsFor(snapshots: readonly Moment[]): Fragments[] {
+    const runs: Fragments[] = []
+    let seen = 0
+    for (const ranges of [...snapshots.map(moment => this.rangesAt(moment)), this.#ranges]) {
+      if (ranges.newest > seen) runs.push(ranges.fragmentsAfter(seen))
+      seen = ranges.newest
+    }
+    return runs
+  }
+
+  /** Returns true if a put that is newer than `sequence` has its key in a span. */
+  hasPutAfter(sequence: number, { from, to }: Span): boolean {
+    if (this.lastSequence <= sequence) return false
+    const entry = new SkipListCursor(this.entries)
+    for (entry.seek(from); entry.isValid && entry.compareKey(to) < 0; entry.next())
+      if (entry.kind === PUT && entry.sequence > sequence) return true
+    return false
   }
 
   retain(): void {
@@ -76,20 +110,22 @@ export class Memtable {
     this.entries.clear()
     this.#filter.clear()
     this.#batchBytes = 0
-    this.#rangeTombstones = []
-    this.#tombstones = RangeTombstones.NONE
+    this.#ranges = RangeTree.EMPTY
+    this.#rangeBytes = 0
     this.lastSequence = 0
     this.#users = 1
     return true
   }
 
   /**
-   * Adds the operations of an encoded batch, and returns the sequence number of the last one.
+   * Adds the operations of an encoded batch, and returns the sequence number of the last one. Tells
+   * `empty` about each put.
    *
    * Hot path: called for every write. To create no garbage, this method decodes varints without a
    * `VarintReader`, and uses the same object for all entries.
    */
-  apply({ lease, start, end }: EncodedBatch, sequenceBefore: number): number {
+  apply({ lease, start, end }: EncodedBatch, sequenceBefore: number, empty?: EmptyRanges): number {
+    if (this.#batchBytes === 0) this.#firstSequence = sequenceBefore + 1
     const bytes = lease.buffer
     const entry: EntryPlace = {
       chunk: this.#addChunk(lease),
@@ -122,6 +158,7 @@ export class Memtable {
       else {
         this.entries.insert(entry, sequence)
         this.#filter.add(hashKey(bytes, entry.keyStart, entry.keyEnd))
+        if (empty && entry.kind === PUT) empty.notePut(bytes, entry.keyStart, entry.keyEnd)
       }
     }
     this.#batchBytes += end - start
@@ -169,11 +206,10 @@ export class Memtable {
    * (excluded).
    */
   #deleteRange(bytes: Buffer, { keyStart, keyEnd, valueStart, valueLength }: EntryPlace, sequence: number) {
-    const from = copyOf(bytes, keyStart, keyEnd)
-    const to = copyOf(bytes, valueStart, valueStart + valueLength)
-    if (Buffer.compare(from, to) >= 0) return
-    this.#rangeTombstones.push({ from, to, sequence })
-    this.#tombstones = undefined
+    const from = { bytes, start: keyStart, end: keyEnd }
+    const to = { bytes, start: valueStart, end: valueStart + valueLength }
+    this.#ranges = this.#ranges.with(from, to, sequence)
+    this.#rangeBytes += RANGE_BYTES
   }
 }
 

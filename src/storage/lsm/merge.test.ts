@@ -47,7 +47,7 @@ test('cuts tables between keys, and deleted ranges at the same places, so that t
     const next = tables[i + 1]
     if (next) expect(Buffer.compare(description.end, next.from)).toBeLessThanOrEqual(0)
     const { tombstones } = await Table.open(contextOn(disk), description)
-    for (const { from, to } of tombstones.fragments) {
+    for (const { from, to } of tombstones.fragments()) {
       expect(Buffer.compare(from, description.from)).toBeGreaterThanOrEqual(0)
       expect(Buffer.compare(to, description.end)).toBeLessThanOrEqual(0)
       parts.push(`${from} ${to}`)
@@ -56,4 +56,22 @@ test('cuts tables between keys, and deleted ranges at the same places, so that t
   expect(parts[0]).toMatch(/^k05 /)
   expect(parts.at(-1)).toMatch(/ k35$/)
   for (let i = 0; i + 1 < parts.length; i++) expect(parts[i]!.split(' ')[1]).toBe(parts[i + 1]!.split(' ')[0])
+})
+
+test('cuts tables that have only deleted ranges, too', async () => {
+  const ranges = Array.from({ length: 100 }, (_, i) => removeRange(`k${100 + i}`, `k${100 + i}!`))
+  const written = await writeTables(ranges, { tableBytes: 300 })
+  expect(written.tables.length).toBeGreaterThan(3)
+  expect(await tableLines(written)).toEqual(ranges.map((_, i) => `k${100 + i} to k${100 + i}!: ${i + 1}`))
+})
+
+test('writes of overlapping ranges only the parts that a snapshot or the present can see', async () => {
+  const batch = [removeRange('c', 'z'), removeRange('b', 'z'), removeRange('a', 'z'), removeRange('m', 'n')]
+  expect(await tableLines(await writeTables(batch))).toEqual(['a to m: 3', 'm to n: 4', 'n to z: 3'])
+  expect(await tableLines(await writeTables(batch, { snapshots: [2] }))).toEqual([
+    'a to b: 3',
+    'b to m: 3,2',
+    'm to n: 4,2',
+    'n to z: 3,2',
+  ])
 })

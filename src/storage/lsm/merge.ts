@@ -5,18 +5,20 @@
  * Invariants:
  * - A merge writes all versions of a key to the same table. If a deleted range extends beyond the end of a
  *   table, it is cut in two, and the next table gets the second part.
- * - If a merge fails, it removes its new files. If a file cannot be removed, the next start removes it.
+ * - If a merge fails, it removes the files that it has created, and no others. If a file cannot be removed,
+ *   the next start removes it.
  */
 import { freeNow } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { DiskTask } from '../../base/disk.ts'
-import { type LsmContext, lsmContext } from './lsm-context.ts'
+import { lsmContext } from './lsm-context.ts'
 import { MergingCursor } from './merging-cursor.ts'
-import { type FileNumbers, NewTable, removeTable, type TableSizes, takeFileNumber } from './new-table.ts'
+import { type Fragments, mergeFragments } from './merging-fragments.ts'
+import { type FileNumbers, NewTable, type NewTableOptions, type TableSizes } from './new-table.ts'
 import type { Cursor } from './table/cursor.ts'
-import { sharedLength } from './table/key-order.ts'
+import { compareKeys, sharedLength } from './table/key-order.ts'
 import { LevelCursor } from './table/level-cursor.ts'
-import { RangeTombstones } from './table/range-tombstones.ts'
+import type { Fragment } from './table/range-tombstones.ts'
 import { Table } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
 import { TableCursor } from './table/table-cursor.ts'
@@ -55,12 +57,18 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
         ...tables.slice(0, above.length).map(table => new TableCursor(table, walk)),
         new LevelCursor(tables.slice(above.length), walk),
       ]
-      const tombstones = RangeTombstones.join(tables.map(table => table.tombstones))
-      const merged = await mergeRuns(
-        runs,
-        { ...merge, tombstones },
-        { context, sizes, clock, numbers, emptied, signal },
-      )
+      const deleted = [
+        ...tables.slice(0, above.length).map(table => fragmentsOf([table])),
+        fragmentsOf(tables.slice(above.length)),
+      ]
+      const merged = await mergeRuns(runs, deleted, merge, {
+        context,
+        sizes,
+        clock,
+        numbers,
+        emptied,
+        signal,
+      })
       for (const { memory } of runs) if (memory) freeNow(memory)
       return merged
     } finally {
@@ -69,21 +77,18 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
   },
 }
 
-export interface MergeOptions {
-  context: LsmContext
-  sizes: TableSizes
+export interface MergeOptions extends NewTableOptions {
   clock: Clock
-  numbers: FileNumbers
-  emptied: ReadonlySet<number>
   signal: AbortSignal
 }
 
 /**
- * Merges several sorted runs, and writes the entries that readers can still see to new tables. Resolves when
- * the tables and their file names are durable.
+ * Merges several sorted runs of entries and of deleted ranges, and writes what readers can still see to new
+ * tables. Resolves when the tables and their file names are durable.
  */
 export async function mergeRuns(
   runs: readonly Cursor[],
+  deleted: readonly Fragments[],
   visibility: Visibility,
   options: MergeOptions,
 ): Promise<TableDescription[]> {
@@ -91,23 +96,28 @@ export async function mergeRuns(
   const visible = new VisibleEntries(visibility)
   const slices = new TimeSlices(clock, signal)
   const merged = new MergingCursor(runs, false)
-  const output = new MergeOutput(visible.tombstones, options)
+  const output = new MergeOutput(mergeFragments(deleted), visible, options)
   try {
     await merged.seek(undefined)
-    while (merged.current) {
+    while (merged.current || output.fragment) {
       const entry = merged.current
-      const isVisible = visible.include(entry)
-      if (visible.isNewKey && output.isTableFull) await output.endTable(entry.copyKey())
-      if (isVisible) {
-        const written = (output.table ?? (await output.beginTable())).add(entry)
-        if (written) await written
+      const { fragment } = output
+      if (!entry || (fragment && entry.compareKey(fragment.to) >= 0)) await output.endFragment()
+      else {
+        const isCovered = fragment !== undefined && entry.compareKey(fragment.from) >= 0
+        const isVisible = visible.include(entry, isCovered ? fragment.sequences : undefined)
+        if (visible.isNewKey && output.isTableFull) await output.endTableBefore(entry.copyKey())
+        if (isVisible) {
+          const written = (output.table ?? (await output.beginTable())).add(entry)
+          if (written) await written
+        }
+        const moved = merged.advance()
+        if (moved) await moved
       }
-      const moved = merged.advance()
-      if (moved) await moved
       const pause = slices.next()
       if (pause) await pause
     }
-    await output.end()
+    await output.endTable()
     if (output.finished.length > 0) await context.disk.syncDirectory(context.folder)
     return output.finished
   } catch (error) {
@@ -121,22 +131,19 @@ class MergeOutput {
   readonly finished: TableDescription[] = []
   /** The table that is being written. */
   table: NewTable | undefined
-  readonly #tombstones: RangeTombstones
+  /** The first fragment that is not yet written. It ends after all keys that are written. */
+  fragment: Fragment | undefined
+  readonly #fragments: Fragments
+  readonly #visible: VisibleEntries
   readonly #options: MergeOptions
-  /**
-   * Numbers of all tables that this merge has begun. The `NewTable` objects are not kept, because they use
-   * much memory.
-   */
-  readonly #begun: number[] = []
-  /**
-   * Key at which the last finished table ended. The next table contains only the parts of deleted ranges that
-   * come after this key.
-   */
-  #cut: Buffer | undefined
+  /** Paths of the files that this merge has created. */
+  readonly #created: string[] = []
 
-  constructor(tombstones: RangeTombstones, options: MergeOptions) {
-    this.#tombstones = tombstones
+  constructor(fragments: Fragments, visible: VisibleEntries, options: MergeOptions) {
+    this.#fragments = fragments
+    this.#visible = visible
     this.#options = options
+    this.fragment = fragments.next().value
   }
 
   get isTableFull(): boolean {
@@ -144,37 +151,50 @@ class MergeOutput {
   }
 
   async beginTable(): Promise<NewTable> {
-    const { context, sizes, numbers, emptied } = this.#options
-    const number = takeFileNumber(numbers)
-    this.#begun.push(number)
-    this.table = await NewTable.begin(context, sizes, number, emptied)
+    this.table = await NewTable.begin(this.#options, this.#created)
     return this.table
   }
 
-  /**
-   * Ends the current table. `end` is the first key of the next table, or undefined if this is the last table.
-   */
-  async endTable(end: Buffer | undefined): Promise<void> {
-    if (!this.table) return
-    const description = await this.table.finish(this.#tombstones.clip(this.#cut, end))
-    if (description) this.finished.push(description)
-    this.table = undefined
-    this.#cut = end
+  /** Writes the current fragment, and moves to the next one. No entry that it covers may follow. */
+  async endFragment(): Promise<void> {
+    await this.#write(this.fragment!)
+    this.fragment = this.#fragments.next().value
+    if (this.isTableFull) await this.endTable()
   }
 
-  /**
-   * Ends the last table. If no table is open, but some deleted ranges are not yet written, begins a table for
-   * them first.
-   */
-  async end(): Promise<void> {
-    if (!this.table && !this.#tombstones.clip(this.#cut, undefined).isEmpty) await this.beginTable()
-    await this.endTable(undefined)
+  /** Ends the current table. The next table begins with `key`, and gets the rest of a fragment around it. */
+  async endTableBefore(key: Buffer): Promise<void> {
+    const { fragment } = this
+    if (fragment && compareKeys(fragment.from, key) < 0) {
+      await this.#write({ ...fragment, to: key })
+      this.fragment = { ...fragment, from: key }
+    }
+    await this.endTable()
+  }
+
+  async endTable(): Promise<void> {
+    if (this.table) this.finished.push(await this.table.finish())
+    this.table = undefined
   }
 
   async remove(): Promise<void> {
     await this.table?.abandon()
-    for (const number of this.#begun) await removeTable(this.#options.context, number).catch(() => {})
+    // A value file goes before its table, whose name keeps others from taking the number.
+    for (const path of this.#created.toReversed())
+      await this.#options.context.disk.remove(path).catch(() => {})
   }
+
+  async #write({ from, to, sequences: all }: Fragment): Promise<void> {
+    const sequences = this.#visible.visibleDeletes(all)
+    if (sequences.length === 0) return
+    const table = this.table ?? (await this.beginTable())
+    table.addFragment({ from, to, sequences })
+  }
+}
+
+/** Iterates over the deleted ranges of tables that are sorted by key, and do not overlap. */
+function* fragmentsOf(tables: readonly Table[]): Fragments {
+  for (const { tombstones } of tables) yield* tombstones.fragments()
 }
 
 /** Returns the length of the common prefix of all keys in the tables. */

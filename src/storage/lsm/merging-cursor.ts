@@ -30,8 +30,21 @@ export class MergingCursor {
    * bound, it is the very first or the very last entry.
    */
   seek(bound: Buffer | undefined): Pending {
+    return this.#seekRuns(this.#runs, bound)
+  }
+
+  /** Moves the runs from index `first` on to a bound, as `seek` does, unless they have passed it already. */
+  skipTo(bound: Buffer, first = 0): Pending {
+    const isBehind = (run: Cursor) => run.compareKey(bound) < 0 === (this.#sign === 1)
+    return this.#seekRuns(
+      this.#runs.filter((run, i) => i >= first && run.isValid && isBehind(run)),
+      bound,
+    )
+  }
+
+  #seekRuns(runs: readonly Cursor[], bound: Buffer | undefined): Pending {
     const waits: Promise<void>[] = []
-    for (const run of this.#runs) {
+    for (const run of runs) {
       const pending = this.#sign === 1 ? run.seek(bound) : run.seekBefore(bound)
       if (pending) waits.push(pending)
     }

@@ -4,11 +4,14 @@
  *
  * A compaction usually copies only the pointer to a large value. It copies the value itself if the file that
  * contains the value is being emptied.
+ *
+ * Files are created exclusively. If this process has lost the lock of the folder, a file with the same number
+ * may belong to another process, and must be neither emptied nor removed.
  */
-import { type Disk, type File, hasCode } from '../../base/disk.ts'
+import { type Disk, type File, hasCode, removeIfExists } from '../../base/disk.ts'
 import type { LsmContext } from './lsm-context.ts'
 import { type Cursor, type Pending, PUT, PUT_ELSEWHERE } from './table/cursor.ts'
-import type { RangeTombstones } from './table/range-tombstones.ts'
+import type { Fragment } from './table/range-tombstones.ts'
 import { TableBuilder, type TableDescription, type TableOptions } from './table/table-builder.ts'
 import { tableName } from './table/table-format.ts'
 import { decodePointer, type ValuePointer } from './table/value-pointer.ts'
@@ -28,42 +31,54 @@ export interface TableSizes {
   largeValueBytes: number
 }
 
+export interface NewTableOptions {
+  context: LsmContext
+  sizes: TableSizes
+  numbers: FileNumbers
+  /** Numbers of the value files that are being emptied. Their values are copied to the new value file. */
+  emptied: ReadonlySet<number>
+}
+
 export class NewTable {
   readonly #context: LsmContext
   readonly #sizes: TableSizes
   readonly #number: number
-  /**
-   * Numbers of the value files that are being emptied. Values that are still in use are copied from them to
-   * the new file.
-   */
   readonly #emptied: ReadonlySet<number>
+  readonly #created: string[]
   readonly #file: File
   readonly #table: TableBuilder
   #values: ValueWriter | undefined
 
   private constructor(
-    context: LsmContext,
-    sizes: TableSizes,
+    { context, sizes, emptied }: NewTableOptions,
+    created: string[],
     number: number,
-    emptied: ReadonlySet<number>,
     file: File,
   ) {
     this.#context = context
     this.#sizes = sizes
     this.#number = number
     this.#emptied = emptied
+    this.#created = created
     this.#file = file
     this.#table = new TableBuilder(file, number, sizes.tableOptions)
   }
 
-  static async begin(
-    context: LsmContext,
-    sizes: TableSizes,
-    number: number,
-    emptied: ReadonlySet<number> = new Set(),
-  ): Promise<NewTable> {
-    const file = await context.disk.open(`${context.folder}/${tableName(number)}`, { mode: 'replace' })
-    return new NewTable(context, sizes, number, emptied, file)
+  /** Begins a table with the next free number. Adds the path of each new file to `created`. */
+  static async begin(options: NewTableOptions, created: string[]): Promise<NewTable> {
+    for (;;) {
+      const number = takeFileNumber(options.numbers)
+      try {
+        return new NewTable(
+          options,
+          created,
+          number,
+          await create(options.context, tableName(number), created),
+        )
+      } catch (error) {
+        if (!hasCode(error, 'EEXIST')) throw error
+      }
+    }
   }
 
   get isFull(): boolean {
@@ -87,25 +102,22 @@ export class NewTable {
     return this.#table.isFull ? this.#table.drain() : undefined
   }
 
-  /**
-   * Syncs and closes the files, and returns the description of the table. If the table has neither entries
-   * nor deleted ranges, removes the files and returns undefined.
-   */
-  async finish(tombstones: RangeTombstones): Promise<TableDescription | undefined> {
+  addFragment(fragment: Fragment): void {
+    this.#table.addFragment(fragment)
+  }
+
+  /** Syncs and closes the files, and returns the description of the table. */
+  async finish(): Promise<TableDescription> {
     await this.#values?.finish()
-    const description = await this.#table.finish(tombstones)
+    const description = await this.#table.finish()
     await this.#file.close()
-    if (!description) await removeTable(this.#context, this.#number)
     return description
   }
 
-  /**
-   * Removes the files of an unfinished table. A file that cannot be removed now is removed at the next start.
-   */
+  /** Closes the files of an unfinished table. */
   async abandon(): Promise<void> {
     await this.#file.close().catch(() => {})
     await this.#values?.close().catch(() => {})
-    await removeTable(this.#context, this.#number).catch(() => {})
   }
 
   async #moveValue(entry: Cursor, pointer: ValuePointer): Promise<void> {
@@ -119,10 +131,15 @@ export class NewTable {
   }
 
   async #beginValues(): Promise<ValueWriter> {
-    const { disk, folder } = this.#context
-    const file = await disk.open(`${folder}/${valueFileName(this.#number)}`, { mode: 'replace' })
+    const file = await create(this.#context, valueFileName(this.#number), this.#created)
     return new ValueWriter(file, this.#number, this.#sizes.tableOptions.compression)
   }
+}
+
+async function create({ disk, folder }: LsmContext, name: string, created: string[]): Promise<File> {
+  const file = await disk.open(`${folder}/${name}`, { mode: 'exclusive' })
+  created.push(file.path)
+  return file
 }
 
 /** Removes a table that the manifest does not name, together with its value file. */
@@ -130,11 +147,8 @@ export async function removeTable(
   { disk, folder }: { disk: Disk; folder: string },
   number: number,
 ): Promise<void> {
-  for (const name of [tableName(number), valueFileName(number)]) {
-    await disk.remove(`${folder}/${name}`).catch(error => {
-      if (!hasCode(error, 'ENOENT')) throw error
-    })
-  }
+  for (const name of [valueFileName(number), tableName(number)])
+    await removeIfExists(disk, `${folder}/${name}`)
 }
 
 /**
@@ -149,7 +163,7 @@ export function fileNumbersFrom(next: number): FileNumbers {
   return numbers
 }
 
-export function takeFileNumber(numbers: FileNumbers): number {
+function takeFileNumber(numbers: FileNumbers): number {
   return Number(Atomics.add(numbers, 0, 1n))
 }
 

@@ -73,6 +73,11 @@ export class SkipList {
   #random = 0x2545f491
   /** For each level, the last node before the key that is being inserted. */
   readonly #before = new Uint32Array(LEVELS_MAX)
+  /**
+   * For each first byte of a key, the node that was inserted last. Writers often have a few prefixes, and add
+   * keys in ascending order under each. The next key then belongs right after this node.
+   */
+  readonly #hints = new Uint32Array(256)
 
   /** Size of all nodes in bytes. */
   get bytes(): number {
@@ -106,13 +111,11 @@ export class SkipList {
    * its node, or 0 if there is no such entry.
    */
   find(key: Buffer, sequenceMax: number): number {
-    const { words } = this
     let node = this.firstFrom(key)
-    while (node !== 0 && this.#hasKey(node, key)) {
-      if (this.sequenceOf(node) <= sequenceMax) return node
-      node = words[node + NEXT]!
-    }
-    return 0
+    if (node === 0 || !this.#hasKey(node, key)) return 0
+    if (this.sequenceOf(node) <= sequenceMax) return node
+    node = this.#firstNotNewer(key, sequenceMax)
+    return node !== 0 && this.#hasKey(node, key) ? node : 0
   }
 
   /** Returns the first entry whose key is `key` or greater, or 0 if there is none. */
@@ -161,14 +164,32 @@ export class SkipList {
   clear(): void {
     this.chunks.length = 0
     this.words.fill(0, 0, HEAD_WORDS)
+    this.#hints.fill(0)
     this.#wordsUsed = HEAD_WORDS
     this.#levels = 1
+  }
+
+  /**
+   * Like `firstFrom`, but also passes the versions of the key that are newer than `sequenceMax`. It does not
+   * step through them, because a key may have been written very often since a snapshot was taken.
+   */
+  #firstNotNewer(key: Buffer, sequenceMax: number): number {
+    const { words } = this
+    let node = 0
+    for (let level = this.#levels - 1; ; level--) {
+      let next = words[node + NEXT + level]!
+      while (next !== 0 && (this.#compare(next, key) || sequenceMax - this.sequenceOf(next)) < 0) {
+        node = next
+        next = words[node + NEXT + level]!
+      }
+      if (level === 0) return next
+    }
   }
 
   /** Links a new node into its levels. The node is placed before older versions of the same key. */
   #link(node: number, levels: number, bytes: Buffer, keyStart: number, keyEnd: number): void {
     const { words } = this
-    this.#findBefore(node, bytes, keyStart, keyEnd)
+    this.#findBefore(node, levels, bytes, keyStart, keyEnd)
     while (this.#levels < levels) this.#before[this.#levels++] = 0
     words[node + PREVIOUS] = this.#before[0]!
     for (let level = 0; level < levels; level++) {
@@ -181,23 +202,37 @@ export class SkipList {
   }
 
   /**
-   * For each level, finds the last node whose key is less than the key of `node`, and stores this node in
-   * `#before`.
+   * For each level of a new node, finds the last node whose key is less than the key of `node`, and stores
+   * this node in `#before`.
    */
-  #findBefore(node: number, bytes: Buffer, keyStart: number, keyEnd: number): void {
+  #findBefore(node: number, levels: number, bytes: Buffer, keyStart: number, keyEnd: number): void {
     const { words } = this
     const word0 = words[node + KEY_WORD_0]!
     const word1 = words[node + KEY_WORD_1]!
     const word2 = words[node + KEY_WORD_2]!
     const word3 = words[node + KEY_WORD_3]!
+    const hint = this.#hints[word0 >>> 24]!
+    this.#hints[word0 >>> 24] = node
+    if (
+      levels === 1 &&
+      hint !== 0 &&
+      this.#isBefore(hint, bytes, keyStart, keyEnd, word0, word1, word2, word3)
+    ) {
+      const next = words[hint + NEXT]!
+      this.#before[0] = hint
+      if (next === 0 || !this.#isBefore(next, bytes, keyStart, keyEnd, word0, word1, word2, word3)) return
+    }
     let before = 0
+    // The node at which the search has stopped on the level above need not be compared again.
+    let after = 0
     for (let level = this.#levels - 1; level >= 0; level--) {
       let next = words[before + NEXT + level]!
-      while (next !== 0 && this.#isBefore(next, bytes, keyStart, keyEnd, word0, word1, word2, word3)) {
+      while (next !== after && this.#isBefore(next, bytes, keyStart, keyEnd, word0, word1, word2, word3)) {
         before = next
         next = words[before + NEXT + level]!
       }
       this.#before[level] = before
+      after = next
     }
   }
 
@@ -225,8 +260,17 @@ export class SkipList {
     const nodeWord3 = words[node + KEY_WORD_3]!
     if (nodeWord3 !== word3) return nodeWord3 < word3
     const nodeStart = words[node + KEY_START]!
+    const nodeLength = words[node + KEY_LENGTH]! & KEY_LENGTH_MASK
+    const equal = Math.min(16, nodeLength, end - start)
+    const chunk = this.chunks[words[node + CHUNK]!]!
+    return compareRanges(chunk, nodeStart + equal, nodeStart + nodeLength, key, start + equal, end) < 0
+  }
+
+  #compare(node: number, key: Buffer): number {
+    const { words } = this
+    const nodeStart = words[node + KEY_START]!
     const nodeEnd = nodeStart + (words[node + KEY_LENGTH]! & KEY_LENGTH_MASK)
-    return compareRanges(this.chunks[words[node + CHUNK]!]!, nodeStart, nodeEnd, key, start, end) < 0
+    return compareRanges(this.chunks[words[node + CHUNK]!]!, nodeStart, nodeEnd, key, 0, key.length)
   }
 
   #hasKey(node: number, key: Buffer): boolean {

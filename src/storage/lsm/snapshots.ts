@@ -2,30 +2,41 @@
  * The open snapshots of a tree. A snapshot is a sequence number: it sees all operations up to that number.
  * Flushes and compactions keep every version of a key that an open snapshot sees.
  */
+import type { RangeTree } from './range-tree.ts'
+
+/** The moment at which a snapshot or a scan sees the tree. */
+export interface Moment {
+  /** Sequence number of the newest operation. */
+  readonly sequence: number
+  /** The deleted ranges that the active memtable had. */
+  readonly ranges: RangeTree
+}
 
 export class Snapshots {
-  /** For each sequence number, the number of open snapshots that were taken at this number. */
-  readonly #counts = new Map<number, number>()
+  /** One moment for each open snapshot, oldest first. */
+  readonly #open = new Set<Moment>()
 
   /** Number of open snapshots. */
   get count(): number {
-    let count = 0
-    for (const open of this.#counts.values()) count += open
-    return count
+    return this.#open.size
+  }
+
+  /** Returns the moments of all open snapshots, oldest first. */
+  moments(): readonly Moment[] {
+    return [...this.#open]
   }
 
   /** Returns the sequence numbers of all open snapshots, oldest first. */
   sequences(): readonly number[] {
-    return [...this.#counts.keys()].sort((a, b) => a - b)
+    return this.moments().map(({ sequence }) => sequence)
   }
 
-  open(sequence: number): void {
-    this.#counts.set(sequence, (this.#counts.get(sequence) ?? 0) + 1)
+  open(moment: Moment): void {
+    this.#open.add(moment)
   }
 
-  close(sequence: number): void {
-    const left = this.#counts.get(sequence)! - 1
-    if (left > 0) this.#counts.set(sequence, left)
-    else this.#counts.delete(sequence)
+  /** Returns false if the snapshot was closed before. */
+  close(moment: Moment): boolean {
+    return this.#open.delete(moment)
   }
 }

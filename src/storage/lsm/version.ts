@@ -13,9 +13,9 @@ import { isPromise } from '../../base/built-ins.ts'
 import type { KeyRange } from '../engine.ts'
 import { hashKey } from './table/bloom-filter.ts'
 import { type Cursor, DELETE, PUT_ELSEWHERE } from './table/cursor.ts'
-import { compareRanges } from './table/key-order.ts'
-import { LevelCursor } from './table/level-cursor.ts'
-import type { RangeTombstones } from './table/range-tombstones.ts'
+import { compareKeys } from './table/key-order.ts'
+import { firstBeginningFrom, firstEndingAfter, LevelCursor } from './table/level-cursor.ts'
+import type { DeletedRanges } from './table/range-tombstones.ts'
 import type { SharedFile } from './table/shared-file.ts'
 import { BlockSearch, type Table } from './table/table.ts'
 import { TableCursor } from './table/table-cursor.ts'
@@ -28,6 +28,13 @@ export const LEVELS = 7
 export interface LevelledTable {
   table: Table
   level: number
+}
+
+/** A memtable, a table of level 0, or a deeper level, as a scan reads it. */
+export interface Run {
+  cursor: Cursor
+  /** Undefined if the run has no deleted ranges. */
+  deleted: DeletedRanges | undefined
 }
 
 /** All reads share this object. This is safe because a search is synchronous. */
@@ -132,27 +139,32 @@ export class Version {
 
   /** Returns true if the range contains all keys of at least one table. */
   hasTableIn({ from, to }: Required<KeyRange>): boolean {
-    for (const { description } of this.tables()) {
-      if (Buffer.compare(from, description.from) <= 0 && Buffer.compare(description.end, to) <= 0) return true
-    }
-    return false
+    const isInside = ({ description }: Table) =>
+      compareKeys(from, description.from) <= 0 && compareKeys(description.end, to) <= 0
+    return this.levels.some((tables, level) => {
+      if (level === 0) return tables.some(isInside)
+      const first = tables[firstBeginningFrom(tables, from)]
+      return first !== undefined && isInside(first)
+    })
   }
 
-  /** Returns cursors over all tables that overlap a range, and the deleted ranges of these tables. */
-  runs({ from, to }: KeyRange): { cursors: Cursor[]; tombstones: RangeTombstones[] } {
-    const cursors: Cursor[] = []
-    const tombstones: RangeTombstones[] = []
-    for (const [level, all] of this.levels.entries()) {
-      const tables = all.filter(
-        ({ description }) =>
-          !(from && Buffer.compare(description.end, from) <= 0) &&
-          !(to && Buffer.compare(description.from, to) >= 0),
-      )
-      for (const table of tables) if (!table.tombstones.isEmpty) tombstones.push(table.tombstones)
-      if (level === 0) for (const table of tables) cursors.push(new TableCursor(table, { keeps: true }))
-      else if (tables.length > 0) cursors.push(new LevelCursor(tables, { keeps: true }))
+  /** Returns the runs of the tables that overlap a range, newest first. */
+  runs({ from, to }: KeyRange): Run[] {
+    const runs: Run[] = []
+    for (const table of this.levels[0]!) {
+      const { description, tombstones } = table
+      if (from && compareKeys(description.end, from) <= 0) continue
+      if (to && compareKeys(description.from, to) >= 0) continue
+      const cursor = new TableCursor(table, { keeps: true })
+      runs.push({ cursor, deleted: tombstones.isEmpty ? undefined : tombstones })
     }
-    return { cursors, tombstones }
+    for (let level = 1; level < this.levels.length; level++) {
+      const all = this.levels[level]!
+      const tables = all.slice(from && firstEndingAfter(all, from), to && firstBeginningFrom(all, to))
+      if (tables.length === 0) continue
+      runs.push({ cursor: new LevelCursor(tables, { keeps: true }), deleted: deletedRangesOf(tables) })
+    }
+    return runs
   }
 
   #findValue(pointer: ValuePointer): Buffer | Promise<Buffer> {
@@ -221,16 +233,20 @@ export class Version {
  * overlap, so they must not be from level 0.
  */
 function indexOfKey(tables: readonly Table[], key: Buffer): number {
-  let low = 0
-  let high = tables.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    const { end } = tables[middle]!.description
-    if (compareRanges(end, 0, end.length, key, 0, key.length) <= 0) low = middle + 1
-    else high = middle
+  const index = firstEndingAfter(tables, key)
+  const table = tables[index]
+  return table && compareKeys(table.description.from, key) <= 0 ? index : -1
+}
+
+/** Returns the deleted ranges of tables that do not overlap, or undefined if they have none. */
+function deletedRangesOf(level: readonly Table[]): DeletedRanges | undefined {
+  const tables = level.filter(({ tombstones }) => !tombstones.isEmpty)
+  if (tables.length <= 1) return tables[0]?.tombstones
+  const tombstonesAt = (key: Buffer) => tables[firstEndingAfter(tables, key)]?.tombstones
+  return {
+    cover: (key, sequenceMax) => tombstonesAt(key)?.cover(key, sequenceMax) ?? 0,
+    spanAt: key => tombstonesAt(key)!.spanAt(key),
   }
-  const table = tables[low]
-  return table && Buffer.compare(table.description.from, key) <= 0 ? low : -1
 }
 
 function byAge(a: Table, b: Table): number {

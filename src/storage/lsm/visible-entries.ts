@@ -13,12 +13,10 @@
  * - A delete itself is dropped if no snapshot is older than the delete, and if no deeper level has an entry
  *   that the delete hides.
  */
-import { type Cursor, DELETE } from './table/cursor.ts'
+import { type Cursor, copyInto, DELETE } from './table/cursor.ts'
 import { isSameKey } from './table/key-order.ts'
-import type { RangeTombstones } from './table/range-tombstones.ts'
 
 export interface Visibility {
-  tombstones: RangeTombstones
   /** Sequence numbers of open snapshots, oldest first. */
   snapshots: readonly number[]
   /** True if no deeper level overlaps the entries. Deletes then hide nothing, and can be dropped. */
@@ -28,9 +26,6 @@ export interface Visibility {
 export class VisibleEntries {
   readonly #snapshots: readonly number[]
   readonly #isBottom: boolean
-  readonly #allTombstones: RangeTombstones
-  /** The deleted ranges that must be kept. */
-  readonly tombstones: RangeTombstones
   /** True if the last entry had a different key from the entry before it. */
   isNewKey = false
   #lastKey = Buffer.allocUnsafeSlow(64)
@@ -41,22 +36,22 @@ export class VisibleEntries {
    */
   #lastViewer = -1
 
-  constructor({ tombstones, snapshots, isBottom }: Visibility) {
+  constructor({ snapshots, isBottom }: Visibility) {
     this.#snapshots = snapshots
     this.#isBottom = isBottom
-    this.#allTombstones = tombstones
-    this.tombstones = tombstones.filter(sequences => this.#visibleDeletes(sequences))
   }
 
-  /** Returns true if the entry must be kept. Must be called once for each entry, in order. */
-  include(entry: Cursor): boolean {
+  /**
+   * Returns true if the entry must be kept. Must be called once for each entry, in order. `deletes` has the
+   * sequence numbers of the deleted ranges that cover the entry, newest first.
+   */
+  include(entry: Cursor, deletes: readonly number[] | undefined): boolean {
     this.#noteKey(entry)
     const viewer = this.#firstViewerOf(entry.sequence)
     const isHidden = viewer === this.#lastViewer
     this.#lastViewer = viewer
     if (isHidden) return false
-    const tombstones = this.#allTombstones
-    if (!tombstones.isEmpty && tombstones.cover(entry.copyKey(), viewer) > entry.sequence) return false
+    if (deletes && (deletes[indexOfSeen(deletes, viewer)] ?? 0) > entry.sequence) return false
     return !(entry.kind === DELETE && this.#isBottom && this.#isOldest(viewer))
   }
 
@@ -64,7 +59,7 @@ export class VisibleEntries {
    * Takes the sequence numbers of all deletes that cover a range, newest first. Returns those of the deletes
    * that must be kept.
    */
-  #visibleDeletes(sequences: readonly number[]): readonly number[] {
+  visibleDeletes(sequences: readonly number[]): readonly number[] {
     const viewers = sequences.map(sequence => this.#firstViewerOf(sequence))
     return sequences.filter((_, i) => {
       const viewer = viewers[i]!
@@ -77,8 +72,15 @@ export class VisibleEntries {
    * sees it.
    */
   #firstViewerOf(sequence: number): number {
-    for (const snapshot of this.#snapshots) if (sequence <= snapshot) return snapshot
-    return Number.POSITIVE_INFINITY
+    const snapshots = this.#snapshots
+    let low = 0
+    let high = snapshots.length
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if (snapshots[middle]! < sequence) low = middle + 1
+      else high = middle
+    }
+    return low < snapshots.length ? snapshots[low]! : Number.POSITIVE_INFINITY
   }
 
   #isOldest(viewer: number): boolean {
@@ -91,7 +93,14 @@ export class VisibleEntries {
     if (!this.isNewKey) return
     this.#lastLength = keyEnd - keyStart
     if (this.#lastLength > this.#lastKey.length) this.#lastKey = Buffer.allocUnsafeSlow(this.#lastLength * 2)
-    key.copy(this.#lastKey, 0, keyStart, keyEnd)
+    copyInto(this.#lastKey, 0, key, keyStart, keyEnd)
     this.#lastViewer = -1
   }
+}
+
+/** Returns the index of the newest delete that a snapshot sees. The deletes are sorted newest first. */
+function indexOfSeen(deletes: readonly number[], viewer: number): number {
+  let index = 0
+  while (index < deletes.length && deletes[index]! > viewer) index++
+  return index
 }

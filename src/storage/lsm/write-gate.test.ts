@@ -25,3 +25,15 @@ test('a write that has waited at the gate is not overtaken by the next one', asy
   expect(String(await engine.get(key))).toBe('second')
   await engine.close()
 })
+
+test('a loop of writes lets other work run, although the tree has no log to wait for', async () => {
+  const disk = new MemoryDisk({ folders: ['/engine'] })
+  const engine = await openLsm({ disk, clock: new ManualClock(), folder: '/engine', isLogged: false })
+  const batch = new Array(100).fill({ type: 'delete', key: Buffer.from('a') })
+  let hasRun = false
+  setImmediate(() => {
+    hasRun = true
+  })
+  for (let i = 0; i < 30; i++) await engine.write(batch)
+  expect(hasRun).toBe(true)
+})

@@ -2,6 +2,9 @@
  * Holds writers back if flushes and compactions do not keep up with them. Otherwise memtables would fill the
  * memory, and reads would have to search more and more tables of level 0.
  *
+ * Without a log, a write waits for nothing else. So the gate also keeps a loop of writes from holding up the
+ * event loop.
+ *
  * Waiting writers continue in the order in which they arrived.
  */
 import type { Clock } from '../../base/clock.ts'
@@ -15,6 +18,8 @@ const FULL_MEMTABLES_MAX = 2
 const SLOW_FACTOR = 2
 /** Writers must wait if the number of tables in level 0 reaches this multiple of `level0Tables`. */
 const STOP_FACTOR = 3
+/** Number of operations after which writers wait for the next turn. They take a few milliseconds. */
+const OPERATIONS_PER_TURN = 1_024
 
 export interface WriteGateOptions {
   clock: Clock
@@ -31,6 +36,10 @@ export class WriteGate {
   #inLine = 0
   /** Resolves when the writer that called `enter` last has left it. The next writer waits for this. */
   #last: Promise<void> = Promise.resolve()
+  /** Number of operations since a turn of the event loop was last seen to end. */
+  #operations = 0
+  /** Resolves in the next turn. Undefined while there are too few operations to watch for it. */
+  #nextTurn: Promise<void> | undefined
 
   constructor(options: WriteGateOptions) {
     this.#options = options
@@ -63,6 +72,21 @@ export class WriteGate {
       this.#inLine--
       letNextEnter()
     }
+  }
+
+  /** Must be called after each batch. Returns a promise if the writer must wait for the next turn. */
+  leave(operations: number): Promise<void> | undefined {
+    this.#operations += operations
+    if (this.#operations < OPERATIONS_PER_TURN / 2) return undefined
+    if (this.#nextTurn) return this.#operations >= OPERATIONS_PER_TURN ? this.#nextTurn : undefined
+    this.#nextTurn = new Promise(resolve =>
+      this.#options.clock.soon(() => {
+        this.#operations = 0
+        this.#nextTurn = undefined
+        resolve()
+      }),
+    )
+    return undefined
   }
 
   /** True if writers must wait, because too many memtables are full or level 0 has far too many tables. */

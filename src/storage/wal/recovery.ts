@@ -59,10 +59,8 @@ export async function recoverWal(
   if (cut) await recovery.removeCut(cut, unread)
   // A crash may have destroyed the end of the log, although the engine already has newer entries in its own
   // files. In this case the engine needs nothing from the log, so the log is replaced by an empty one.
-  if (recovery.end < start) {
-    for (const base of read) await removeSegment(disk, `${folder}/${segmentName(base)}`)
-    return await beginLog(disk, folder, start)
-  }
+  // The caller releases the old segments afterwards, because a log without any segment looks lost.
+  if (recovery.end < start) return { ...(await beginLog(disk, folder, start)), sealed: read }
   const current = await recovery.openLast()
   return { current, sealed: read.slice(0, -1), end: recovery.end, recordedEnd: recovery.durableEnd, cut }
 }

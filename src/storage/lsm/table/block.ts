@@ -13,7 +13,7 @@
  * because a walk over a block takes a fifth longer with `VarintReader`.
  */
 import { VARINT_BYTES_MAX, writeVarint } from '../../varint.ts'
-import { Cursor, type Pending, PUT_ELSEWHERE } from './cursor.ts'
+import { Cursor, copyInto, type Pending, PUT_ELSEWHERE } from './cursor.ts'
 import { compareRanges, sharedLength, wordAt } from './key-order.ts'
 
 const RESTART_ENTRIES = 8
@@ -262,12 +262,4 @@ export class BlockCursor extends Cursor {
     this.key.copy(larger, 0, 0, kept)
     this.key = larger
   }
-}
-
-/** Copies bytes, and returns their number. For a few bytes, a loop is faster than a call of `copy`. */
-function copyInto(into: Buffer, at: number, from: Buffer, start: number, end: number): number {
-  const length = end - start
-  if (length > 32) from.copy(into, at, start, end)
-  else for (let i = 0; i < length; i++) into[at + i] = from[start + i]!
-  return length
 }

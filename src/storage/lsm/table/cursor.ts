@@ -9,6 +9,7 @@
  * Each move writes the new entry into the fields of the cursor. The cursor does not return an object for each
  * entry, so that a scan creates no garbage.
  */
+import { compareRanges } from './key-order.ts'
 
 export type Pending = Promise<void> | undefined
 
@@ -49,6 +50,11 @@ export abstract class Cursor {
   abstract next(): Pending
   abstract previous(): Pending
 
+  /** Compares the current key with another one, as `compareRanges` does. */
+  compareKey(other: Buffer): number {
+    return compareRanges(this.key, this.keyStart, this.keyEnd, other, 0, other.length)
+  }
+
   copyKey(): Buffer {
     return copyOf(this.key, this.keyStart, this.keyEnd)
   }
@@ -63,6 +69,14 @@ const NOTHING = Buffer.alloc(0)
 export function copyOf(bytes: Buffer, start: number, end: number): Buffer {
   if (start === end) return NOTHING
   const copy = Buffer.allocUnsafe(end - start)
-  bytes.copy(copy, 0, start, end)
+  copyInto(copy, 0, bytes, start, end)
   return copy
+}
+
+/** Copies bytes, and returns their number. For a few bytes, a loop is faster than a call of `copy`. */
+export function copyInto(into: Buffer, at: number, from: Buffer, start: number, end: number): number {
+  const length = end - start
+  if (length > 32) from.copy(into, at, start, end)
+  else for (let i = 0; i < length; i++) into[at + i] = from[start + i]!
+  return length
 }

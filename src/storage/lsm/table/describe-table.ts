@@ -3,9 +3,9 @@
  * block.
  */
 import { BlockCursor } from './block.ts'
+import { RangeTombstones } from './range-tombstones.ts'
 import {
   decodePointedBytes,
-  decodeTombstones,
   FOOTER_BYTES,
   openBlock,
   openFooter,
@@ -22,7 +22,7 @@ export function* describeTable(bytes: Buffer, path: string): Iterable<string> {
   const index = new TableIndex(part(footer.index), TRAILER_BYTES)
   const filter = part(footer.filter)
   yield `table ${fileNumber}: ${footer.entries} entries in ${index.blocks} blocks, filter of ${filter.length} bytes`
-  for (const { from, to, sequences } of decodeTombstones(part(footer.tombstones)).fragments) {
+  for (const { from, to, sequences } of new RangeTombstones(part(footer.tombstones)).fragments()) {
     yield `deleted from ${from.toString('hex')} to ${to.toString('hex')}: sequences ${sequences.join(' ')}`
   }
   for (const [number, bytes] of decodePointedBytes(part(footer.values)))

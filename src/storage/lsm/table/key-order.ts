@@ -31,6 +31,10 @@ export function compareRanges(
   return aEnd - aStart - (bEnd - bStart)
 }
 
+export function compareKeys(a: Buffer, b: Buffer): number {
+  return compareRanges(a, 0, a.length, b, 0, b.length)
+}
+
 /** Compares two keys whose first 8 bytes are known to be equal. */
 export function compareAfterWords(
   a: Buffer,

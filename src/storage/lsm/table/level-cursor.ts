@@ -3,6 +3,7 @@
  * before the cursor reaches it.
  */
 import { Cursor, type Pending } from './cursor.ts'
+import { compareKeys } from './key-order.ts'
 import type { Table } from './table.ts'
 import { TableCursor, type Walk } from './table-cursor.ts'
 
@@ -25,17 +26,12 @@ export class LevelCursor extends Cursor {
   }
 
   seek(key: Buffer | undefined): Pending {
-    const index = key
-      ? this.#tables.findIndex(({ description }) => Buffer.compare(description.end, key) > 0)
-      : 0
-    return this.#enter(index < 0 ? this.#tables.length : index, 1, inner => inner.seek(key))
+    return this.#enter(key ? firstEndingAfter(this.#tables, key) : 0, 1, inner => inner.seek(key))
   }
 
   seekBefore(key: Buffer | undefined): Pending {
-    const index = key
-      ? this.#tables.findLastIndex(({ description }) => Buffer.compare(description.from, key) < 0)
-      : this.#tables.length - 1
-    return this.#enter(index, -1, inner => inner.seekBefore(key))
+    const end = key ? firstBeginningFrom(this.#tables, key) : this.#tables.length
+    return this.#enter(end - 1, -1, inner => inner.seekBefore(key))
   }
 
   next(): Pending {
@@ -55,6 +51,7 @@ export class LevelCursor extends Cursor {
   }
 
   #enter(index: number, step: 1 | -1, move: (inner: TableCursor) => Pending): Pending {
+    if (index === this.#index && this.#inner) return this.#after(move(this.#inner), step)
     this.#index = index
     this.memory ??= this.#inner?.memory
     const table = this.#tables[index]
@@ -103,4 +100,23 @@ export class LevelCursor extends Cursor {
     this.valueStart = inner.valueStart
     this.valueEnd = inner.valueEnd
   }
+}
+
+/** Returns the index of the first table of a level that ends after a key, or the number of tables. */
+export function firstEndingAfter(tables: readonly Table[], key: Buffer): number {
+  let low = 0
+  let high = tables.length
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (compareKeys(tables[middle]!.description.end, key) <= 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** Returns the index of the first table of a level that has no key less than `key`, or their number. */
+export function firstBeginningFrom(tables: readonly Table[], key: Buffer): number {
+  const index = firstEndingAfter(tables, key)
+  const table = tables[index]
+  return table && compareKeys(table.description.from, key) < 0 ? index + 1 : index
 }

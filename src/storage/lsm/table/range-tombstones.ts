@@ -1,80 +1,120 @@
 /**
- * Deleted ranges, also called range tombstones. Each has a first key, an end (excluded), and the sequence
- * number of the delete.
+ * The deleted ranges of a table, also called range tombstones. `docs/formats/table.md` has their encoding.
  *
- * Ranges may overlap. They are therefore split into fragments that do not overlap, so that a binary search
- * can find a key. A fragment has the sequence numbers of all deletes that cover it, because a snapshot may
- * see only some of these deletes.
+ * Deleted ranges may overlap. A table therefore stores fragments, which are sorted and do not overlap, so
+ * that a binary search can find a key. A fragment has the sequence number of the newest delete that covers
+ * it, and those of older deletes that a snapshot needed when the table was written.
+ *
+ * Fragments stay encoded in memory. A table may have hundreds of thousands, and creating objects for them
+ * would hold up the event loop when the table is opened.
  */
+import { ownCopyOf } from '../../../base/buffer-pool.ts'
+import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
 import { compareRanges } from './key-order.ts'
 
-export interface RangeTombstone {
+/** The keys from `from` (included) to `to` (excluded). */
+export interface Span {
   from: Buffer
   to: Buffer
-  sequence: number
 }
 
-export interface Fragment {
-  from: Buffer
-  to: Buffer
-  /** Sequence numbers of all deletes that cover the fragment, newest first. */
+export interface Fragment extends Span {
+  /** Sequence numbers of deletes that cover the fragment, newest first. */
   sequences: readonly number[]
 }
 
-export class RangeTombstones {
-  static readonly NONE: RangeTombstones = new RangeTombstones([])
-
-  readonly fragments: readonly Fragment[]
-  /** Index of the fragment that the last lookup returned. The next lookup tries this fragment first. */
-  #last = 0
-
-  /** The fragments must be sorted by key, and must not overlap. */
-  constructor(fragments: readonly Fragment[]) {
-    this.fragments = fragments
-  }
-
-  static of(tombstones: readonly RangeTombstone[]): RangeTombstones {
-    if (tombstones.length === 0) return RangeTombstones.NONE
-    const bounds = sortedUnique(tombstones.flatMap(({ from, to }) => [from, to]))
-    const starts = tombstones.toSorted((a, b) => Buffer.compare(a.from, b.from))
-    const fragments: Fragment[] = []
-    let open: RangeTombstone[] = []
-    let next = 0
-    for (let i = 0; i + 1 < bounds.length; i++) {
-      const [from, to] = [bounds[i]!, bounds[i + 1]!]
-      open = open.filter(tombstone => Buffer.compare(tombstone.to, from) > 0)
-      while (next < starts.length && Buffer.compare(starts[next]!.from, from) <= 0) open.push(starts[next++]!)
-      if (open.length === 0) continue
-      const sequences = [...new Set(open.map(({ sequence }) => sequence))].sort((a, b) => b - a)
-      fragments.push({ from, to, sequences })
-    }
-    return new RangeTombstones(fragments)
-  }
-
-  /** Joins the deleted ranges of several tables. */
-  static join(parts: readonly RangeTombstones[]): RangeTombstones {
-    const present = parts.filter(part => !part.isEmpty)
-    if (present.length < 2) return present[0] ?? RangeTombstones.NONE
-    return RangeTombstones.of(
-      present.flatMap(({ fragments }) =>
-        fragments.flatMap(({ from, to, sequences }) => sequences.map(sequence => ({ from, to, sequence }))),
-      ),
-    )
-  }
-
-  get isEmpty(): boolean {
-    return this.fragments.length === 0
-  }
-
+/** The deleted ranges of a sorted run, as a reader uses them. Each call takes logarithmic time. */
+export interface DeletedRanges {
   /**
    * Returns the sequence number of the newest delete that covers a key, or 0 if there is none. Ignores
    * deletes whose sequence number is greater than `sequenceMax`.
    */
+  cover(key: Buffer, sequenceMax: number): number
+  /** Returns the fragment that contains a key. A delete must cover the key. */
+  spanAt(key: Buffer): Span
+}
+
+/** A fragment has four positions: the start and the end of `from`, and the start and the end of `to`. */
+const POSITIONS = 4
+
+export class RangeTombstones implements DeletedRanges {
+  readonly count: number
+  readonly #reader: VarintReader
+  readonly #positions: Uint32Array
+  /** Result of the last call of `#firstAfter`. The next call tries it first. */
+  #last = 0
+
+  /** The bytes are not copied. */
+  constructor(bytes: Buffer) {
+    const reader = new VarintReader(bytes, 0)
+    this.count = reader.next()
+    const positions = new Uint32Array(this.count * POSITIONS)
+    for (let i = 0; i < positions.length; ) {
+      for (let bound = 0; bound < 2; bound++) {
+        const length = reader.next()
+        positions[i++] = reader.at
+        reader.at += length
+        positions[i++] = reader.at
+      }
+      for (let left = reader.next(); left > 0; left--) reader.next()
+    }
+    this.#reader = reader
+    this.#positions = positions
+  }
+
+  get isEmpty(): boolean {
+    return this.count === 0
+  }
+
+  get memoryBytes(): number {
+    return this.isEmpty ? 0 : this.#reader.bytes.length + this.#positions.byteLength
+  }
+
   cover(key: Buffer, sequenceMax: number): number {
-    const fragment = this.fragments[this.#firstAfter(key) - 1]
-    if (!fragment || compareRanges(key, 0, key.length, fragment.to, 0, fragment.to.length) >= 0) return 0
-    for (const sequence of fragment.sequences) if (sequence <= sequenceMax) return sequence
+    const index = this.#firstAfter(key) - 1
+    if (index < 0 || this.#compare(index * POSITIONS + 2, key) <= 0) return 0
+    for (let left = this.#seekSequences(index); left > 0; left--) {
+      const sequence = this.#reader.next()
+      if (sequence <= sequenceMax) return sequence
+    }
     return 0
+  }
+
+  spanAt(key: Buffer): Span {
+    return this.#fragment(this.#firstAfter(key) - 1)
+  }
+
+  /** Returns true if one fragment contains all keys from `from` (included) to `to` (excluded). */
+  contains(from: Buffer, to: Buffer): boolean {
+    const index = this.#firstAfter(from) - 1
+    return index >= 0 && this.#compare(index * POSITIONS + 2, to) >= 0
+  }
+
+  /** Iterates over the fragments in order. Their keys are valid as long as the table is open. */
+  *fragments(): Generator<Fragment, undefined> {
+    for (let index = 0; index < this.count; index++) yield this.#fragment(index)
+  }
+
+  #fragment(index: number): Fragment {
+    const sequences: number[] = []
+    for (let left = this.#seekSequences(index); left > 0; left--) sequences.push(this.#reader.next())
+    return { from: this.#key(index * POSITIONS), to: this.#key(index * POSITIONS + 2), sequences }
+  }
+
+  /** Moves the reader to the sequence numbers of a fragment, and returns how many there are. */
+  #seekSequences(index: number): number {
+    this.#reader.at = this.#positions[index * POSITIONS + 3]!
+    return this.#reader.next()
+  }
+
+  #key(place: number): Buffer {
+    return this.#reader.bytes.subarray(this.#positions[place], this.#positions[place + 1])
+  }
+
+  /** Compares the bound whose start is at index `place` of the positions with a key. */
+  #compare(place: number, key: Buffer): number {
+    const positions = this.#positions
+    return compareRanges(this.#reader.bytes, positions[place]!, positions[place + 1]!, key, 0, key.length)
   }
 
   /**
@@ -88,7 +128,7 @@ export class RangeTombstones {
       if (this.#beginsAfter(last + 1, key)) return ++this.#last
     }
     let low = 0
-    let high = this.fragments.length
+    let high = this.count
     while (low < high) {
       const middle = (low + high) >> 1
       if (this.#beginsAfter(middle, key)) high = middle
@@ -98,39 +138,72 @@ export class RangeTombstones {
     return low
   }
 
-  #beginsAfter(place: number, key: Buffer): boolean {
-    const fragment = this.fragments[place]
-    return !fragment || compareRanges(fragment.from, 0, fragment.from.length, key, 0, key.length) > 0
-  }
-
-  /**
-   * Returns the parts of the deleted ranges that are between two keys. If `from` or `to` is undefined, the
-   * ranges are not cut on that side.
-   */
-  clip(from: Buffer | undefined, to: Buffer | undefined): RangeTombstones {
-    if (this.isEmpty) return this
-    const clipped: Fragment[] = []
-    for (const fragment of this.fragments) {
-      const start = from && Buffer.compare(from, fragment.from) > 0 ? from : fragment.from
-      const end = to && Buffer.compare(to, fragment.to) < 0 ? to : fragment.to
-      if (Buffer.compare(start, end) >= 0) continue
-      clipped.push({ from: start, to: end, sequences: fragment.sequences })
-    }
-    return new RangeTombstones(clipped)
-  }
-
-  /**
-   * Returns the deleted ranges without the deletes that `keep` drops. `keep` takes the sequence numbers of
-   * all deletes that cover a fragment, and returns those to keep. A fragment that has no deletes left is
-   * dropped.
-   */
-  filter(keep: (sequences: readonly number[]) => readonly number[]): RangeTombstones {
-    const kept = this.fragments.map(fragment => ({ ...fragment, sequences: keep(fragment.sequences) }))
-    return new RangeTombstones(kept.filter(({ sequences }) => sequences.length > 0))
+  #beginsAfter(index: number, key: Buffer): boolean {
+    return index >= this.count || this.#compare(index * POSITIONS, key) > 0
   }
 }
 
-function sortedUnique(keys: readonly Buffer[]): Buffer[] {
-  const sorted = keys.toSorted(Buffer.compare)
-  return sorted.filter((key, i) => i === 0 || !key.equals(sorted[i - 1]!))
+/** Encodes fragments, which must be added in order. Joins neighbours that have the same deletes. */
+export class RangeTombstonesBuilder {
+  #bytes = Buffer.allocUnsafeSlow(256)
+  /** The first bytes are kept free for the number of fragments. */
+  #at = VARINT_BYTES_MAX
+  #count = 0
+  #from: Buffer | undefined
+  /** The last fragment. It is not yet encoded, because the next one may extend it. */
+  #last: Fragment | undefined
+
+  /** Size of the encoded fragments so far. */
+  get bytes(): number {
+    return this.#at - VARINT_BYTES_MAX
+  }
+
+  add(fragment: Fragment): void {
+    const last = this.#last
+    this.#from ??= fragment.from
+    if (last && isContinuedBy(last, fragment)) this.#last = { ...last, to: fragment.to }
+    else {
+      if (last) this.#encode(last)
+      this.#last = fragment
+    }
+  }
+
+  /** Returns the encoded fragments, and the span from the first to the last if there are any. */
+  finish(): { encoded: Buffer; span: Span | undefined } {
+    const last = this.#last
+    if (last) this.#encode(last)
+    const countBytes = writeVarint(this.#bytes, 0, this.#count)
+    const start = VARINT_BYTES_MAX - countBytes
+    this.#bytes.copyWithin(start, 0, countBytes)
+    const span = last && { from: ownCopyOf(this.#from!), to: ownCopyOf(last.to) }
+    return { encoded: this.#bytes.subarray(start, this.#at), span }
+  }
+
+  #encode({ from, to, sequences }: Fragment): void {
+    const wanted = this.#at + from.length + to.length + (3 + sequences.length) * VARINT_BYTES_MAX
+    if (wanted > this.#bytes.length) {
+      const larger = Buffer.allocUnsafeSlow(wanted * 2)
+      this.#bytes.copy(larger, 0, 0, this.#at)
+      this.#bytes = larger
+    }
+    const bytes = this.#bytes
+    let at = this.#at
+    for (const key of [from, to]) {
+      at = writeVarint(bytes, at, key.length)
+      bytes.set(key, at)
+      at += key.length
+    }
+    at = writeVarint(bytes, at, sequences.length)
+    for (const sequence of sequences) at = writeVarint(bytes, at, sequence)
+    this.#at = at
+    this.#count++
+  }
+}
+
+function isContinuedBy({ to, sequences }: Fragment, next: Fragment): boolean {
+  return (
+    sequences.length === next.sequences.length &&
+    sequences.every((sequence, i) => sequence === next.sequences[i]) &&
+    to.equals(next.from)
+  )
 }

@@ -10,10 +10,9 @@ import { buildFilter, hashKey } from './bloom-filter.ts'
 import { type Cursor, DELETE } from './cursor.ts'
 import { FileWriter } from './file-writer.ts'
 import { successorOf } from './key-order.ts'
-import type { RangeTombstones } from './range-tombstones.ts'
+import { type Fragment, RangeTombstonesBuilder, type Span } from './range-tombstones.ts'
 import {
   encodePointedBytes,
-  encodeTombstones,
   type Place,
   sealBlock,
   sealFooter,
@@ -46,6 +45,7 @@ export class TableBuilder {
   readonly #options: TableOptions
   readonly #block: BlockBuilder
   readonly #index = new TableIndexBuilder()
+  readonly #tombstones = new RangeTombstonesBuilder()
   #hashes = new Uint32Array(HASHES_FIRST)
   #keys = 0
   #lastHash = -1
@@ -68,7 +68,7 @@ export class TableBuilder {
 
   /** Size of the file so far. */
   get bytes(): number {
-    return this.#writer.end + (this.#block.isEmpty ? 0 : this.#block.bytes)
+    return this.#writer.end + this.#tombstones.bytes + (this.#block.isEmpty ? 0 : this.#block.bytes)
   }
 
   /**
@@ -93,23 +93,25 @@ export class TableBuilder {
     if (this.#block.bytes >= this.#options.blockBytes) this.#endBlock()
   }
 
+  /** Adds a part of a deleted range. Its keys must stay valid until the table is finished. */
+  addFragment(fragment: Fragment): void {
+    this.#tombstones.add(fragment)
+  }
+
   drain(): Promise<void> {
     return this.#writer.drain()
   }
 
-  /**
-   * Writes the rest of the table, syncs the file, and returns the description of the table. If the table has
-   * neither entries nor deleted ranges, writes nothing and returns undefined.
-   */
-  async finish(tombstones: RangeTombstones): Promise<TableDescription | undefined> {
+  /** Writes the rest of the table, syncs the file, and describes the table, which must not be empty. */
+  async finish(): Promise<TableDescription> {
     if (!this.#block.isEmpty) this.#endBlock()
-    if (this.#entries === 0 && tombstones.isEmpty) return undefined
+    const tombstones = this.#tombstones.finish()
     const { compression } = this.#options
     const footer = {
       fileNumber: this.#number,
       entries: this.#entries,
       deletes: this.#deletes,
-      tombstones: this.#put(encodeTombstones(tombstones), compression),
+      tombstones: this.#put(tombstones.encoded, compression),
       values: this.#put(encodePointedBytes(this.#pointed), 'none'),
       filter: this.#put(
         buildFilter(this.#hashes.subarray(0, this.#keys), this.#options.filterBitsPerKey),
@@ -120,14 +122,12 @@ export class TableBuilder {
     freeNow(this.#hashes)
     this.#writer.add(sealFooter(footer))
     await this.#writer.finish()
-    return { number: this.#number, bytes: this.#writer.end, ...this.#bounds(tombstones) }
+    return { number: this.#number, bytes: this.#writer.end, ...this.#bounds(tombstones.span) }
   }
 
-  #bounds({ fragments }: RangeTombstones): { from: Buffer; end: Buffer } {
-    const starts = [this.#firstKey, fragments[0]?.from].filter(key => key !== undefined)
-    const ends = [this.#lastKey && successorOf(this.#lastKey), fragments.at(-1)?.to].filter(
-      key => key !== undefined,
-    )
+  #bounds(deleted: Span | undefined): { from: Buffer; end: Buffer } {
+    const starts = [this.#firstKey, deleted?.from].filter(key => key !== undefined)
+    const ends = [this.#lastKey && successorOf(this.#lastKey), deleted?.to].filter(key => key !== undefined)
     return { from: ownCopyOf(starts.sort(Buffer.compare)[0]!), end: ends.sort(Buffer.compare).at(-1)! }
   }
 

@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes the parts of a table: the checksum of each part, the footer, and the lists of deleted
- * ranges and value files. Blocks and the index are in `block.ts` and `table-index.ts`.
+ * Encodes and decodes the parts of a table: the checksum of each part, the footer, and the list of value
+ * files. The other parts are in `block.ts`, `table-index.ts` and `range-tombstones.ts`.
  * `docs/formats/table.md` has the byte tables.
  *
  * The checksum of a part also covers the number of the file and the position of the part. A part that belongs
@@ -12,7 +12,6 @@ import { Compression, compress, decompress } from '../../../protocol/compression
 import { readInt64, writeInt64 } from '../../int64.ts'
 import { openSealedFile, sealFile } from '../../sealed-file.ts'
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
-import { type Fragment, RangeTombstones } from './range-tombstones.ts'
 
 const MAGIC = 'LHTB'
 const VERSION = 1
@@ -144,41 +143,6 @@ export function openFooter(bytes: Buffer, file: string): Footer {
     filter: place(56),
     index: place(72),
   }
-}
-
-/**
- * Encodes deleted ranges: the number of fragments, and for each fragment its bounds and its sequence numbers.
- * All numbers are varints.
- */
-export function encodeTombstones({ fragments }: RangeTombstones): Buffer {
-  let bytes = VARINT_BYTES_MAX
-  for (const { from, to, sequences } of fragments) {
-    bytes += from.length + to.length + (3 + sequences.length) * VARINT_BYTES_MAX
-  }
-  const out = Buffer.allocUnsafeSlow(bytes)
-  let at = writeVarint(out, 0, fragments.length)
-  for (const { from, to, sequences } of fragments) {
-    for (const key of [from, to]) {
-      at = writeVarint(out, at, key.length)
-      out.set(key, at)
-      at += key.length
-    }
-    at = writeVarint(out, at, sequences.length)
-    for (const sequence of sequences) at = writeVarint(out, at, sequence)
-  }
-  return out.subarray(0, at)
-}
-
-export function decodeTombstones(bytes: Buffer): RangeTombstones {
-  const reader = new VarintReader(bytes, 0)
-  const fragments: Fragment[] = []
-  for (let left = reader.next(); left > 0; left--) {
-    const from = Buffer.from(reader.take(reader.next()))
-    const to = Buffer.from(reader.take(reader.next()))
-    const sequences = Array.from({ length: reader.next() }, () => reader.next())
-    fragments.push({ from, to, sequences })
-  }
-  return fragments.length === 0 ? RangeTombstones.NONE : new RangeTombstones(fragments)
 }
 
 /**

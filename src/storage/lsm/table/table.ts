@@ -9,12 +9,11 @@ import { BlockCursor } from './block.ts'
 import { type BlockOwner, CachedBlock } from './block-cache.ts'
 import { mayContain } from './bloom-filter.ts'
 import { isSameKey } from './key-order.ts'
-import type { RangeTombstones } from './range-tombstones.ts'
+import { RangeTombstones } from './range-tombstones.ts'
 import { type FileContext, SharedFile } from './shared-file.ts'
 import type { TableDescription } from './table-builder.ts'
 import {
   decodePointedBytes,
-  decodeTombstones,
   FOOTER_BYTES,
   type Footer,
   openBlock,
@@ -50,7 +49,7 @@ interface TableParts {
   pointedBytes: ReadonlyMap<number, number>
   filter: Buffer
   index: TableIndex
-  /** Buffer that contains the filter and the keys of the index. */
+  /** Buffer that contains the deleted ranges, the filter and the keys of the index. */
   memory: Buffer
 }
 
@@ -122,7 +121,9 @@ export class Table extends SharedFile implements BlockOwner {
   }
 
   get memoryBytes(): number {
-    return this.#filter.length + this.index.memoryBytes + this.#blocks.length * 8
+    return (
+      this.#filter.length + this.index.memoryBytes + this.tombstones.memoryBytes + this.#blocks.length * 8
+    )
   }
 
   mayContain(hash: number): boolean {
@@ -285,7 +286,7 @@ async function readMeta(file: File, footer: Footer, size: number): Promise<Table
   return {
     entries: footer.entries,
     deletes: footer.deletes,
-    tombstones: decodeTombstones(part(footer.tombstones)),
+    tombstones: new RangeTombstones(part(footer.tombstones)),
     pointedBytes: decodePointedBytes(part(footer.values)),
     filter,
     index,
