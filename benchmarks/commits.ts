@@ -14,12 +14,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { runOrThrow } from '../compat-tests/support/process.ts'
 import { startAll } from '../test/chaos/cluster.ts'
 import { createLoggerhead } from '../test/chaos/loggerhead-cluster.ts'
 import { prepareBroker, unsynced } from './brokers.ts'
 import { median } from './finding.ts'
-import { commandIn, installPackage, repository } from './install.ts'
+import { commandIn, installCommit, installPackage } from './install.ts'
 import { buildLoad, load, type Mode, type Shape } from './load.ts'
 import { chooseLoads } from './loads.ts'
 import { settleDisk } from './machine.ts'
@@ -105,17 +104,14 @@ async function startThree(parent: string): Promise<Side> {
 async function main(base: string): Promise<number> {
   const chosen = chooseLoads(values.loads.split(','))
   const folder = await mkdtemp(join(values.folder, 'loggerhead-commits-'))
-  const checkout = join(folder, 'checkout')
   const brokers: Side[] = []
   try {
     await buildLoad()
-    await runOrThrow('git', ['worktree', 'add', '--detach', checkout, base], { cwd: repository })
-    await runOrThrow('node', ['scripts/setup.mjs'], { cwd: checkout, timeoutMs: 300_000 })
-    const sources = { now: repository, base: checkout }
-    for (const [name, source] of Object.entries(sources)) await installPackage(join(folder, name), source)
+    await installPackage(join(folder, 'now'))
+    await installCommit(join(folder, 'base'), base)
     const samples = new Map(chosen.map(({ name }) => [name, [[], []] as Samples]))
     for (let start = 0; start < Number(values.starts); start++) {
-      for (const name of Object.keys(sources))
+      for (const name of ['now', 'base'])
         brokers.push(await (values.cluster ? startThree : startOne)(join(folder, name)))
       for (const one of chosen) await alternate(one, brokers, folder, samples.get(one.name)!)
       for (const broker of brokers.splice(0)) await broker.remove()
@@ -123,7 +119,6 @@ async function main(base: string): Promise<number> {
     return compareLoads(samples)
   } finally {
     for (const broker of brokers) await broker.remove()
-    await runOrThrow('git', ['worktree', 'remove', '--force', checkout], { cwd: repository }).catch(() => {})
     await rm(folder, { recursive: true, force: true })
   }
 }

@@ -2,7 +2,7 @@
  * Installs Loggerhead as `npm install` would, so that the benchmark measures the package and not the
  * checkout.
  */
-import { cp, mkdir, symlink } from 'node:fs/promises'
+import { cp, mkdir, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runOrThrow } from '../compat-tests/support/process.ts'
@@ -27,4 +27,16 @@ export async function installPackage(folder: string, checkout = repository): Pro
     import { bundle } from ${JSON.stringify(join(checkout, 'scripts/bundle.mjs'))}
     await bundle(${JSON.stringify(join(target, 'dist'))})`
   await runOrThrow(node, ['--input-type=module', '--eval', script], { timeoutMs: 60_000 })
+}
+
+/** Builds and installs the package of a commit, with the dependencies of that commit. */
+export async function installCommit(folder: string, commit: string): Promise<void> {
+  const checkout = join(folder, 'checkout')
+  const archive = join(folder, 'checkout.tar')
+  await mkdir(checkout, { recursive: true })
+  await runOrThrow('git', ['archive', '--output', archive, commit], { cwd: repository })
+  await runOrThrow('tar', ['-xf', archive, '-C', checkout])
+  await rm(archive)
+  await runOrThrow('node', ['scripts/setup.mjs'], { cwd: checkout, timeoutMs: 300_000 })
+  await installPackage(folder, checkout)
 }

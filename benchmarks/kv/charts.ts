@@ -8,23 +8,21 @@ import { type Bar, drawBars } from '../bars.ts'
 import { figure } from '../figure-text.ts'
 import { median } from '../finding.ts'
 import { repository } from '../install.ts'
-import type { KvReport, KvServers } from './servers.ts'
-
-type Options = Readonly<Record<string, string | number>>
+import type { KvReport, KvServers, LoadOptions } from './servers.ts'
 
 /** A load that has its own colour. */
 interface Series {
   readonly title: string
   readonly isEtcd?: boolean
   readonly mode: string
-  readonly options?: Options
+  readonly options?: LoadOptions
 }
 
 /** A row of bars: all series with the same number of nodes and the same options. */
 interface Group {
   readonly title: string
   readonly nodes: number
-  readonly options?: Options
+  readonly options?: LoadOptions
 }
 
 interface Chart {
@@ -85,7 +83,7 @@ export class KvCharts {
   async measure(
     nodes: number,
     servers: { ours: KvServers; theirs: KvServers },
-    all: Options,
+    all: LoadOptions,
     rounds: number,
   ) {
     for (const { series, groups } of charts) {

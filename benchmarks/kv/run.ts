@@ -1,153 +1,185 @@
 /**
- * `npm run bench -- kv [--rounds 5] [--seconds 4] [--rows put,get] [--nodes 1,3]`: compares the key-value
- * store with etcd. Both run on the same cores, and are loaded in turn by the same program, which uses the
- * official client. `--charts` draws the charts of docs/performance.md instead.
+ * `npm run bench -- kv`: compares the key-value store with etcd, or with an older commit. Both run on the same
+ * cores, and are loaded in turn by the same program, which uses the official client.
  *
  * A figure is the median of its rounds, and a ratio that of the rounds' ratios. On a machine that has other
- * work, the CPU time per request says more than the throughput.
+ * work, the CPU time per request says more than the throughput. A row that cannot be measured says why, and
+ * the next one gets new servers.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { mustText, spread } from '../figure-text.ts'
-import { type Finding, type Must, ratios, verdict } from '../finding.ts'
-import { installPackage } from '../install.ts'
+import { type Finding, ratios, verdict } from '../finding.ts'
+import { installCommit, installPackage } from '../install.ts'
 import { hostFacts } from '../machine.ts'
 import { KvCharts } from './charts.ts'
-import { type KvReport, type KvServers, startEtcd, startLoggerhead } from './servers.ts'
+import { cpu, everydayRows, type Group, groupsOf, type Quantity, type Row } from './rows.ts'
+import { type KvReport, type KvServers, type LoadOptions, startEtcd, startLoggerhead } from './servers.ts'
 
 const { values } = parseArgs({
   args: process.argv.slice(3),
   options: {
-    rounds: { type: 'string', default: '5' },
-    seconds: { type: 'string', default: '4' },
     rows: { type: 'string' },
     nodes: { type: 'string', default: '1,3' },
+    rounds: { type: 'string', default: '5' },
+    starts: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: '4' },
+    scale: { type: 'string', default: '1' },
+    base: { type: 'string' },
     charts: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
   },
 })
+const { base } = values
 const rounds = Number(values.rounds)
 const seconds = Number(values.seconds)
+const scaled = (size: number) => Math.ceil(size * Number(values.scale))
+const groups = groupsOf(scaled)
+const allRows = groups.flatMap(group => group.rows)
 
-interface Quantity {
-  readonly unit: string
-  readonly of: (report: KvReport) => number
-  readonly must?: Must
-}
+const usage = `npm run bench -- kv [options]
+  --rows a,b      ${allRows.map(row => row.name).join(', ')}
+  --nodes 1,3     numbers of nodes (1,3)
+  --rounds N      pairs of runs (5)
+  --starts N      repeats all rounds this often, each time with new processes (1)
+  --seconds N     seconds of a run (4)
+  --scale N       multiplies the numbers of keys, revisions, leases and idle watchers: 0.01 tries the rows out
+  --base REF      compares the CPU time of the everyday rows with that of a commit, instead of etcd
+  --charts        draws the charts of docs/performance.md instead`
 
-const throughput: Quantity = { unit: 'requests/s', of: report => report.requestsPerSecond }
-const asFast: Quantity = { ...throughput, must: { of: 'ratio', atLeast: 1 } }
-const p99: Quantity = { unit: 'p99, ms', of: report => report.p99Ms }
-const cpu: Quantity = { unit: 'CPU µs/request', of: report => report.cpuMicroseconds }
-const aborted: Quantity = { unit: '% tried again', of: report => report.aborted * 100 }
+const asCheap: Quantity = { ...cpu, must: { of: 'ratio', atMost: 1.03 } }
 
-interface Row {
-  readonly what: string
-  readonly mode: string
-  readonly options?: Readonly<Record<string, string | number>>
-  readonly quantities: readonly Quantity[]
-  /** Numbers of nodes for which the row is measured. */
-  readonly nodes: readonly number[]
-  readonly rounds?: number
-}
+/** One of the two programs that are compared. Its servers start when they are needed. */
+class Side {
+  readonly #start: () => Promise<KvServers>
+  readonly #keys: number | undefined
+  #servers: KvServers | undefined
+  /** The options that the rows have prepared on these servers. */
+  readonly #prepared = new Map<Row, LoadOptions | undefined>()
 
-const rows: Readonly<Record<string, Row>> = {
-  put: { what: '100 clients, put', mode: 'put', quantities: [asFast, p99, cpu], nodes: [1, 3] },
-  get: { what: '100 clients, linearizable get', mode: 'get', quantities: [asFast, p99, cpu], nodes: [1, 3] },
-  'mixed-index': {
-    what: '80 % linearizable reads, 20 % writes',
-    mode: 'mixed',
-    quantities: [throughput, p99, cpu],
-    nodes: [1, 3],
-  },
-  'mixed-serializable': {
-    what: '80 % serializable reads, 20 % writes',
-    mode: 'mixed',
-    options: { serializable: 'true' },
-    quantities: [throughput, p99, cpu],
-    nodes: [1, 3],
-  },
-  contend: {
-    what: '100 clients, compare-and-set of one key until all have succeeded',
-    mode: 'contend',
-    options: { rounds: 5 },
-    quantities: [{ unit: 'ms', of: report => report.p50Ms, must: { of: 'ratio', atMost: 0.1 } }, aborted],
-    nodes: [1],
-  },
-  txn: {
-    what: '100 clients, read-then-compare transactions on one key',
-    mode: 'txn',
-    quantities: [{ ...throughput, unit: 'changes/s' }, aborted],
-    nodes: [1],
-  },
-  watch: {
-    what: '1,000 watchers of one prefix, until the last one has a change',
-    mode: 'watch',
-    quantities: [{ ...p99, must: { of: 'ratio', atMost: 1 } }],
-    nodes: [1],
-  },
-  memory: {
-    what: 'memory with 1,000,000 keys of 100 B',
-    mode: 'fill',
-    options: { keys: 1_000_000 },
-    quantities: [
-      { unit: 'MB', of: report => report.residentBytes / 1e6, must: { of: 'ratio', atMost: 0.5 } },
-    ],
-    nodes: [1],
-    rounds: 1, // it stays the last row, because the store is larger afterwards
-  },
-}
-
-async function measure(row: Row, ours: KvServers, theirs: KvServers): Promise<Finding[]> {
-  const reports: [KvReport, KvReport][] = []
-  for (let round = 0; round < (row.rounds ?? rounds); round++) {
-    const options = { seconds, ...row.options }
-    const their = await theirs.load(row.mode, options)
-    reports.push([await ours.load(row.mode, options), their])
+  constructor(start: () => Promise<KvServers>, keys?: number) {
+    this.#start = start
+    this.#keys = keys
   }
-  return row.quantities.map(({ unit, of, must }) => ({
-    what: row.what,
-    unit,
-    ours: reports.map(([report]) => of(report)),
-    theirs: reports.map(([, report]) => of(report)),
-    ...(must && { must }),
-  }))
-}
 
-function print(nodes: number, findings: readonly Finding[]): void {
-  for (const finding of findings) {
-    const { what, unit, ours, theirs } = finding
-    const figures = [spread(ours), spread(theirs), spread(ratios(finding)), mustText(finding)]
-    const name = `${nodes === 1 ? 'one node' : `${nodes} nodes`}: ${what}, ${unit}`
-    console.log(`| ${[name, ...figures, verdict(finding)].join(' | ')} |`)
+  async servers(): Promise<KvServers> {
+    if (this.#servers) return this.#servers
+    const servers = await this.#start()
+    this.#servers = servers
+    // Servers get faster in their first seconds, most of all those with a just-in-time compiler.
+    const warmUp = { keys: scaled(10_000), seconds: servers.name === 'etcd' ? seconds : 2 * seconds }
+    for (const mode of ['put', 'get']) await servers.load(mode, warmUp)
+    if (this.#keys) await servers.load('fill', { keys: this.#keys })
+    return servers
+  }
+
+  async prepare(row: Row): Promise<void> {
+    const servers = await this.servers()
+    if (!this.#prepared.has(row)) this.#prepared.set(row, await row.prepare?.(servers))
+  }
+
+  async load(row: Row): Promise<KvReport> {
+    await this.prepare(row)
+    return this.#servers!.load(row.mode, { seconds, ...row.options, ...this.#prepared.get(row) })
+  }
+
+  async remove(): Promise<void> {
+    await this.#servers?.remove()
+    this.#servers = undefined
+    this.#prepared.clear()
   }
 }
 
-const folder = await mkdtemp(join(tmpdir(), 'loggerhead-kv-'))
-try {
-  await installPackage(folder)
-  for (const fact of await hostFacts(folder, 'etcd 3.7')) console.log(`- ${fact}`)
-  if (!values.charts)
-    console.log('\n| | Loggerhead | etcd | ratio | must | |\n| --- | --- | --- | --- | --- | --- |')
-  const wanted = values.rows?.split(',') ?? Object.keys(rows)
-  const charts = new KvCharts()
-  for (const nodes of values.nodes.split(',').map(Number)) {
-    const measured = wanted.map(name => rows[name]!).filter(row => row.nodes.includes(nodes))
-    if (measured.length === 0 && !values.charts) continue
-    const theirs = await startEtcd(folder, nodes)
-    const ours = await startLoggerhead(folder, nodes)
-    // Both get faster in their first seconds.
-    for (const mode of ['put', 'get']) {
-      await theirs.load(mode, { seconds })
-      await ours.load(mode, { seconds: 2 * seconds })
+type Pair<T> = readonly [ours: T, theirs: T]
+
+function sidesOf(folder: string, nodes: number, keys?: number): Pair<Side> {
+  const theirs = () => (base ? startLoggerhead(join(folder, 'base'), nodes, base) : startEtcd(folder, nodes))
+  return [new Side(() => startLoggerhead(folder, nodes), keys), new Side(theirs, keys)]
+}
+
+/** Adds the rounds of a row to `reports`. The order alternates, so that neither side is always the second. */
+async function measure(row: Row, { singleUseRounds }: Group, sides: Pair<Side>, reports: Pair<KvReport[]>) {
+  if (!singleUseRounds) for (const side of sides) await side.prepare(row)
+  for (let round = 0; round < Math.min(rounds, singleUseRounds ?? rounds); round++) {
+    for (const index of reports[0].length % 2 === 0 ? [1, 0] : [0, 1]) {
+      reports[index]!.push(await sides[index]!.load(row))
+      if (singleUseRounds) await sides[index]!.remove()
     }
-    if (values.charts) await charts.measure(nodes, { ours, theirs }, { seconds }, rounds)
-    else for (const row of measured) print(nodes, await measure(row, ours, theirs))
-    await ours.stop()
-    await theirs.stop()
+  }
+}
+
+/** Measures rows of one group, and prints each of them as soon as it is complete. */
+async function compare(rows: readonly Row[], group: Group, folder: string, nodes: number): Promise<void> {
+  const sides = sidesOf(folder, nodes, group.keys)
+  const reports = new Map(rows.map(row => [row, [[], []] as Pair<KvReport[]>]))
+  const titleOf = ({ what }: Row) => `${nodes === 1 ? 'one node' : `${nodes} nodes`}: ${what}`
+  for (let left = Number(values.starts); left > 0; left--) {
+    for (const [row, found] of reports) {
+      try {
+        await measure(row, group, sides, found)
+        if (left === 1) print(titleOf(row), base ? [asCheap] : row.quantities, found)
+      } catch (error) {
+        console.log(`| ${titleOf(row)} | – | – | – | – | fail: ${(error as Error).message.split('\n')[0]} |`)
+        process.exitCode = 1
+        reports.delete(row)
+        for (const side of sides) await side.remove()
+      }
+    }
+    for (const side of sides) await side.remove()
+  }
+}
+
+function print(what: string, quantities: readonly Quantity[], reports: Pair<KvReport[]>): void {
+  for (const { unit, of, must } of quantities) {
+    const [ours, theirs] = [reports[0].map(of), reports[1].map(of)]
+    const finding: Finding = { what, unit, ours, theirs, ...(must && { must }) }
+    // The unit is in the first column already.
+    const goal = mustText({ ...finding, unit: '' }).trim()
+    const cells = [`${what}, ${unit}`, spread(ours), spread(theirs), spread(ratios(finding)), goal]
+    console.log(`| ${cells.join(' | ')} | ${verdict(finding)} |`)
+  }
+}
+
+async function printTable(folder: string, nodeCounts: readonly number[]): Promise<void> {
+  const wanted = values.rows?.split(',') ?? (base ? everydayRows : allRows).map(row => row.name)
+  const unknown = wanted.find(name => !allRows.some(row => row.name === name))
+  if (unknown !== undefined) throw new Error(`there is no row ${unknown}\n${usage}`)
+  if (base) await installCommit(join(folder, 'base'), base)
+  console.log(
+    `\n| | Loggerhead | ${base ?? 'etcd'} | ratio | must | |\n| --- | --- | --- | --- | --- | --- |`,
+  )
+  for (const nodes of nodeCounts) {
+    for (const group of groups) {
+      const rows = group.rows.filter(row => wanted.includes(row.name) && row.nodes.includes(nodes))
+      await compare(rows, group, folder, nodes)
+    }
+  }
+}
+
+async function drawCharts(folder: string, nodeCounts: readonly number[]): Promise<void> {
+  const charts = new KvCharts()
+  for (const nodes of nodeCounts) {
+    const [ours, theirs] = sidesOf(folder, nodes)
+    const servers = { theirs: await theirs.servers(), ours: await ours.servers() }
+    await charts.measure(nodes, servers, { seconds }, rounds)
+    await ours.remove()
+    await theirs.remove()
   }
   await charts.write()
-} finally {
-  await rm(folder, { recursive: true, force: true })
 }
+
+async function main(): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'loggerhead-kv-'))
+  try {
+    await installPackage(folder)
+    for (const fact of await hostFacts(folder, base ?? 'etcd 3.7')) console.log(`- ${fact}`)
+    await (values.charts ? drawCharts : printTable)(folder, values.nodes.split(',').map(Number))
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+if (values.help) console.log(usage)
+else await main()

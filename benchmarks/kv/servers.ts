@@ -3,8 +3,8 @@
  * installed package. Both have their default settings, and sync every write. Their folders are on the same
  * disk.
  */
-import { mkdir } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { goProgram } from '../../compat-tests/support/go.ts'
 import { freePort, type Launched, lastLines, launch, run, until } from '../../compat-tests/support/process.ts'
@@ -16,27 +16,41 @@ const loadPrograms = fileURLToPath(new URL('go', import.meta.url))
 /** The line of JSON that the load generator prints (go/load/main.go). */
 export interface KvReport {
   requests: number
+  seconds: number
   requestsPerSecond: number
   p50Ms: number
   p99Ms: number
   cpuMicroseconds: number
   residentBytes: number
   aborted: number
+  attemptP99Ms: number
+  longestMs: number
+  smallestShare: number
+  slowdown: number
+  revision: number
+  pauseMs: number
+  loopDelayMs?: number
+  lostLeases: number
 }
+
+/** Options of the load generator. */
+export type LoadOptions = Readonly<Record<string, string | number>>
 
 export class KvServers {
   readonly name: string
+  readonly #folder: string
   readonly #endpoints: readonly string[]
   readonly #processes: readonly Launched[]
 
-  constructor(name: string, ports: readonly number[], processes: readonly Launched[]) {
+  constructor(name: string, folder: string, ports: readonly number[], processes: readonly Launched[]) {
     this.name = name
+    this.#folder = folder
     this.#endpoints = ports.map(port => `127.0.0.1:${port}`)
     this.#processes = processes
   }
 
   /** Runs the load generator. Throws if a request has failed. */
-  async load(mode: string, options: Readonly<Record<string, string | number>>): Promise<KvReport> {
+  async load(mode: string, options: LoadOptions): Promise<KvReport> {
     const all = {
       endpoints: this.#endpoints.join(','),
       pids: this.#processes.map(({ pid }) => pid).join(','),
@@ -45,7 +59,9 @@ export class KvServers {
     const flags = Object.entries(all).map(([name, value]) => `-${name}=${value}`)
     const program = await goProgram('load', loadPrograms)
     const { code, stdout, stderr } = await run(program, [mode, ...flags], { timeoutMs: 900_000 })
-    if (code !== 0) throw new Error(`${this.name}, ${mode}: ${stderr.trim() || `exit ${code}`}`)
+    // The lines before the last one are warnings of etcd's client.
+    const reason = stderr.trim().split('\n').at(-1) || `exit ${code}`
+    if (code !== 0) throw new Error(`${this.name}, ${mode}: ${reason}`)
     return JSON.parse(stdout) as KvReport
   }
 
@@ -60,16 +76,22 @@ export class KvServers {
     )
   }
 
-  async stop(): Promise<void> {
-    for (const one of this.#processes) one.kill('SIGTERM')
+  /** Ends the servers, also if they hang, and removes their data. */
+  async remove(): Promise<void> {
+    const signal = (name: NodeJS.Signals) => {
+      for (const one of this.#processes) one.kill(name)
+    }
+    signal('SIGTERM')
+    const timer = setTimeout(signal, 30_000, 'SIGKILL')
     await Promise.all(this.#processes.map(({ ended }) => ended))
+    clearTimeout(timer)
+    await rm(this.#folder, { recursive: true, force: true })
   }
 }
 
 export async function startEtcd(parent: string, nodes: number): Promise<KvServers> {
   const program = await goProgram('etcd', etcdPrograms)
-  const folder = join(parent, `etcd-${nodes}`)
-  await mkdir(folder, { recursive: true })
+  const folder = await mkdtemp(join(parent, 'etcd-'))
   const logFile = join(folder, 'etcd.log')
   const members: { name: string; port: number; peerUrl: string }[] = []
   for (let i = 1; i <= nodes; i++) {
@@ -92,15 +114,18 @@ export async function startEtcd(parent: string, nodes: number): Promise<KvServer
     return launch(program, flags, logFile)
   })
   const ports = members.map(({ port }) => port)
-  const servers = new KvServers('etcd', ports, processes)
+  const servers = new KvServers('etcd', folder, ports, processes)
   await servers.whenReady(logFile)
   return servers
 }
 
-/** The package must be installed next to the folder of the servers. */
-export async function startLoggerhead(parent: string, nodes: number): Promise<KvServers> {
-  const folder = join(parent, `loggerhead-${nodes}`)
-  await mkdir(folder, { recursive: true })
+/** The package must be installed in `parent`. */
+export async function startLoggerhead(
+  parent: string,
+  nodes: number,
+  name = 'Loggerhead',
+): Promise<KvServers> {
+  const folder = await mkdtemp(join(parent, 'loggerhead-'))
   const logFile = join(folder, 'loggerhead.log')
   const port = await freePort()
   const settings = {
@@ -108,13 +133,13 @@ export async function startLoggerhead(parent: string, nodes: number): Promise<Kv
     'loggerhead.http.port': '0',
     'loggerhead.kv.listeners': `http://127.0.0.1:${port}`,
   }
-  const command = commandIn(dirname(folder))
-  const flags = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
+  const command = commandIn(parent)
+  const flags = Object.entries(settings).flatMap(([setting, value]) => ['--set', `${setting}=${value}`])
   if (nodes > 1) flags.push('--nodes', `${nodes}`, '--port', '0')
   const launched = launch(node, [command, 'start', '--data', join(folder, 'data'), ...flags], logFile)
   // The nodes of a local cluster have consecutive ports.
   const ports = Array.from({ length: nodes }, (_, index) => port + index)
-  const servers = new KvServers('Loggerhead', ports, [launched])
+  const servers = new KvServers(name, folder, ports, [launched])
   await servers.whenReady(logFile)
   return servers
 }

@@ -22,24 +22,26 @@ import (
 const contended = "bench-contended"
 
 // increment adds one to the counter in the contended key: it reads the key, and writes it if nobody else has
-// written it since. A failed attempt returns the newest value. It returns the number of attempts.
-func increment(ctx context.Context, client *clientv3.Client) int {
+// written it since. A failed attempt returns the newest value. It returns the time of each attempt.
+func increment(ctx context.Context, client *clientv3.Client) (attempts []time.Duration) {
 	found, err := client.Get(ctx, contended)
 	must(err)
 	kvs := found.Kvs
-	for attempts := 1; ; attempts++ {
+	for {
 		revision, count := int64(0), 0
 		if len(kvs) > 0 {
 			revision = kvs[0].ModRevision
 			count, err = strconv.Atoi(string(kvs[0].Value))
 			must(err)
 		}
+		start := time.Now()
 		answer, err := client.Txn(ctx).
 			If(clientv3.Compare(clientv3.ModRevision(contended), "=", revision)).
 			Then(clientv3.OpPut(contended, strconv.Itoa(count+1))).
 			Else(clientv3.OpGet(contended)).
 			Commit()
 		must(err)
+		attempts = append(attempts, time.Since(start))
 		if answer.Succeeded {
 			return attempts
 		}
@@ -57,7 +59,7 @@ func measureContention(ctx context.Context, clients []*clientv3.Client) report {
 		start := time.Now()
 		var group sync.WaitGroup
 		for _, client := range clients {
-			group.Go(func() { attempts.Add(int64(increment(ctx, client))) })
+			group.Go(func() { attempts.Add(int64(len(increment(ctx, client)))) })
 		}
 		group.Wait()
 		times[round] = time.Since(start)
@@ -67,14 +69,31 @@ func measureContention(ctx context.Context, clients []*clientv3.Client) report {
 	return measured
 }
 
-// measureTransactions reports how many changes of the key succeed, and how many had to be tried again.
+// measureTransactions reports how many changes of the key succeed, how many had to be tried again, and how
+// evenly the clients succeed. The figures about attempts and clients include the warm-up, because a client that
+// starves makes its only attempt at a change there.
 func measureTransactions(ctx context.Context, clients []*clientv3.Client) report {
-	var attempts, succeeded atomic.Int64
+	var lock sync.Mutex
+	var attempts []time.Duration
+	var longest time.Duration
+	changes := make([]int, len(clients))
+	succeeded := 0
 	measured := measure(ctx, clients, func(ctx context.Context, client *clientv3.Client, _ *rand.Rand) {
-		attempts.Add(int64(increment(ctx, client)))
-		succeeded.Add(1)
+		start := time.Now()
+		times := increment(ctx, client)
+		lock.Lock()
+		defer lock.Unlock()
+		attempts = append(attempts, times...)
+		longest = max(longest, time.Since(start))
+		changes[slices.Index(clients, client)]++
+		succeeded++
 	})
-	measured.Aborted = 1 - float64(succeeded.Load())/float64(attempts.Load())
+	slices.Sort(attempts)
+	measured.Aborted = 1 - float64(succeeded)/float64(len(attempts))
+	measured.AttemptP99Ms = percentile(attempts, 0.99)
+	measured.LongestMs = milliseconds(longest)
+	// The last change of each client does not count: it succeeds at the latest when the others have stopped.
+	measured.SmallestShare = float64((slices.Min(changes)-1)*len(clients)) / float64(max(1, succeeded-len(clients)))
 	return measured
 }
 

@@ -12,7 +12,9 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,8 +32,11 @@ var (
 	reads        = flag.Int("reads", 80, "share of reads in percent (mixed)")
 	serializable = flag.Bool("serializable", false, "whether a server answers reads from what it has")
 	headers      = flag.String("metadata", "", "metadata of each request: NAME=VALUE,NAME=VALUE")
-	watchers     = flag.Int("watchers", 1_000, "number of watchers (watch)")
+	watchers     = flag.Int("watchers", 1_000, "number of watchers (watch, idle-watchers)")
 	rounds       = flag.Int("rounds", 100, "number of rounds (contend, watch)")
+	revision     = flag.Int64("revision", 0, "revision that is read; 0 is the newest (pages)")
+	leases       = flag.Int("leases", 100_000, "number of leases (expire)")
+	revisions    = flag.Int("revisions", 1_000_000, "number of revisions of the key (compact)")
 )
 
 // report has the fields that a mode measures. Times are in milliseconds.
@@ -46,24 +51,46 @@ type report struct {
 	ResidentBytes   int64   `json:"residentBytes"`
 	// Share of transactions that had to be tried again.
 	Aborted float64 `json:"aborted"`
+	// Time of a single attempt of a transaction, whether it succeeds or not.
+	AttemptP99Ms float64 `json:"attemptP99Ms"`
+	// The longest time that a client has needed for one change, with all its attempts.
+	LongestMs float64 `json:"longestMs"`
+	// Changes of the least successful client, divided by those of an average client.
+	SmallestShare float64 `json:"smallestShare"`
+	// CPU time of a put, divided by that of a put without watchers.
+	Slowdown float64 `json:"slowdown"`
+	// The revision before the keys were changed.
+	Revision int64 `json:"revision"`
+	// The slowest request of a client that has nothing to do with the load.
+	PauseMs float64 `json:"pauseMs"`
+	// The longest delay of a server's event loop. Missing if the servers have no such metric.
+	LoopDelayMs *float64 `json:"loopDelayMs,omitempty"`
+	// Leases that have ended although they were renewed.
+	LostLeases int `json:"lostLeases"`
 }
 
 var modes = map[string]func(context.Context, []*clientv3.Client) report{
-	"put":         measurePuts,
-	"get":         measureGets,
-	"mixed":       measureMixed,
-	"txn":         measureTransactions,
-	"interactive": measureInteractive,
-	"contend":     measureContention,
-	"watch":       measureWatches,
-	"fill":        fill,
+	"put":           measurePuts,
+	"get":           measureGets,
+	"mixed":         measureMixed,
+	"txn":           measureTransactions,
+	"interactive":   measureInteractive,
+	"contend":       measureContention,
+	"watch":         measureWatches,
+	"fill":          fill,
+	"churn":         churn,
+	"pages":         measurePages,
+	"idle-watchers": measureIdleWatchers,
+	"delete":        measureDeletion,
+	"expire":        measureExpiry,
+	"compact":       measureCompaction,
 }
 
 func main() {
 	log.SetFlags(0)
 	mode := modes[strings.Join(os.Args[1:min(2, len(os.Args))], "")]
 	if mode == nil {
-		log.Fatal("usage: load put|get|mixed|txn|interactive|contend|watch|fill [options]")
+		log.Fatalf("usage: load %s [options]", strings.Join(slices.Sorted(maps.Keys(modes)), "|"))
 	}
 	must(flag.CommandLine.Parse(os.Args[2:]))
 	ctx := context.Background()
@@ -96,4 +123,8 @@ func must(err error) {
 	}
 }
 
-func keyOf(number int) string { return fmt.Sprintf("bench/%08d", number) }
+const prefix = "bench/"
+
+func keyOf(number int) string { return fmt.Sprintf("%s%08d", prefix, number) }
+
+func milliseconds(length time.Duration) float64 { return length.Seconds() * 1000 }

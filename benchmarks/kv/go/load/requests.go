@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"log"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -64,7 +65,7 @@ func percentile(times []time.Duration, share float64) float64 {
 		return 0
 	}
 	at := min(len(times)-1, int(share*float64(len(times))))
-	return times[at].Seconds() * 1000
+	return milliseconds(times[at])
 }
 
 func put(ctx context.Context, client *clientv3.Client, random *rand.Rand) {
@@ -99,26 +100,53 @@ func measureMixed(ctx context.Context, clients []*clientv3.Client) report {
 	})
 }
 
-// fill puts all keys once, many in a transaction, and reports the memory that the servers have afterwards.
-func fill(ctx context.Context, clients []*clientv3.Client) report {
-	const together = 100
-	value := strings.Repeat("v", *bytes)
-	begin := time.Now()
-	before := usageOf(*pids)
+// measurePages reads pages from a random key to the end of the prefix, as Kubernetes does for a list. The
+// revision that is read must have exactly the keys of `fill`.
+func measurePages(ctx context.Context, clients []*clientv3.Client) report {
+	const limit = 100
+	toEnd := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
+	return measure(ctx, clients, func(ctx context.Context, client *clientv3.Client, random *rand.Rand) {
+		first := random.IntN(*keys)
+		page, err := client.Get(ctx, keyOf(first), toEnd, clientv3.WithLimit(limit), clientv3.WithRev(*revision))
+		must(err)
+		if rest := *keys - first; page.Count != int64(rest) || len(page.Kvs) != min(limit, rest) {
+			log.Fatalf("the page from %s has %d keys of %d, but %d follow", keyOf(first), len(page.Kvs), page.Count, rest)
+		}
+	})
+}
+
+// spread calls `work` with each number below `count`. Each client does one at a time.
+func spread(clients []*clientv3.Client, count int, work func(client *clientv3.Client, number int)) {
 	var group sync.WaitGroup
 	for i, client := range clients {
 		group.Go(func() {
-			for from := i * together; from < *keys; from += len(clients) * together {
-				puts := make([]clientv3.Op, 0, together)
-				for key := from; key < min(from+together, *keys); key++ {
-					puts = append(puts, clientv3.OpPut(keyOf(key), value))
-				}
-				_, err := client.Txn(ctx).Then(puts...).Commit()
-				must(err)
+			for number := i; number < count; number += len(clients) {
+				work(client, number)
 			}
 		})
 	}
 	group.Wait()
+}
+
+// write carries out `count` operations, many in a transaction.
+func write(ctx context.Context, clients []*clientv3.Client, count int, operation func(number int) clientv3.Op) {
+	const together = 100
+	spread(clients, (count+together-1)/together, func(client *clientv3.Client, batch int) {
+		operations := make([]clientv3.Op, 0, together)
+		for number := batch * together; number < min((batch+1)*together, count); number++ {
+			operations = append(operations, operation(number))
+		}
+		_, err := client.Txn(ctx).Then(operations...).Commit()
+		must(err)
+	})
+}
+
+// fill puts all keys once, and reports the memory that the servers have afterwards.
+func fill(ctx context.Context, clients []*clientv3.Client) report {
+	value := strings.Repeat("v", *bytes)
+	begin := time.Now()
+	before := usageOf(*pids)
+	write(ctx, clients, *keys, func(key int) clientv3.Op { return clientv3.OpPut(keyOf(key), value) })
 	took := time.Since(begin)
 	after := usageOf(*pids)
 	return report{
@@ -128,4 +156,22 @@ func fill(ctx context.Context, clients []*clientv3.Client) report {
 		CPUMicroseconds:   (after.cpuSeconds - before.cpuSeconds) * 1e6 / float64(*keys),
 		ResidentBytes:     after.residentBytes,
 	}
+}
+
+// churn makes a change at every tenth key: it overwrites it, deletes it, or creates another key after it.
+// It reports the revision before these changes.
+func churn(ctx context.Context, clients []*clientv3.Client) report {
+	const every = 10
+	before, err := clients[0].Get(ctx, prefix)
+	must(err)
+	value := strings.Repeat("w", *bytes)
+	write(ctx, clients, *keys/every, func(number int) clientv3.Op {
+		key := keyOf(number * every)
+		return [...]clientv3.Op{
+			clientv3.OpPut(key, value),
+			clientv3.OpDelete(key),
+			clientv3.OpPut(key+"/new", value),
+		}[number%3]
+	})
+	return report{Revision: before.Header.Revision}
 }

@@ -43,3 +43,18 @@ func measureWatches(ctx context.Context, clients []*clientv3.Client) report {
 	}
 	return summarize(slices.Clone(times), time.Since(begin), before, usageOf(*pids))
 }
+
+// measureIdleWatchers compares puts with and without watchers that get none of them. The watchers wait for
+// single keys, prefixes and ranges, which lie between the keys that are put.
+func measureIdleWatchers(ctx context.Context, clients []*clientv3.Client) report {
+	without := measurePuts(ctx, clients)
+	spread(clients, *watchers, func(client *clientv3.Client, number int) {
+		key := keyOf(number%*keys) + "/" + strconv.Itoa(number)
+		extent := [...]clientv3.OpOption{clientv3.WithRange(""), clientv3.WithPrefix(), clientv3.WithRange(key + "z")}
+		created := <-client.Watch(ctx, key, extent[number%len(extent)], clientv3.WithCreatedNotify())
+		must(created.Err())
+	})
+	with := measurePuts(ctx, clients)
+	with.Slowdown = with.CPUMicroseconds / without.CPUMicroseconds
+	return with
+}
