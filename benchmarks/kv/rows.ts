@@ -116,6 +116,7 @@ const starvation: Row = {
   name: 'starvation',
   what: '100 clients that retry on one key',
   mode: 'txn',
+  options: { seconds: 8 }, // each client needs several turns
   quantities: [
     changes,
     { unit: 'p99 of an attempt, ms', of: report => report.attemptP99Ms },
@@ -127,6 +128,13 @@ const starvation: Row = {
     },
   ],
   nodes: [3],
+}
+
+const starvationInRotation: Row = {
+  ...starvation,
+  name: 'starvation-rotating',
+  what: `${starvation.what}, each with all three endpoints`,
+  options: { ...starvation.options, rotating: 'true' },
 }
 
 const counted = (count: number) => count.toLocaleString('en-US')
@@ -214,7 +222,7 @@ export function groupsOf(scaled: (size: number) => number): Group[] {
   const [leases, revisions] = [scaled(100_000), scaled(1_000_000)]
   return [
     { rows: everydayRows },
-    { rows: [starvation, idleWatchers(scaled(9_000))] },
+    { rows: [starvation, starvationInRotation, idleWatchers(scaled(9_000))] },
     pages('pages', scaled(20_000)),
     pages('many-pages', scaled(1_000_000)),
     deletion(scaled(300_000)),

@@ -62,6 +62,8 @@ export interface RpcCaller {
   readonly hasGone: boolean
   /** Time for which the client waits, in milliseconds. Undefined if it has not said that. */
   readonly timeoutMs: number | undefined
+  /** The same object for all calls of one connection. Undefined if the connection is not known. */
+  readonly connection?: object | undefined
 }
 
 /** A procedure has either one request and one response, or a stream of both. */

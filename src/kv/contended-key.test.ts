@@ -183,14 +183,92 @@ test("a client of the leader's broker waits while a client of another broker has
   expect(await take()).toEqual(['b try', 'c try'])
 })
 
-test('a broker that does not lead asks for the turns of its clients', async () => {
-  const { state, enter, succeed, take } = openKey()
-  state.isLeading = false
-  for (const name of ['a', 'b', 'c']) enter(name, 1)
-  expect(await take()).toEqual(['a try'])
+const callerOf = (timeoutMs?: number): RpcCaller => ({ hasGone: false, timeoutMs, connection: {} })
+
+test('a client that has just read the key does not take the turn of another connection', async () => {
+  const { change, enter, succeed, take } = openKey()
+  const [holder, reader] = [callerOf(), callerOf()]
+  change()
+  enter('holder', 1, holder)
+  enter('reader', 2, reader)
+  enter('holder', 2, holder)
+  expect(await take()).toEqual(['holder fail', 'holder try'])
   succeed()
-  expect(await take()).toEqual(['b ask', 'c ask'])
-  enter('d', 1)
-  enter('b', 2)
-  expect(await take()).toEqual(['d ask', 'b try'])
+  expect(await take()).toEqual(['reader fail'])
+})
+
+test('a client that was too slow for its turn gets a longer one', async () => {
+  const { clock, change, enter, succeed, take } = openKey()
+  const [slow, quick] = [callerOf(), callerOf()]
+  change()
+  enter('slow', 1, slow)
+  enter('quick', 2, quick)
+  await clock.advance(60)
+  succeed()
+  expect(await take()).toEqual(['slow fail', 'quick try'])
+  enter('slow', 2, slow)
+  enter('quick', 3, quick)
+  await clock.advance(60)
+  enter('slow', 3, slow)
+  expect(await take()).toEqual(['slow fail', 'slow try'])
+})
+
+test('a lone client does not keep the key contended', async () => {
+  const { clock, key, enter, succeed } = openKey()
+  for (let revision = 1; revision <= 3; revision++) {
+    await clock.advance(1_000)
+    enter('lone', revision)
+    succeed()
+  }
+  expect(key.idleMs).toBe(3_000)
+})
+
+test('a broker that does not lead asks for every attempt, except for that of the client with the turn', async () => {
+  const { key, state, change, enter, take } = openKey()
+  const [holder, other] = [callerOf(), callerOf()]
+  const late = completeMessage(Compare, { target: CompareTarget.MOD, modRevision: 1 })
+  state.isLeading = false
+  change()
+  expect(await key.ask(late, holder, Promise.resolve(true))).toBe('fail')
+  expect(await key.ask(late, other, Promise.resolve(false))).toBe('fail')
+  enter('other', 2, other)
+  enter('holder', 2, holder)
+  enter('holder', 2, holder)
+  expect(await take()).toEqual(['other ask', 'holder pass', 'holder ask'])
+})
+
+test('those who wait ask the new leader when this broker no longer leads', async () => {
+  const { state, enter, succeed, take } = openKey()
+  for (const name of ['a', 'b', 'c']) enter(name, 1)
+  state.isLeading = false
+  succeed()
+  expect(await take()).toEqual(['a try', 'b ask', 'c ask'])
+})
+
+test('where clients change their connections, winners are answered together, but never too late', async () => {
+  const { clock, key, change, enter, take } = openKey()
+  change()
+  for (let client = 0; client < 20; client++) enter('late', 1, callerOf())
+  for (let turn = 0; turn < 5; turn++) {
+    enter('again', 2 + turn, callerOf())
+    await clock.advance(5)
+    change()
+    key.leave(true)
+  }
+  await take()
+  const answered: string[] = []
+  const win = (version: number, name: string, timeoutMs?: number) => {
+    key.change(completeMessage(KeyValue, { modRevision: 100 + version, version }))
+    void key.whenAnswerable(callerOf(timeoutMs)).then(() => answered.push(name))
+    return clock.settle()
+  }
+  await win(5, 'first')
+  await win(6, 'hurried', 500)
+  await win(7, 'third')
+  expect(answered).toEqual(['hurried'])
+  await win(8, 'fourth')
+  expect(answered.splice(0).sort()).toEqual(['first', 'fourth', 'hurried', 'third'])
+  await win(9, 'last')
+  await clock.advance(200)
+  expect(answered).toEqual(['last'])
 })

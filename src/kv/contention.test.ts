@@ -64,7 +64,7 @@ test('a contended key is forgotten when it is quiet', async () => {
 
 test('a transaction waits only if it competes for a contended key', async () => {
   const clock = new ManualClock()
-  const contention = new Contention({ clock, isLeading: () => true, askForTurn: async () => {} })
+  const contention = new Contention({ clock, isLeading: () => true, askForTurn: async () => true })
   const proposed: string[] = []
   const run = (name: string, txn: Partial<TxnRequest>, outcome: Promise<Outcome>) => {
     const propose = () => {
@@ -104,4 +104,25 @@ test('a transaction waits only if it competes for a contended key', async () => 
     'first',
     'put',
   ])
+})
+
+test.each([
+  { keys: 500, bytes: 10, contended: 500 },
+  { keys: 1_500, bytes: 10, contended: 1_000 },
+  { keys: 5, bytes: 5_000, contended: 0 },
+])('of $keys keys of $bytes bytes, $contended can be contended', async ({ keys, bytes, contended }) => {
+  const asked = new Set<Buffer>()
+  const askForTurn = async ({ key }: Compare) => asked.add(key).size > 0
+  const contention = new Contention({ clock: new ManualClock(), isLeading: () => false, askForTurn })
+  const fail = async () => ({ revision: 1, events: [], firstChange: 0, txn: { succeeded: false } })
+  for (let number = 0; number < keys; number++) {
+    const key = Buffer.from(`${number}`.padEnd(bytes))
+    const txn = completeMessage(TxnRequest, {
+      compare: [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: 1 })],
+      success: [completeMessage(RequestOp, { put: completeMessage(PutRequest, { key }) })],
+    })
+    for (let attempt = 0; attempt < 6; attempt++)
+      await contention.run(txn, undefined, { propose: fail, fail, catchUp: async () => {} })
+  }
+  expect(asked.size).toBe(contended)
 })

@@ -5,12 +5,11 @@
  * time, one of them succeeds, and all others try again. Without turns, that takes n² / 2 transactions. With
  * turns, it takes about 2 n.
  *
- * Only a transaction that will fail waits, or one whose outcome depends on another that is under way. Reads
- * and all other transactions never do.
+ * Only transactions that compete for such a key wait. Reads and all other transactions never do.
  */
 import type { Clock, Timer } from '../base/clock.ts'
 import type { RpcCaller } from '../base/rpc.ts'
-import { ContendedKey } from './contended-key.ts'
+import { ContendedKey, type Permission } from './contended-key.ts'
 import type { KvEvent } from './draft.ts'
 import type { Outcome } from './machine.ts'
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from './messages.ts'
@@ -29,8 +28,8 @@ export interface ContentionOptions {
   readonly clock: Clock
   /** Whether this broker grants the turns. */
   readonly isLeading: () => boolean
-  /** Lets the leader call `waitForTurn`, and resolves when this broker has what the leader then had. */
-  readonly askForTurn: (condition: Compare, timeoutMs: number) => Promise<void>
+  /** Lets the leader call `waitForTurn`. Resolves with its result when this broker has what the leader had. */
+  readonly askForTurn: (condition: Compare, timeoutMs: number) => Promise<boolean>
 }
 
 /** A key is contended after this many failures within this time. */
@@ -39,7 +38,9 @@ const FAILURES_MS = 1_000
 /** Number of keys whose failures are counted. */
 const COUNTED_MAX = 1_000
 /** Number of keys that can be contended at the same time. */
-const KEYS_MAX = 100
+const KEYS_MAX = 1_000
+/** Longer keys have no turns, because their names would take too much memory. */
+const KEY_BYTES_MAX = 4 << 10
 /** A key is forgotten when nobody has competed for it for this time. */
 const QUIET_MS = 2_000
 /** The timeout of clients that have not said one. */
@@ -62,44 +63,29 @@ export class Contention {
   }
 
   /** Carries out a transaction when it is time for it. */
-  async run(
-    txn: TxnRequest,
-    caller: RpcCaller | undefined,
-    { propose, catchUp, fail }: Ways,
-  ): Promise<Outcome> {
+  async run(txn: TxnRequest, caller: RpcCaller | undefined, ways: Ways): Promise<Outcome> {
     const condition = this.#keys.size === 0 ? undefined : this.#findContended(txn)
     if (!condition) {
-      const outcome = await propose()
+      const outcome = await ways.propose()
       if (outcome.txn?.succeeded === false) this.#noteFailure(txn)
       return outcome
     }
     const key = this.#keys.get(nameOf(condition.key))!
     const entering = key.enter(condition, caller)
-    // The question to the leader takes no time while the transaction waits.
-    const current = entering === 'try' ? undefined : catchUp()
-    current?.catch(() => {}) // it is awaited later, or not at all
-    const permission = await entering
-    if (permission === 'ask') await this.#askForTurn(condition, caller)
-    if (permission === 'fail' || permission === 'ask') {
-      await current
-      return fail()
-    }
-    if (permission === 'pass') return propose()
-    let hasChanged = false
-    try {
-      const outcome = await propose()
-      hasChanged = outcome.txn?.succeeded === true
-      return outcome
-    } finally {
-      key.leave(hasChanged)
-    }
+    const hasTurn = entering === 'pass'
+    let outcome = await (hasTurn ? ways.propose() : this.#takeTurn(key, condition, entering, caller, ways))
+    // A client that has come too late for its turn waits for another one. The failure has changed nothing.
+    if (hasTurn && outcome.txn?.succeeded === false && key.isLate(condition) && !this.#options.isLeading())
+      outcome = await this.#takeTurn(key, condition, 'ask', caller, ways)
+    if (outcome.txn?.succeeded) await key.whenAnswerable(caller)
+    return outcome
   }
 
-  /** Resolves when a late transaction of another broker has its turn. */
-  async waitForTurn(condition: Compare, timeoutMs: number): Promise<void> {
+  /** Resolves with true when a transaction of another broker has its turn, or with false if it gets none. */
+  async waitForTurn(condition: Compare, timeoutMs: number): Promise<boolean> {
     const name = nameOf(condition.key)
     this.#add(name)
-    await this.#keys.get(name)?.waitForTurn(condition, { hasGone: false, timeoutMs })
+    return (await this.#keys.get(name)?.waitForTurn(condition, { hasGone: false, timeoutMs })) ?? false
   }
 
   close(): void {
@@ -108,9 +94,33 @@ export class Contention {
     this.#keys.clear()
   }
 
-  async #askForTurn(condition: Compare, caller: RpcCaller | undefined): Promise<void> {
-    // Without a leader, there are no turns.
-    await this.#options.askForTurn(condition, caller?.timeoutMs ?? TIMEOUT_MS).catch(() => {})
+  async #takeTurn(
+    key: ContendedKey,
+    condition: Compare,
+    entering: Permission | Promise<Permission>,
+    caller: RpcCaller | undefined,
+    { propose, catchUp, fail }: Ways,
+  ): Promise<Outcome> {
+    // The question to the leader takes no time while the transaction waits.
+    const current = entering === 'try' ? undefined : catchUp()
+    current?.catch(() => {}) // it is awaited later, or not at all
+    let permission = await entering
+    if (permission === 'ask') {
+      const answer = this.#options.askForTurn(condition, caller?.timeoutMs ?? TIMEOUT_MS)
+      permission = await key.ask(condition, caller, answer)
+    }
+    if (permission !== 'try') {
+      await current
+      return permission === 'fail' ? fail() : propose()
+    }
+    let hasChanged = false
+    try {
+      const outcome = await propose()
+      hasChanged = outcome.txn?.succeeded === true
+      return outcome
+    } finally {
+      key.leave(hasChanged)
+    }
   }
 
   /** Returns the first condition of a transaction that is about a contended key which it would change. */
@@ -161,8 +171,8 @@ export class Contention {
  * Returns whether a condition needs a certain version of a key. Clients that only want to create a key do not
  * try again when it exists, so their condition does not count.
  */
-function isAboutVersion({ result, target, rangeEnd, modRevision, version }: Compare): boolean {
-  if (result !== CompareResult.EQUAL || rangeEnd.length > 0) return false
+function isAboutVersion({ key, result, target, rangeEnd, modRevision, version }: Compare): boolean {
+  if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || key.length > KEY_BYTES_MAX) return false
   if (target === CompareTarget.MOD) return modRevision > 0
   return target === CompareTarget.VERSION ? version > 0 : target === CompareTarget.VALUE
 }

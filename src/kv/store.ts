@@ -67,7 +67,7 @@ const PAGES = 4
 
 /** Asks for a turn at a contended key; see `Contention`. The numbers differ from those of other questions. */
 const TurnQuestion = { condition: message(10, Compare), timeoutMs: int64(11) }
-/** The revision of the leader when the turn began. */
+/** The revision of the leader when the turn began, or 0 if the transaction has got no turn. */
 const Turn = { revision: int64(1) }
 
 export class Store {
@@ -91,7 +91,9 @@ export class Store {
       isLeading: () => region.isLeading,
       askForTurn: async (condition, timeoutMs) => {
         const answer = await region.ask(encodeMessage(TurnQuestion, { condition, timeoutMs }))
-        await region.whenReadable({ level: 'local', minRevision: decodeMessage(Turn, answer).revision })
+        const { revision } = decodeMessage(Turn, answer)
+        await region.whenReadable({ level: 'local', minRevision: revision })
+        return revision > 0
       },
     })
     region.observe({ onChanges: ({ events }) => this.contention.notice(events) })
@@ -211,8 +213,8 @@ export class Store {
   async answer(question: Buffer): Promise<Buffer> {
     const { condition, timeoutMs } = decodeMessage(TurnQuestion, question)
     if (!condition) return this.region.answer(question)
-    await this.contention.waitForTurn(condition, timeoutMs)
-    return encodeMessage(Turn, { revision: this.revision })
+    const hasTurn = await this.contention.waitForTurn(condition, timeoutMs)
+    return encodeMessage(Turn, { revision: hasTurn ? this.revision : 0 })
   }
 
   async close(): Promise<void> {

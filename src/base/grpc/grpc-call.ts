@@ -79,6 +79,10 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     return this.#hasEnded
   }
 
+  get connection(): object {
+    return this.#options.client
+  }
+
   data(bytes: Buffer): void {
     if (this.#hasEnded) return
     try {

@@ -31,6 +31,7 @@ var (
 	bytes        = flag.Int("bytes", 100, "length of a value")
 	reads        = flag.Int("reads", 80, "share of reads in percent (mixed)")
 	serializable = flag.Bool("serializable", false, "whether a server answers reads from what it has")
+	rotating     = flag.Bool("rotating", false, "whether each client uses all servers in rotation, instead of one")
 	headers      = flag.String("metadata", "", "metadata of each request: NAME=VALUE,NAME=VALUE")
 	watchers     = flag.Int("watchers", 1_000, "number of watchers (watch, idle-watchers)")
 	rounds       = flag.Int("rounds", 100, "number of rounds (contend, watch)")
@@ -107,10 +108,11 @@ func connect() []*clientv3.Client {
 	servers := strings.Split(*endpoints, ",")
 	opened := make([]*clientv3.Client, *clients)
 	for i := range opened {
-		client, err := clientv3.New(clientv3.Config{
-			Endpoints:   []string{servers[i%len(servers)]},
-			DialTimeout: 10 * time.Second,
-		})
+		own := []string{servers[i%len(servers)]}
+		if *rotating {
+			own = servers
+		}
+		client, err := clientv3.New(clientv3.Config{Endpoints: own, DialTimeout: 10 * time.Second})
 		must(err)
 		opened[i] = client
 	}
