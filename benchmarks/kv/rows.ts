@@ -30,7 +30,7 @@ export interface Group {
   readonly rows: readonly Row[]
   /** Number of keys with which the store is filled first. */
   readonly keys?: number
-  /** Set if a round uses the store up. Each round then gets new servers, and there are at most so many. */
+  /** Maximum number of rounds, if a round uses the store up. Each round then gets new servers. */
   readonly singleUseRounds?: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- kv`: compares the key-value store with etcd, or with an older commit. Both run on the same
- * cores, and are loaded in turn by the same program, which uses the official client.
+ * `npm run bench -- kv`: compares the key-value store with etcd, or with an older commit. Both run on the
+ * same cores, and are loaded in turn by the same program, which uses the official client.
  *
  * A figure is the median of its rounds, and a ratio that of the rounds' ratios. On a machine that has other
  * work, the CPU time per request says more than the throughput. A row that cannot be measured says why, and

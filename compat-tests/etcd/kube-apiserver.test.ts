@@ -20,7 +20,7 @@ import { type EtcdProgram, type Member, membersOf, startMembers } from './member
 
 const { KUBE_OBJECTS = 10_000, KUBE_SECRETS = 70, KUBE_STORE, KUBE_LOGS } = process.env
 const program: EtcdProgram = KUBE_STORE === 'etcd' ? 'etcd' : 'loggerhead etcd'
-/** The store then keeps at least this much history, so a list in pages may take so long. */
+/** A list in pages fails if it takes longer than this interval. */
 const compaction = '--etcd-compaction-interval=10s'
 /** The API server's caches need news of quiet watches. A busy machine should not cause elections. */
 const memberFlags = ['--watch-progress-notify-interval=5s', '--election-timeout=2000']
@@ -105,7 +105,7 @@ class Objects {
     this.#confirmed.push(`DELETED ${name}`)
   }
 
-  /** Applies the changes after a version, until the object `last` appears. It never lists the objects again. */
+  /** Applies the changes after a version, until the object `last` appears. */
   async #follow(after: number, last: string): Promise<void> {
     for (let version = after; ; ) {
       for await (const { type, object } of server.watch(this.#path, `${version}`)) {

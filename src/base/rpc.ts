@@ -62,7 +62,7 @@ export interface RpcCaller {
   readonly hasGone: boolean
   /** Time for which the client waits, in milliseconds. Undefined if it has not said that. */
   readonly timeoutMs: number | undefined
-  /** The same object for all calls of one connection. Undefined if the connection is not known. */
+  /** Identifies the client's connection. Undefined if that is not known. */
   readonly connection?: object | undefined
 }
 

@@ -213,6 +213,20 @@ test('a client that was too slow for its turn gets a longer one', async () => {
   expect(await take()).toEqual(['slow fail', 'slow try'])
 })
 
+test('a client that had to give up waiting keeps its place', async () => {
+  const { clock, enter, succeed, take } = openKey()
+  const hurried = callerOf(100)
+  enter('first', 1, callerOf())
+  enter('hurried', 1, hurried)
+  await clock.advance(10)
+  enter('patient', 1, callerOf())
+  await clock.advance(40)
+  expect(await take()).toEqual(['first try', 'hurried fail'])
+  enter('hurried', 1, hurried)
+  succeed()
+  expect(await take()).toEqual(['hurried fail'])
+})
+
 test('a lone client does not keep the key contended', async () => {
   const { clock, key, enter, succeed } = openKey()
   for (let revision = 1; revision <= 3; revision++) {
@@ -229,8 +243,8 @@ test('a broker that does not lead asks for every attempt, except for that of the
   const late = completeMessage(Compare, { target: CompareTarget.MOD, modRevision: 1 })
   state.isLeading = false
   change()
-  expect(await key.ask(late, holder, Promise.resolve(true))).toBe('fail')
-  expect(await key.ask(late, other, Promise.resolve(false))).toBe('fail')
+  expect(await key.ask(late, holder, async () => true)).toBe('fail')
+  expect(await key.ask(late, other, async () => false)).toBe('fail')
   enter('other', 2, other)
   enter('holder', 2, holder)
   enter('holder', 2, holder)

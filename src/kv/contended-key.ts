@@ -43,6 +43,8 @@ interface Attempt {
   readonly caller: RpcCaller | undefined
   /** Whether another broker asks for its client. */
   readonly isDistant: boolean
+  /** When its client began to wait. */
+  readonly since: number
   /** Time that its client has needed to come back, if that was too long for its last turn. Otherwise 0. */
   readonly slownessMs: number
 }
@@ -77,6 +79,8 @@ const WINNERS = 8
 /** Time for which an unused turn is remembered. */
 const MISSED_MS = 1_000
 const VALUE_BYTES_MAX = 4 << 10
+/** Stands for all connections that are not known. */
+const ANY_CONNECTION = {}
 
 export class ContendedKey {
   readonly #clock: Clock
@@ -92,6 +96,8 @@ export class ContendedKey {
   #invited: (Pick<RpcCaller, 'connection'> & Pick<Turn, 'version'>) | undefined
   #loyalty = LOYALTY_FIRST
   readonly #waiting: WaitingLine<Waiting>
+  /** When the clients began to wait that have had to give up, by connection. */
+  readonly #keptPlaces = new WeakMap<object, number[]>()
   #trying: Attempt | undefined
   #turn: Turn | undefined
   /** Moving averages of the time until a client's next attempt. For distant ones, it includes the write. */
@@ -143,19 +149,23 @@ export class ContendedKey {
       this.#invited = undefined
       this.#loyalty = Math.min(LOYALTY_MAX, this.#loyalty + 2)
     }
-    if (this.#isLeading()) return this.#arrive(condition, caller, false, isInvited)
+    if (this.#isLeading())
+      return this.#arrive({ condition, caller, isDistant: false, since: this.#takePlace(caller) }, isInvited)
     return (isInvited || !this.#isReserving) && !this.isLate(condition) ? 'pass' : 'ask'
   }
 
-  /** Waits for the leader's answer, which says whether a transaction has the turn. Returns its next step. */
+  /** Asks the leader for a turn, and returns the next step. `askLeader` says whether it is granted. */
   async ask(
     condition: Compare,
     caller: RpcCaller | undefined,
-    answer: Promise<boolean>,
+    askLeader: (waitedMs: number) => Promise<boolean>,
   ): Promise<Permission> {
+    const since = this.#takePlace(caller)
     this.#asking++
-    const hasTurn = await answer.catch(() => false) // without a leader, there are no turns
+    // Without a leader, there are no turns.
+    const hasTurn = await askLeader(Math.round(this.#clock.mono() - since)).catch(() => false)
     this.#asking--
+    if (!hasTurn) this.#keepPlace(caller, since)
     if (!this.isLate(condition)) return 'pass'
     this.#contendedAt = this.#clock.mono()
     if (hasTurn) this.#invite(caller)
@@ -163,8 +173,9 @@ export class ContendedKey {
   }
 
   /** Resolves with whether a transaction of another broker has got its turn within its time to wait. */
-  async waitForTurn(condition: Compare, caller: RpcCaller): Promise<boolean> {
-    return (await this.#arrive(condition, caller, true, false)) === 'pass'
+  async waitForTurn(condition: Compare, caller: RpcCaller, waitedMs = 0): Promise<boolean> {
+    const since = this.#clock.mono() - waitedMs
+    return (await this.#arrive({ condition, caller, isDistant: true, since }, false)) === 'pass'
   }
 
   /** Lets the next transaction have the key, after one has tried to change it. */
@@ -210,13 +221,26 @@ export class ContendedKey {
     this.#winners = undefined
   }
 
-  #arrive(condition: Compare, caller: RpcCaller | undefined, isDistant: boolean, isInvited: boolean) {
+  /** Returns when a client began to wait: now, unless it had to give up before. */
+  #takePlace(caller: RpcCaller | undefined): number {
+    return this.#keptPlaces.get(caller?.connection ?? ANY_CONNECTION)?.shift() ?? this.#clock.mono()
+  }
+
+  #keepPlace(caller: RpcCaller | undefined, since: number): void {
+    const connection = caller?.connection ?? ANY_CONNECTION
+    const kept = this.#keptPlaces.get(connection)
+    if (kept) kept.push(since)
+    else this.#keptPlaces.set(connection, [since])
+  }
+
+  #arrive(arrival: Omit<Attempt, 'slownessMs'>, isInvited: boolean): Permission | Promise<Permission> {
+    const { condition } = arrival
     const now = this.#clock.mono()
     const isInTime = !this.isLate(condition)
     if (!isInTime) this.#contendedAt = now
     if (now < this.#openUntil) return 'pass'
     const missed = this.#missed.find(({ version }) => needs(condition, version))
-    const attempt = { condition, caller, isDistant, slownessMs: missed ? now - missed.since : 0 }
+    const attempt = { ...arrival, slownessMs: missed ? now - missed.since : 0 }
     const turn = this.#turn
     if (!turn) return this.#trying ? this.#wait(attempt) : this.#grant(attempt)
     // The client of a distant turn comes back to its own broker.
@@ -233,7 +257,11 @@ export class ContendedKey {
 
   #wait(attempt: Attempt): Promise<Permission> {
     const answer = Promise.withResolvers<Permission>()
-    this.#waiting.add({ ...attempt, answer }, attempt.caller?.timeoutMs, () => answer.resolve('fail'))
+    const { caller, isDistant, since } = attempt
+    this.#waiting.add({ ...attempt, answer }, caller?.timeoutMs, () => {
+      if (!isDistant) this.#keepPlace(caller, since)
+      answer.resolve('fail')
+    })
     return answer.promise
   }
 
@@ -251,10 +279,10 @@ export class ContendedKey {
 
   #admitNext(): void {
     if (!this.#isLeading()) this.#admitAll('ask')
-    let next = this.#waiting.takeNext()
+    let next = this.#waiting.takeFirst()
     while (next?.caller?.hasGone) {
       next.answer.reject(new KvError('TIMED_OUT'))
-      next = this.#waiting.takeNext()
+      next = this.#waiting.takeFirst()
     }
     next?.answer.resolve(this.#grant(next))
   }

@@ -2,12 +2,19 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { openMemoryRegion, storeOf } from '../../test/support/memory-region.ts'
 import { completeMessage } from '../protocol/protobuf/protobuf-message.ts'
-import { Contention } from './contention.ts'
+import { Contention, type TurnWanted } from './contention.ts'
 import type { Outcome } from './machine.ts'
 import { Compare, CompareTarget, PutRequest, RangeRequest, RequestOp, TxnRequest } from './messages.ts'
 
 const key = Buffer.from('counter')
 const read = completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })
+const failed = Promise.resolve({
+  revision: 1,
+  events: [],
+  reads: [],
+  firstChange: 0,
+  txn: { succeeded: false },
+})
 
 async function openStore() {
   const { region, clock } = await openMemoryRegion()
@@ -79,13 +86,6 @@ test('a transaction waits only if it competes for a contended key', async () => 
   }
   const compare = [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: 1 })]
   const put = completeMessage(RequestOp, { put: completeMessage(PutRequest, { key }) })
-  const failed = Promise.resolve({
-    revision: 1,
-    events: [],
-    reads: [],
-    firstChange: 0,
-    txn: { succeeded: false },
-  })
   for (let failures = 0; failures < 5; failures++) await run('failure', { compare, success: [put] }, failed)
   proposed.length = 0
   const never = new Promise<never>(() => {})
@@ -112,9 +112,9 @@ test.each([
   { keys: 5, bytes: 5_000, contended: 0 },
 ])('of $keys keys of $bytes bytes, $contended can be contended', async ({ keys, bytes, contended }) => {
   const asked = new Set<Buffer>()
-  const askForTurn = async ({ key }: Compare) => asked.add(key).size > 0
+  const askForTurn = async ({ condition }: TurnWanted) => asked.add(condition.key).size > 0
   const contention = new Contention({ clock: new ManualClock(), isLeading: () => false, askForTurn })
-  const fail = async () => ({ revision: 1, events: [], firstChange: 0, txn: { succeeded: false } })
+  const fail = () => failed
   for (let number = 0; number < keys; number++) {
     const key = Buffer.from(`${number}`.padEnd(bytes))
     const txn = completeMessage(TxnRequest, {

@@ -24,12 +24,20 @@ export interface Ways {
   readonly fail: () => Promise<Outcome>
 }
 
+/** The question of another broker for a turn. */
+export interface TurnWanted {
+  readonly condition: Compare
+  readonly timeoutMs: number
+  /** Time since the client's first attempt that had to give up waiting. */
+  readonly waitedMs: number
+}
+
 export interface ContentionOptions {
   readonly clock: Clock
   /** Whether this broker grants the turns. */
   readonly isLeading: () => boolean
-  /** Lets the leader call `waitForTurn`. Resolves with its result when this broker has what the leader had. */
-  readonly askForTurn: (condition: Compare, timeoutMs: number) => Promise<boolean>
+  /** Returns the result of the leader's `waitForTurn`, once this broker has what the leader then had. */
+  readonly askForTurn: (question: TurnWanted) => Promise<boolean>
 }
 
 /** A key is contended after this many failures within this time. */
@@ -82,10 +90,12 @@ export class Contention {
   }
 
   /** Resolves with true when a transaction of another broker has its turn, or with false if it gets none. */
-  async waitForTurn(condition: Compare, timeoutMs: number): Promise<boolean> {
+  async waitForTurn({ condition, timeoutMs, waitedMs }: TurnWanted): Promise<boolean> {
     const name = nameOf(condition.key)
     this.#add(name)
-    return (await this.#keys.get(name)?.waitForTurn(condition, { hasGone: false, timeoutMs })) ?? false
+    return (
+      (await this.#keys.get(name)?.waitForTurn(condition, { hasGone: false, timeoutMs }, waitedMs)) ?? false
+    )
   }
 
   close(): void {
@@ -106,8 +116,9 @@ export class Contention {
     current?.catch(() => {}) // it is awaited later, or not at all
     let permission = await entering
     if (permission === 'ask') {
-      const answer = this.#options.askForTurn(condition, caller?.timeoutMs ?? TIMEOUT_MS)
-      permission = await key.ask(condition, caller, answer)
+      const timeoutMs = caller?.timeoutMs ?? TIMEOUT_MS
+      const askLeader = (waitedMs: number) => this.#options.askForTurn({ condition, timeoutMs, waitedMs })
+      permission = await key.ask(condition, caller, askLeader)
     }
     if (permission !== 'try') {
       await current

@@ -66,7 +66,7 @@ const headerOf: HeaderOf = revision => ({ revision })
 const PAGES = 4
 
 /** Asks for a turn at a contended key; see `Contention`. The numbers differ from those of other questions. */
-const TurnQuestion = { condition: message(10, Compare), timeoutMs: int64(11) }
+const TurnQuestion = { condition: message(10, Compare), timeoutMs: int64(11), waitedMs: int64(12) }
 /** The revision of the leader when the turn began, or 0 if the transaction has got no turn. */
 const Turn = { revision: int64(1) }
 
@@ -89,8 +89,8 @@ export class Store {
     this.contention = new Contention({
       clock,
       isLeading: () => region.isLeading,
-      askForTurn: async (condition, timeoutMs) => {
-        const answer = await region.ask(encodeMessage(TurnQuestion, { condition, timeoutMs }))
+      askForTurn: async question => {
+        const answer = await region.ask(encodeMessage(TurnQuestion, question))
         const { revision } = decodeMessage(Turn, answer)
         await region.whenReadable({ level: 'local', minRevision: revision })
         return revision > 0
@@ -211,9 +211,9 @@ export class Store {
 
   /** Answers a question of another broker, because this one leads the store. */
   async answer(question: Buffer): Promise<Buffer> {
-    const { condition, timeoutMs } = decodeMessage(TurnQuestion, question)
+    const { condition, ...times } = decodeMessage(TurnQuestion, question)
     if (!condition) return this.region.answer(question)
-    const hasTurn = await this.contention.waitForTurn(condition, timeoutMs)
+    const hasTurn = await this.contention.waitForTurn({ condition, ...times })
     return encodeMessage(Turn, { revision: hasTurn ? this.revision : 0 })
   }
 

@@ -1,81 +1,53 @@
 /**
- * The transactions that wait for their turn at a contended key.
+ * The transactions that wait for their turn at a contended key, in the order in which their clients began to
+ * wait. That can be before the transaction: a client keeps its place if it had to give up, and comes back.
  *
- * Invariants:
- * - No transaction waits so long that its client could miss the answer.
- * - Every transaction has a chance to be the next one, also if the line is longer than it can wait.
+ * Invariant: a transaction waits for at most half of its client's timeout, so the client gets the answer.
  */
 import type { Clock, Timer } from '../base/clock.ts'
 
 /** Time after which a transaction no longer waits. */
 const WAIT_MS_MAX = 2_500
-/** One of this many turns goes to the transaction that is nearest to its limit, not to the oldest one. */
-const URGENT_EVERY = 8
-/** The fractions of its multiples are spread evenly, and have no period. */
-const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 
-interface Place {
-  readonly since: number
-  readonly limitMs: number
+interface Place<T> {
+  readonly one: T
   readonly timer: Timer
 }
 
-export class WaitingLine<T> {
+export class WaitingLine<T extends { readonly since: number }> {
   readonly #clock: Clock
-  /** Oldest first. */
-  readonly #places = new Map<T, Place>()
-  #added = 0
-  #taken = 0
+  readonly #places: Place<T>[] = []
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
   get size(): number {
-    return this.#places.size
+    return this.#places.length
   }
 
   /** Adds a transaction whose client has this timeout. Calls `giveUp` if it is not taken in time. */
   add(one: T, timeoutMs: number | undefined, giveUp: () => void): void {
-    const limitMs = Math.min(WAIT_MS_MAX, (timeoutMs ?? Infinity) / 2)
-    // With equal waits, clients that have come together would give up together, and come back together.
-    // Only one of them would get a turn each time, however many they are.
-    const waitMs = limitMs * (1 - ((this.#added++ * GOLDEN_RATIO) % 1) / 4)
     const end = () => {
-      this.#places.delete(one)
+      this.takeFirst(other => other === one)
       giveUp()
     }
-    const timer = this.#clock.after(waitMs, end, 'kv-turn')
-    this.#places.set(one, { since: this.#clock.mono(), limitMs, timer })
+    const timer = this.#clock.after(Math.min(WAIT_MS_MAX, (timeoutMs ?? Infinity) / 2), end, 'kv-turn')
+    const before = this.#places.findLastIndex(place => place.one.since <= one.since)
+    this.#places.splice(before + 1, 0, { one, timer })
   }
 
-  /** Removes the transaction whose turn it is. That of a client with a short timeout is never the oldest. */
-  takeNext(): T | undefined {
-    if (++this.#taken % URGENT_EVERY !== 0) return this.takeFirst(() => true)
-    const now = this.#clock.mono()
-    let most = { one: undefined as T | undefined, share: -1 }
-    for (const [one, { since, limitMs }] of this.#places) {
-      const share = (now - since) / limitMs
-      if (share > most.share) most = { one, share }
-    }
-    return this.takeFirst(one => one === most.one)
-  }
-
-  /** Removes the oldest transaction of a kind. */
-  takeFirst(isWanted: (one: T) => boolean): T | undefined {
-    for (const [one, { timer }] of this.#places) {
-      if (!isWanted(one)) continue
-      timer.cancel()
-      this.#places.delete(one)
-      return one
-    }
-    return undefined
+  /** Removes the first transaction, or the first one of a kind. */
+  takeFirst(isWanted: (one: T) => boolean = () => true): T | undefined {
+    const index = this.#places.findIndex(({ one }) => isWanted(one))
+    if (index < 0) return undefined
+    const { one, timer } = this.#places.splice(index, 1)[0]!
+    timer.cancel()
+    return one
   }
 
   takeAll(): T[] {
-    const all = [...this.#places.keys()]
-    for (const { timer } of this.#places.values()) timer.cancel()
-    this.#places.clear()
-    return all
+    for (const { timer } of this.#places) timer.cancel()
+    return this.#places.splice(0).map(({ one }) => one)
   }
 }

@@ -69,7 +69,7 @@ const crowds: Crowd[] = [
   { who: 'many clients at each broker', clients: 30, share: 0.8 },
   { who: 'quick and slow clients', clients: 12, thinkMs: client => (client < 3 ? 30 : 1), share: 0.3 },
   { who: 'clients that rotate their brokers', clients: 30, rotates: true, share: 0.5 },
-  { who: 'clients that cannot wait for all others', clients: 30, timeoutMs: () => 120, share: 0.4 },
+  { who: 'clients that cannot wait for all others', clients: 30, timeoutMs: () => 120, share: 0.7 },
   {
     who: 'clients with long and short timeouts',
     clients: 30,
