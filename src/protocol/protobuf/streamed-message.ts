@@ -64,6 +64,20 @@ export class StreamedMessage<F extends ProtobufFields = ProtobufFields> {
 /** A message that is in memory, or streamed. */
 export type AnyMessage<F extends ProtobufFields> = EncodableMessage<F> | StreamedMessage<F>
 
+const sharedParts = new WeakMap<object, Buffer | undefined>()
+
+/** Marks a part that many messages of one type have. All of them then send the same bytes, without a copy. */
+export function sharePart<T extends object>(part: T): T {
+  sharedParts.set(part, undefined)
+  return part
+}
+
+function encodePart(fields: ProtobufFields, part: EncodableMessage<ProtobufFields>): Buffer {
+  const encoded = sharedParts.get(part) ?? encodeMessage(fields, part)
+  if (sharedParts.has(part)) sharedParts.set(part, encoded)
+  return encoded
+}
+
 /** Returns the encoding of a message. Releasing it releases the message. */
 export function encodeStreamed<F extends ProtobufFields>(
   fields: F,
@@ -84,7 +98,7 @@ export function encodeStreamed<F extends ProtobufFields>(
         length += bytesHeadOf(field, inner).length + inner
         continue
       }
-      const encoded = encodeMessage(fields, part)
+      const encoded = encodePart(fields, part)
       length += encoded.length
       if (length > KEPT_BYTES_MAX) kept = undefined
       kept?.push(encoded)
@@ -95,7 +109,7 @@ export function encodeStreamed<F extends ProtobufFields>(
 
   async function* encode(fields: ProtobufFields, one: AnyStreamed): AsyncIterable<Buffer> {
     for await (const part of one.parts()) {
-      if (!isNested(part)) yield encodeMessage(fields, part)
+      if (!isNested(part)) yield encodePart(fields, part)
       else {
         const field = fields[part[0]]!
         yield bytesHeadOf(field, lengths.get(part[1])!)
@@ -107,7 +121,7 @@ export function encodeStreamed<F extends ProtobufFields>(
   return {
     measure: () => measure(fields, message),
     async *parts() {
-      if (kept) yield Buffer.concat(kept.splice(0))
+      if (kept) yield* kept.splice(0)
       else yield* encode(fields, message)
     },
     release: () => {
