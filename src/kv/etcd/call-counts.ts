@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import type { RpcMessage, RpcMethod } from '../../base/rpc.ts'
 import { Status } from '../errors.ts'
-import type { EtcdMethod, EtcdMethods } from './method.ts'
+import { type EtcdMethod, type EtcdMethods, mapMethods } from './method.ts'
 
 export interface CallCount {
   readonly service: string
@@ -41,9 +41,7 @@ export class CallCounts {
 
   /** Returns procedures that do the same, and are counted. */
   count(services: Readonly<Record<string, EtcdMethods>>): Readonly<Record<string, EtcdMethods>> {
-    return mapValues(services, (methods, service) =>
-      mapValues(methods, (method, name) => this.#counted(service, name, method)),
-    )
+    return mapMethods(services, (method, service, name) => this.#counted(service, name, method))
   }
 
   /** Returns a procedure that does the same, and counts the bytes of its messages. */
@@ -122,11 +120,4 @@ async function note<T>(count: CallCount, clock: Clock, call: () => Promise<T>): 
     const name = CODES[code] ?? 'Unknown'
     count.handled.set(name, (count.handled.get(name) ?? 0) + 1)
   }
-}
-
-function mapValues<From, To>(
-  from: Readonly<Record<string, From>>,
-  map: (value: From, name: string) => To,
-): Readonly<Record<string, To>> {
-  return Object.fromEntries(Object.entries(from).map(([name, value]) => [name, map(value, name)]))
 }

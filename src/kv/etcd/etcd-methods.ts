@@ -12,6 +12,7 @@ import { lockMethods } from './lock-methods.ts'
 import { maintenanceMethods } from './maintenance-methods.ts'
 import { type EtcdMethods, rpcMethodOf } from './method.ts'
 import { withReflection } from './reflection-methods.ts'
+import { requireLeader } from './require-leader.ts'
 import { restoreMethods } from './restore-methods.ts'
 import { snapshotMethods } from './snapshot-methods.ts'
 import type { StoreNode } from './store-node.ts'
@@ -39,7 +40,7 @@ export function etcdServices(
     'loggerhead.Snapshots': restoreMethods(node),
     'grpc.health.v1.Health': healthMethods(node),
   }
-  return withReflection(guardServices(services, gate, node))
+  return withReflection(requireLeader(guardServices(services, gate, node), node, options.clock))
 }
 
 /** Returns the procedures as a server for gRPC needs them. */

@@ -58,6 +58,26 @@ export type EtcdMethod = Schemas &
 /** The procedures of a service, by name. */
 export type EtcdMethods = Readonly<Record<string, EtcdMethod>>
 
+/** The procedures by service. */
+export type EtcdServices = Readonly<Record<string, EtcdMethods>>
+
+/** Returns services in which each procedure is replaced. */
+export function mapMethods(
+  services: EtcdServices,
+  replace: (method: EtcdMethod, service: string, name: string) => EtcdMethod,
+): EtcdServices {
+  return mapValues(services, (methods, service) =>
+    mapValues(methods, (method, name) => replace(method, service, name)),
+  )
+}
+
+function mapValues<From, To>(
+  from: Readonly<Record<string, From>>,
+  map: (value: From, name: string) => To,
+): Readonly<Record<string, To>> {
+  return Object.fromEntries(Object.entries(from).map(([name, value]) => [name, map(value, name)]))
+}
+
 export function unary<Request extends ProtobufFields, Response extends ProtobufFields>(
   request: Request,
   response: Response,
