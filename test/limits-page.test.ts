@@ -89,6 +89,7 @@ test('fixed limits have the values of the source', () => {
       'src/base/node/web-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],
+    'changes that wait for one watch': ['src/kv/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
     'keys of all watches on one broker': ['src/kv/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
     'body of an HTTP request for a stream, such as `/v3/watch`': [
       'src/kv/http/gateway.ts',

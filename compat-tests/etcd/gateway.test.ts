@@ -185,6 +185,11 @@ const scripts: Record<string, readonly Request[]> = {
       body: '{"create_request": {"key": "YQ==", "watch_id": 5}} {"create_request": {"key": "YQ==", "watch_id": 5}}',
       lines: 2,
     },
+    {
+      to: '/v3/watch',
+      body: '{"create_request": {"key": "YQ==", "watch_id": 9223372036854775807, "start_revision": 9223372036854775807}}',
+      lines: 1,
+    },
   ],
   compaction: [
     { to: '/v3/kv/compaction', body: { revision: 0 } },

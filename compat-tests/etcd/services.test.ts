@@ -115,18 +115,18 @@ const scripts: Record<string, Script> = {
     await create({ key: bytes('b'), rangeEnd: bytes('a') })
     await create({ key: bytes('b'), rangeEnd: bytes('b') })
     await create({ key: bytes('b'), startRevision: -1 })
-    await create({ key: bytes('b'), watchId: 7 })
-    await create({ key: bytes('b'), watchId: 7 })
+    await create({ key: bytes('b'), watchId: 7n })
+    await create({ key: bytes('b'), watchId: 7n })
     await create({ key: bytes('b') })
-    await create({ key: bytes('b'), watchId: 1 })
+    await create({ key: bytes('b'), watchId: 1n })
     await create({ key: bytes('b') })
     await create({})
     watch.send({})
-    watch.send({ cancel: { watchId: 55 } })
+    watch.send({ cancel: { watchId: 55n } })
     note(await watch.next(soon))
-    watch.send({ cancel: { watchId: 7 } })
+    watch.send({ cancel: { watchId: 7n } })
     note(await watch.next())
-    await create({ key: bytes('b'), watchId: 7 })
+    await create({ key: bytes('b'), watchId: 7n })
     watch.cancel()
     note(await watch.next())
   },
@@ -136,9 +136,9 @@ const scripts: Record<string, Script> = {
       watch.send({ create: request })
       note(await watch.next())
     }
-    await create({ key: bytes('w'), watchId: 1, prevKv: true })
-    await create({ key: bytes('w'), watchId: 2, filters: [0] })
-    await create({ key: bytes('w'), watchId: 3, filters: [1, 99] })
+    await create({ key: bytes('w'), watchId: 1n, prevKv: true })
+    await create({ key: bytes('w'), watchId: 2n, filters: [0] })
+    await create({ key: bytes('w'), watchId: 3n, filters: [1, 99] })
     watch.end()
     await put(client, 'w', '1')
     const answers = [await watch.next(), await watch.next()]
@@ -165,18 +165,51 @@ const scripts: Record<string, Script> = {
     note(await watch.next())
     note(await watch.next(soon))
     note(await client.call(`${KV}/Compact`, { revision: header.revision + 2, physical: true }))
-    watch.send({ create: { key: bytes('past'), startRevision: header.revision, watchId: 9 } })
+    watch.send({ create: { key: bytes('past'), startRevision: header.revision, watchId: 9n } })
     note(await watch.next())
     note(await watch.next())
-    watch.send({ cancel: { watchId: 9 } })
+    watch.send({ cancel: { watchId: 9n } })
     note(await watch.next(soon))
+    watch.cancel()
+  },
+  'a watch that begins at the compacted revision': async (client, note) => {
+    const watch = client.open('etcdserverpb.Watch/Watch')
+    for (const change of [() => put(client, 'edge', 'last'), () => remove(client, 'edge')]) {
+      await put(client, 'edge', 'before')
+      const { revision } = ((await change()) as { header: { revision: number } }).header
+      await put(client, 'edge', 'after')
+      note(await client.call(`${KV}/Compact`, { revision, physical: true }))
+      for (const startRevision of [revision - 1, revision]) {
+        watch.send({ create: { key: bytes('edge'), startRevision, prevKv: true, watchId: 1n } })
+        note([await watch.next(), await watch.next()])
+        watch.send({ cancel: { watchId: 1n } })
+        note(await watch.next())
+      }
+    }
+    watch.cancel()
+  },
+  'watches with the largest ids and starts': async (client, note) => {
+    const watch = client.open('etcdserverpb.Watch/Watch')
+    const ids = [2n ** 63n - 1n, 2n ** 63n - 2n, -(2n ** 63n)]
+    for (const [index, watchId] of ids.entries()) {
+      watch.send({ create: { key: bytes('large'), watchId, startRevision: index * (2 ** 62 - 1_024) } })
+      note(await watch.next())
+    }
+    await put(client, 'large', '1')
+    note(await watch.next())
+    watch.send({ progress: {} })
+    note(await watch.next(soon))
+    for (const watchId of ids) {
+      watch.send({ cancel: { watchId } })
+      note(await watch.next())
+    }
     watch.cancel()
   },
   'the progress of watches': async (client, note) => {
     const watch = client.open('etcdserverpb.Watch/Watch')
     watch.send({ progress: {} })
     note(await watch.next(soon))
-    watch.send({ create: { key: bytes('p'), progressNotify: true, watchId: 4 } })
+    watch.send({ create: { key: bytes('p'), progressNotify: true, watchId: 4n } })
     note(await watch.next())
     watch.send({ progress: {} })
     note(await watch.next())

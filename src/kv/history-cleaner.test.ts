@@ -1,9 +1,10 @@
 import { beforeEach, expect, test } from 'vitest'
 import { openMemoryEngine } from '../storage/engine/memory-engine.ts'
-import type { KeyValueEngine } from '../storage/engine.ts'
+import type { KeyValueEngine, Operation } from '../storage/engine.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
+import { History } from './history.ts'
 import { HistoryCleaner } from './history-cleaner.ts'
-import { eventRange } from './keys.ts'
+import { eventKey, eventRange, historyRange } from './keys.ts'
 import { Machine } from './machine.ts'
 import { EventType } from './messages.ts'
 import { checkStore } from './store-check.ts'
@@ -80,4 +81,74 @@ test('the store goes on if the disk is full during a compaction', async () => {
   const before = (await engine.scan({}).take(1_000)).length
   await cleaner.run()
   expect((await engine.scan({}).take(1_000)).length).toBeLessThan(before)
+})
+
+const findFirstRevision = () =>
+  machine.atOnce((reader, state) => new History(reader, state).findFirstRevision())
+const countOlderVersions = async () =>
+  (await Array.fromAsync(engine.scan(historyRange({ from: Buffer.alloc(0) })))).length
+const putOf = (name: string) => ({ put: { key: Buffer.from(name) } })
+
+test('a compaction between two parts of one revision of a snapshot leaves that revision complete', async () => {
+  await apply({ restore: { replaces: true, revision: 2, changes: [changeAt(2)] } })
+  await apply({ compact: { revision: 2 } })
+  const other = { kv: { ...changeAt(2).kv, key: Buffer.from('other') }, change: 1 }
+  await apply({ restore: { after: 2, revision: 2, changes: [other] } })
+  expect(await engine.scan(eventRange(2, 3)).take(10)).toHaveLength(2)
+})
+
+test('the changes of the compacted revision stay until the next compaction, but not the old values', async () => {
+  const cleaner = new HistoryCleaner(machine)
+  await apply({ txn: { success: [{ deleteRange: { key } }] } })
+  await apply({ compact: { revision: machine.revision } })
+  await cleaner.run()
+  expect(await findFirstRevision()).toBe(machine.revision)
+  expect(await countOlderVersions()).toBe(1) // the mark of the deletion
+  await apply({ txn: { success: [putOf('other')] } })
+  await apply({ compact: { revision: machine.revision } })
+  await cleaner.run()
+  expect(await countOlderVersions()).toBe(0)
+  expect(await engine.scan(eventRange(0, 1_000)).take(10)).toHaveLength(1)
+})
+
+test('no watch begins at a compacted revision of which an older version has removed some changes', async () => {
+  await apply({ txn: { success: [putOf('a'), putOf('b')] } })
+  const { revision } = machine
+  await apply({ compact: { revision } })
+  await engine.write([{ type: 'delete', key: eventKey({ modRevision: revision, change: 0 }) }])
+  expect(await findFirstRevision()).toBe(revision + 1)
+  expect(await findProblems()).toEqual([])
+})
+
+test.each<[string, (i: number) => NewCommand]>([
+  ['one key is put', () => ({ txn: { success: [{ put: { key } }] } })],
+  [
+    'one key comes and goes',
+    i => ({ txn: { success: [i % 2 ? { deleteRange: { key } } : { put: { key } }] } }),
+  ],
+  ['each key is put twice', i => ({ txn: { success: [putOf(`k${i >> 1}`)] } })],
+])('deletes each entry once, and a few in each turn, if %s', async (_, commandOf) => {
+  const COUNT = 2_000
+  for (let i = 0; i < COUNT; i++) await apply(commandOf(i))
+  await apply({ txn: { success: [putOf('last')] } })
+  await apply({ compact: { revision: machine.revision } })
+  const before = (await Array.fromAsync(engine.scan({}))).map(entry => entry.key)
+  const { reads } = engine.stats()
+  const operations: Operation[] = []
+  const { write } = engine
+  engine.write = batch => {
+    operations.push(...batch)
+    return write.call(engine, batch)
+  }
+  let turns = 0
+  await new HistoryCleaner(machine, async () => void turns++).run()
+  expect(engine.stats().reads - reads).toBeLessThan(3 * COUNT)
+  expect(turns).toBeGreaterThan(COUNT / 300)
+  const sizeOf = (one: Operation) =>
+    one.type === 'deleteRange'
+      ? before.filter(at => at.compare(one.from) >= 0 && at.compare(one.to) < 0).length
+      : 1
+  const left = await Array.fromAsync(engine.scan({}))
+  expect(operations.reduce((sum, one) => sum + sizeOf(one), 0)).toBe(before.length - left.length)
+  expect(await countOlderVersions()).toBe(0)
 })

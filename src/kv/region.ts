@@ -118,7 +118,7 @@ export class Region {
     this.#name = options.random.bytes(NAME_BYTES)
     this.#patience = new Patience(options.clock, options.timeoutMs)
     this.#callers = new Patience(options.clock, options.timeoutMs)
-    this.cleaner = new HistoryCleaner(machine)
+    this.cleaner = new HistoryCleaner(machine, () => this.pause())
     this.leases = new Leases({
       clock: options.clock,
       leadingTerm: () => (options.log.isLeading ? options.log.term : undefined),

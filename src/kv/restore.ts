@@ -11,7 +11,7 @@ import { operationBytes } from '../storage/engine/operation-sizes.ts'
 import type { Operation } from '../storage/engine.ts'
 import { requireBatchSize } from './draft.ts'
 import { KvError } from './errors.ts'
-import { EVERYTHING, eventKey, historyKey, latestKey, leasedKey } from './keys.ts'
+import { EVERYTHING, eventKey, eventRange, historyKey, latestKey, leasedKey } from './keys.ts'
 import { EventType, KeyValue } from './messages.ts'
 import { checkKeys } from './range.ts'
 import { type EngineReader, encodeVersion, entriesOf, LatestView, type Version } from './view.ts'
@@ -66,12 +66,13 @@ export function checkRestore({ revision, compactedRevision, changes }: Restore):
 
 /** Returns what a restore writes to the engine. */
 export async function operationsOf(restore: Restore, engine: EngineReader): Promise<readonly Operation[]> {
-  const { replaces, compactedRevision, changes } = restore
+  const { replaces, changes } = restore
   const view = new LatestView(engine)
   const operations: Operation[] = replaces ? [EVERYTHING] : []
   /** The keys that this command has changed, as latin1 strings; undefined if a key was deleted. */
   const changed = new Map<string, Version | undefined>()
   let keptBytes = 0
+  const firstListed = await findFirstListed(restore, engine)
   for (const { kv, change, isDeletion } of changes) {
     const version = { ...kv!, change }
     const { key, modRevision, lease } = version
@@ -85,8 +86,7 @@ export async function operationsOf(restore: Restore, engine: EngineReader): Prom
     else operations.push({ type: 'put', key: latestKey(key), value: encodeVersion(version) })
     if (!isDeletion && lease !== 0n)
       operations.push({ type: 'put', key: leasedKey(lease, key), value: NO_VALUE })
-    // Nobody can see older changes, or what they have replaced.
-    if (modRevision <= compactedRevision) continue
+    if (modRevision < firstListed) continue
     const type = isDeletion ? EventType.DELETE : EventType.PUT
     const event = Buffer.concat([Buffer.of(type), key])
     operations.push({ type: 'put', key: eventKey(version), value: event })
@@ -98,4 +98,18 @@ export async function operationsOf(restore: Restore, engine: EngineReader): Prom
     if (isDeletion) operations.push({ type: 'put', key: historyKey(key, version), value: NO_VALUE })
   }
   return operations
+}
+
+/**
+ * Returns the first revision whose changes come into the list of changes. A snapshot of an older version, or
+ * of an older etcd, lacks the deletions of its compacted revision. So that revision is left out, and no watch
+ * can begin there. But if the store was compacted between two parts of it, its list must be completed.
+ */
+async function findFirstListed(restore: Restore, engine: EngineReader): Promise<number> {
+  const { replaces, compactedRevision, changes } = restore
+  if (replaces || changes[0]?.kv?.modRevision !== compactedRevision) return compactedRevision + 1
+  const scan = engine.scan(eventRange(compactedRevision, compactedRevision + 1))
+  const listed = await scan.take(1)
+  scan.close()
+  return listed.length > 0 ? compactedRevision : compactedRevision + 1
 }

@@ -43,6 +43,6 @@ test('finds every entry that is missing', async () => {
     if (problems.length > 0) missing.push(String.fromCharCode(key[0]!))
     await engine.write([{ type: 'put', key, value }])
   }
-  // The old version of `a` is compacted, so nothing tells that it should be there.
-  expect(missing.join('')).toBe('cceeehhk')
+  // Without its first change, the compacted revision looks as if an older version had cleaned it.
+  expect(missing.join('')).toBe('cceeeehhhk')
 })

@@ -3,6 +3,7 @@
  * lease with its keys.
  */
 import type { KeyValueEngine } from '../storage/engine.ts'
+import { History } from './history.ts'
 import {
   ALL_LEASED,
   eventKey,
@@ -20,7 +21,7 @@ import {
 import { decodeState } from './machine.ts'
 import { EventType } from './messages.ts'
 import { hashOf } from './state-hash.ts'
-import { chunksOf, decodeVersion, LatestView, type Revisions, viewAt } from './view.ts'
+import { chunksOf, decodeVersion, LatestView, viewAt } from './view.ts'
 
 export interface StoreSummary {
   readonly revision: number
@@ -40,9 +41,11 @@ export async function checkStore(
   const stored = await engine.get(STATE_KEY)
   if (!stored) return undefined
   const state = decodeState(stored)
-  await checkLatest(engine, state, report)
-  await checkChanges(engine, state, report)
-  await checkHistory(engine, state, report)
+  const first = await new History(engine, state).findFirstRevision()
+  const listed = { first, last: state.revision }
+  await checkLatest(engine, state.partialChanges > 0 ? { first, last: state.revision + 1 } : listed, report)
+  await checkChanges(engine, listed, report)
+  await checkHistory(engine, listed, report)
   await checkLeased(engine, report)
   const view = viewAt(0, engine, state)
   let keys = 0
@@ -53,18 +56,23 @@ export async function checkStore(
 
 const NO_KEY = Buffer.alloc(0)
 
+/** The revisions of which the list has all changes. */
+interface Listed {
+  readonly first: number
+  readonly last: number
+}
+
 /** Every latest version that is not compacted is in the list of changes, and in that of its lease. */
 async function checkLatest(
   engine: KeyValueEngine,
-  { revision, compactedRevision, partialChanges }: Revisions,
+  { first, last }: Listed,
   report: (problem: string) => void,
 ): Promise<void> {
-  const newest = partialChanges > 0 ? revision + 1 : revision
   for await (const versions of new LatestView(engine).scan({ from: NO_KEY })) {
     for (const version of versions) {
       const { key, modRevision, lease } = version
-      if (modRevision > newest) report(`${nameOf(key)} has revision ${modRevision}, which is to come`)
-      const change = modRevision > compactedRevision && (await engine.get(eventKey(version)))
+      if (modRevision > last) report(`${nameOf(key)} has revision ${modRevision}, which is to come`)
+      const change = modRevision >= first && (await engine.get(eventKey(version)))
       if (change === undefined || (change && !change.equals(Buffer.concat([Buffer.of(EventType.PUT), key]))))
         report(`${nameOf(key)} is not among the changes of revision ${modRevision}`)
       if (lease !== 0n && !(await engine.get(leasedKey(lease, key))))
@@ -76,10 +84,10 @@ async function checkLatest(
 /** Every change that is not compacted has its version. */
 async function checkChanges(
   engine: KeyValueEngine,
-  { revision, compactedRevision }: Revisions,
+  { first, last }: Listed,
   report: (problem: string) => void,
 ): Promise<void> {
-  for await (const entries of chunksOf(engine, eventRange(compactedRevision + 1, revision + 1))) {
+  for await (const entries of chunksOf(engine, eventRange(first, last + 1))) {
     for (const entry of entries) {
       const place = placeOfEvent(entry.key)
       const key = entry.value.subarray(1)
@@ -94,13 +102,13 @@ async function checkChanges(
 /** Every older version that is not compacted is in the list of changes. */
 async function checkHistory(
   engine: KeyValueEngine,
-  { compactedRevision }: Revisions,
+  { first }: Listed,
   report: (problem: string) => void,
 ): Promise<void> {
   for await (const entries of chunksOf(engine, historyRange({ from: NO_KEY }))) {
     for (const { key: engineKey, value } of entries) {
       const { key, ...place } = parseHistoryKey(engineKey)
-      if (place.modRevision <= compactedRevision) continue
+      if (place.modRevision < first) continue
       const type = value.length === 0 ? EventType.DELETE : EventType.PUT
       if (!(await engine.get(eventKey(place)))?.equals(Buffer.concat([Buffer.of(type), key])))
         report(`${nameOf(key)} is not among the changes of revision ${place.modRevision}`)

@@ -1,7 +1,10 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../test/support/memory-region.ts'
 import { storeLimits } from '../../test/support/store-limits.ts'
-import { type Changes, Watches } from './watches.ts'
+import { SeededRandom } from '../base/random.ts'
+import { isIn, type Span, spanOf } from './keys.ts'
+import { type Changes, Watcher } from './watcher.ts'
+import { Watches } from './watches.ts'
 
 async function openWatches(limits = storeLimits()) {
   const { region, clock } = await openMemoryRegion()
@@ -50,14 +53,13 @@ test('a watcher without a start gets only what comes later', async () => {
 })
 
 test('a slow watcher misses nothing, and no more than a part of it waits in memory', async () => {
-  const { put, collect, watch } = await openWatches()
-  const changes = watch(0)[Symbol.asyncIterator]()
-  const first = changes.next()
-  await put('a', '0')
-  await first
-  for (let i = 1; i <= 2_500; i++) await put('a', `${i}`)
-  const rest = await collect({ [Symbol.asyncIterator]: () => changes }, 2_500)
-  expect(rest).toEqual(Array.from({ length: 2_500 }, (_, i) => `a=${i + 1}@${i + 3}`))
+  const { watches, put, collect, watch } = await openWatches()
+  const changes = watch(0)
+  for (let i = 0; i < 25; i++) await put('a', `${i}`.padStart(100_000))
+  expect(watches.pendingBytes).toBeLessThan(4_300_000)
+  expect(watches.slowCount).toBe(1)
+  const seen = (await collect(changes, 25)).map(one => one.replaceAll(' ', ''))
+  expect(seen).toEqual(Array.from({ length: 25 }, (_, i) => `a=${i}@${i + 2}`))
 })
 
 test('changes that were compacted cannot be watched', async () => {
@@ -67,37 +69,8 @@ test('changes that were compacted cannot be watched', async () => {
   await put('a', '4')
   await compacted
   await region.cleaner.run()
-  await expect(collect(watch(3), 1)).rejects.toThrow('has been compacted')
-  expect(await collect(watch(4), 2)).toEqual(['a=3@4', 'a=4@5'])
-})
-
-test('a watch tells how far its reader has got', async () => {
-  const { put, watch } = await openWatches()
-  const changes = watch(0)
-  const reader = changes[Symbol.asyncIterator]()
-  const first = reader.next()
-  await put('b', 'of no interest')
-  expect(changes.reached).toBe(2)
-  await put('a', '1')
-  expect((await first).value).toMatchObject({ revision: 3 })
-  let isReached = false
-  const reached = changes.whenReached(3).then(() => (isReached = true))
-  await put('b', 'later')
-  expect([changes.reached, isReached]).toEqual([2, false])
-  void reader.next()
-  await reached
-  expect(changes.reached).toBe(4)
-})
-
-test('nobody waits for a watch that has ended', async () => {
-  const { watch, stop } = await openWatches()
-  const changes = watch(0)
-  const reader = changes[Symbol.asyncIterator]()
-  const never = changes.whenReached(100)
-  const next = reader.next()
-  stop.abort()
-  await next
-  await never
+  await expect(collect(watch(2), 1)).rejects.toThrow('has been compacted')
+  expect(await collect(watch(3), 3)).toEqual(['a=2@3', 'a=3@4', 'a=4@5'])
 })
 
 test('slow watchers take a limited amount of memory, and still miss nothing', async () => {
@@ -133,48 +106,12 @@ test('a watch that ends before it is read makes room for another one', async () 
   expect(watches.count).toBe(0)
 })
 
-test('a revision with very many changes comes whole, or ends the watch', async () => {
-  const limits = storeLimits({ watchMemory: 1 << 20 })
-  const { region, clock, watches } = await openWatches(limits)
-  const everything = { key: Buffer.of(0), rangeEnd: Buffer.of(0) }
-  const propose = async (txn: object) => {
-    const done = region.propose({ txn })
-    while (region.pendingCount > 0) await clock.settle()
-    return done
-  }
-  const put = (key: string) => ({ put: { key: Buffer.from(key), value: Buffer.alloc(100) } })
-  const fill = async (prefix: string, count: number) => {
-    const keys = Array.from({ length: count }, (_, i) => put(`${prefix}${`${i}`.padStart(5, '0')}`))
-    await propose({ success: keys })
-  }
-  await fill('a', 700)
-  await fill('b', 1_500)
-  await fill('c', 4_000)
-  const revision = region.machine.revision + 1
-  const watch = (prefix: string) => {
-    const span = { from: Buffer.from(prefix), to: Buffer.from(`${prefix}~`) }
-    const changes = watches.watch(
-      { span, startRevision: 0, isWanted: () => true },
-      new AbortController().signal,
-    )
-    return changes[Symbol.asyncIterator]()
-      .next()
-      .then(({ value }) => [value.revision, value.events.length], String)
-  }
-  const seen = ['a', 'b', 'c'].map(watch)
-  await propose({ success: [{ deleteRange: everything }] })
-  expect(await Promise.all(seen)).toEqual([
-    [revision, 700],
-    [revision, 1_500],
-    'KvError: etcdserver: too many requests',
-  ])
-})
-
 test('a watch ends when its store has stopped', async () => {
   const { region, collect, watch } = await openWatches()
   const ended = expect(collect(watch(0), 1)).rejects.toThrow('server stopped')
   await region.close()
   await ended
+  expect(() => watch(0)).toThrow('server stopped')
 })
 
 test('a large deletion is one answer, also if another command precedes it in the same batch', async () => {
@@ -204,3 +141,121 @@ test('a large deletion is one answer, also if another command precedes it in the
   await clock.settle()
   expect(answers).toEqual(['8: a1 a2 a3 a4 a5'])
 })
+
+const isWanted = () => true
+const keyOf = (number: number) => Buffer.from(`k${`${number}`.padStart(5, '0')}`)
+const only = (number: number) => spanOf(keyOf(number), Buffer.alloc(0))
+const putsOf = (count: number, from = 0) => ({
+  txn: { success: Array.from({ length: count }, (_, i) => ({ put: { key: keyOf(from + i) } })) },
+})
+const deletionOf = (from: number, to: number) => ({
+  txn: { success: [{ deleteRange: { key: keyOf(from), rangeEnd: keyOf(to) } }] },
+})
+
+describe('many watchers', () => {
+  test('cost a put nothing if they watch other keys', async () => {
+    const { region, watches, stop } = await openWatches()
+    for (let i = 0; i < 1_000; i++) {
+      const span = i % 2 === 0 ? only(i) : { from: keyOf(i), to: keyOf(i + 1) }
+      watches.watch({ span, startRevision: 0, isWanted }, stop.signal)
+    }
+    using offer = vi.spyOn(Watcher.prototype, 'offer')
+    await region.propose(putsOf(1, 500))
+    expect(offer).toHaveBeenCalledTimes(1)
+  })
+
+  test('read the past together if they are late', async () => {
+    const readsFor = async (count: number) => {
+      const { region, clock, watches, collect, stop } = await openWatches()
+      for (let from = 0; from < 6_000; from += 500) await region.propose(putsOf(500, from))
+      const { engine } = region.machine
+      const before = engine.stats().reads
+      const seen: Promise<string[]>[] = []
+      for (let i = 0; i < count; i++) {
+        const options = { span: only(5_999 - i), startRevision: 1 + (i % 5), isWanted }
+        seen.push(collect(watches.watch(options, stop.signal), 1))
+        if (i % 50 === 49) await clock.settle()
+      }
+      await Promise.all(seen)
+      return engine.stats().reads - before
+    }
+    expect(await readsFor(200)).toBeLessThan(6 * (await readsFor(1)))
+  })
+
+  test('get the same change in several turns of the event loop', async () => {
+    const { region, watches, collect, stop } = await openWatches()
+    let served = 0
+    for (let i = 0; i < 5_000; i++)
+      void collect(watches.watch({ span: only(0), startRevision: 0, isWanted }, stop.signal), 1).then(
+        () => served++,
+      )
+    void region.propose(putsOf(1))
+    for (let before = 0; served < 5_000; before = served) {
+      await region.pause()
+      expect(served - before).toBeLessThan(2_000)
+    }
+  })
+
+  test('get their own keys of a large deletion without reading it again', async () => {
+    const { region, watches, collect, stop } = await openWatches()
+    for (let from = 0; from < 2_000; from += 500) await region.propose(putsOf(500, from))
+    const watch = (i: number) =>
+      watches.watch({ span: only(i * 20), startRevision: 0, isWanted }, stop.signal)
+    const seen = Array.from({ length: 100 }, (_, i) => collect(watch(i), 1))
+    using leave = vi.spyOn(Watcher.prototype, 'leave')
+    await region.propose(deletionOf(0, 2_000))
+    expect((await Promise.all(seen)).flat()).toHaveLength(100)
+    expect(leave.mock.calls.filter(([revision]) => revision > 0)).toEqual([])
+  })
+})
+
+test.each([1, 2, 3])(
+  'watchers of any speed, start and range get exactly their changes (seed %i)',
+  async seed => {
+    const random = new SeededRandom(seed)
+    const { region, watches, stop } = await openWatches(
+      storeLimits({ watchMemory: [0, 50_000, 1e9][seed % 3]! }),
+    )
+    const all: { key: Buffer; text: string; revision: number }[] = []
+    const textOf = ({ type, kv, prevKv }: Changes['events'][number]) =>
+      `${type} ${kv.key}@${kv.modRevision} ${prevKv?.modRevision}`
+    region.observe({
+      onChanges: ({ revision, events }) => {
+        for (const one of events) all.push({ key: one.kv.key, text: textOf(one), revision })
+      },
+    })
+    const readers: { span: Span; startRevision: number; seen: string[] }[] = []
+    const read = async () => {
+      const from = random.below(1_500)
+      const span = { from: keyOf(from), to: keyOf(from + 1 + random.below(random.below(2) ? 10 : 1_500)) }
+      const reader = {
+        span,
+        startRevision: 1 + random.below(region.machine.revision + 2),
+        seen: [] as string[],
+      }
+      readers.push(reader)
+      for await (const { events } of watches.watch({ ...reader, isWanted }, stop.signal)) {
+        for (const event of events) reader.seen.push(textOf(event))
+        for (let turns = random.below(8); turns > 0; turns--) await region.pause()
+      }
+    }
+    for (let round = 0; round < 12; round++) {
+      const writes = [
+        putsOf(random.below(1_500)),
+        putsOf(1, random.below(1_500)),
+        deletionOf(random.below(900), 1_500),
+      ]
+      const written = Promise.all(writes.filter(() => random.below(3) > 0).map(one => region.propose(one)))
+      for (let turns = random.below(5); turns > 0; turns--) await region.pause()
+      void read()
+      await written
+    }
+    for (const { span, startRevision, seen } of readers) {
+      const wanted = all.filter(({ key, revision }) => revision >= startRevision && isIn(key, span))
+      while (seen.length < wanted.length) await region.pause()
+      expect(seen.join()).toBe(wanted.map(({ text }) => text).join())
+    }
+    stop.abort()
+    expect([watches.count, watches.pendingCount, watches.pendingBytes]).toEqual([0, 0, 0])
+  },
+)

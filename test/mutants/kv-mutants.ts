@@ -21,9 +21,9 @@ export const kvMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a watch misses the changes that its replica has skipped',
-    file: 'src/kv/watches.ts',
-    text: '    this.#isCurrent = false\n    this.#continue()\n',
-    instead: '    this.#continue()\n',
+    file: 'src/kv/watch-feed.ts',
+    text: 'for (const watcher of watchers) watcher.leave(missed)',
+    instead: 'for (const watcher of watchers) watcher.leave(revision + 1)',
   },
   {
     breaks: 'a leap of the wall clock ends all leases',

@@ -5,6 +5,8 @@ import { StoreBroker } from '../../../test/support/store-broker.ts'
 import { pause } from '../../base/clock.ts'
 import type { RpcHeaders } from '../../base/rpc.ts'
 import { bytesOf } from '../../base/rpc.ts'
+import { CompactionRequest } from '../../kv/etcd/kv-methods.ts'
+import { eventRange } from '../../kv/keys.ts'
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { Restore } from '../../kv/restore.ts'
 import {
@@ -189,6 +191,49 @@ describe('the key-value store of three brokers', () => {
     }))
 })
 
+describe('a client that sends hasleader', () => {
+  const hasLeader: RpcHeaders = name => (name === 'hasleader' ? 'true' : undefined)
+
+  /** Opens a stream without requests. Its `end` says how it has ended. */
+  async function openStream(cluster: SimulatedCluster, nodeId: number, path: string, headers: RpcHeaders) {
+    const method = (await cluster.brokers.get(nodeId)!.context.store.services()).get(path)!
+    if (!('stream' in method)) throw new Error(`${path} has no stream`)
+    const { signal } = new AbortController()
+    const stream: { end?: string } = {}
+    const served = method.stream({ headers, requests: new ReadableStream(), send: async () => {}, signal })
+    served.catch(({ code, message }) => (stream.end = `${code} ${message}`))
+    return stream
+  }
+  const paths = ['/etcdserverpb.Watch/Watch', '/etcdserverpb.Lease/LeaseKeepAlive']
+  const readLocally = (cluster: SimulatedCluster, nodeId: number, headers: RpcHeaders) => {
+    const request = { key: Buffer.from('key'), serializable: true }
+    return ask(cluster, nodeId, 'Range', [RangeRequest, RangeResponse], request, headers)
+  }
+
+  test.each(['follower', 'leader'])('is sent away from a %s that is cut off, and only from there', role =>
+    SimulatedCluster.play(async cluster => {
+      await readLocally(cluster, 1, hasLeader) // creates the store
+      await put(cluster, 1, 'key', 'value')
+      const leader = cluster.leadersOf('__kv', 1)[0]!
+      const away = role === 'leader' ? leader : (leader % 3) + 1
+      const others = [1, 2, 3].filter(id => id !== away)
+      const open = (id: number, headers = hasLeader) =>
+        Promise.all(paths.map(path => openStream(cluster, id, path, headers)))
+      const ending = await open(away)
+      const staying = [...(await open(others[0]!)), ...(await open(away, () => undefined))]
+      for (const id of others) cluster.simulation.network.cut(`broker-${away}`, `broker-${id}`)
+      await cluster.until(() => ending.every(({ end }) => end !== undefined), 10_000)
+      ending.push(...(await open(away)))
+      await cluster.pause(1)
+      expect(ending).toEqual(Array(4).fill({ end: '14 etcdserver: no leader' }))
+      await expect(readLocally(cluster, away, hasLeader)).rejects.toThrow('etcdserver: no leader')
+      await readLocally(cluster, away, () => undefined)
+      await cluster.pause(4_000)
+      expect(staying).toEqual([{}, {}, {}, {}])
+    }),
+  )
+})
+
 describe('a read by lease', () => {
   const leaderOf = (cluster: SimulatedCluster, nodeId: number) => cluster.leadersOf('__kv', nodeId)[0]!
 
@@ -294,3 +339,11 @@ test('messages may be as large as the largest request, with room for the framing
     expect(config.value('loggerhead.kv.request.max.bytes')).toBe(1_572_864)
     expect(store.rpcLimits.messageBytes).toBe(2 << 20)
   }))
+
+test('a physical compaction is answered when the old revisions are removed', async () => {
+  const store = await StoreBroker.start()
+  await Promise.all(Array.from({ length: 1_000 }, () => store.put('key')))
+  await store.call('KV/Compact', CompactionRequest, { revision: 1_001, physical: true }, {})
+  const { engine } = (await store.broker.context.store.open()).region.machine
+  expect(await Array.fromAsync(engine.scan(eventRange(0, 1_001)))).toHaveLength(0)
+})

@@ -370,6 +370,19 @@ describe('the store of a cluster', () => {
     await expect(createCluster({ kvPort: 65_535 })).rejects.toThrow('kvPort is 65535, but must be')
   })
 
+  test('reports each change of a large revision once if the leader dies amid it', async () => {
+    cluster = await createCluster({ config: { 'loggerhead.kv.watch.memory.bytes': 0 } })
+    const { kv } = cluster
+    const keys = ['a', 'b', 'c', 'd', 'e', 'f']
+    for (const key of keys) await kv.put(`k/${key}`, 'x'.repeat(40_000))
+    const changes = kv.watch({ prefix: 'k/' })
+    await kv.delete({ prefix: 'k/' })
+    const seen = await next(changes, 3)
+    await cluster.kill(cluster.leaderOf('__kv', 0)!)
+    await kv.put('k/last', '')
+    expect([...seen, ...(await next(changes, 4))]).toEqual([...keys.map(key => `-k/${key}`), 'k/last='])
+  })
+
   test('does not use a broker that is cut off', { tags: 'system' }, async () => {
     cluster = await createCluster()
     const { kv } = cluster

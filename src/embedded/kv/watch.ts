@@ -4,9 +4,10 @@
  */
 
 import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
+import { pause } from '../../base/clock.ts'
 import { spanOf } from '../../kv/keys.ts'
 import { EventType } from '../../kv/messages.ts'
-import type { Changes } from '../../kv/watches.ts'
+import type { Changes } from '../../kv/watcher.ts'
 import { type Decode, entryOf, type KvEntry, type KvKeys, rangeOf } from './entry.ts'
 import { isUnsure, type StoreAccess } from './store-access.ts'
 
@@ -35,6 +36,8 @@ export interface KvDeletion<Text = string> {
 }
 
 export type KvChange<Text = string> = KvPut<Text> | KvDeletion<Text>
+
+const RETRY_MS = 10
 
 export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
   readonly #access: StoreAccess
@@ -99,13 +102,18 @@ export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
         for (const one of kvs) yield { type: 'put', ...entryOf(one, this.#decode), previous: undefined }
         next = header!.revision! + 1
       }
+      // A revision may come in parts. So the next broker repeats the last one, and we skip what is known.
+      let known = 0
       while (!signal.aborted) {
-        for await (const { revision, events } of this.#changesFrom(next)) {
+        let repeated = known
+        for await (const { events } of this.#changesFrom(next)) {
           for (const event of events) {
             if (signal.aborted) return
+            if (repeated-- > 0) continue
+            known = event.kv.modRevision === next ? known + 1 : 1
+            next = event.kv.modRevision
             yield this.#changeOf(event)
           }
-          next = revision + 1
         }
       }
     } finally {
@@ -115,12 +123,13 @@ export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
 
   /** Yields changes until the watch ends, or until another broker has to report them. */
   async *#changesFrom(startRevision: number): AsyncGenerator<Changes> {
-    const { signal } = this.#ending
     const { store, whileLeading } = await this.#access.open()
     const span = spanOf(this.#range.key, this.#range.rangeEnd)
     const options = { span, startRevision, isWanted: () => true }
-    const changes = store.watches.watch(options, signal)[Symbol.asyncIterator]()
+    const left = new AbortController()
+    const signal = AbortSignal.any([this.#ending.signal, left.signal])
     try {
+      const changes = store.watches.watch(options, signal)[Symbol.asyncIterator]()
       for (;;) {
         const { done, value } = await whileLeading(changes.next())
         if (done) return
@@ -128,6 +137,10 @@ export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
       }
     } catch (error) {
       if (!isUnsure(error)) throw error
+      // A store that has stopped refuses at once, until it is opened again.
+      await pause(this.#access.nodes.clock, RETRY_MS, 'embedded-watch')
+    } finally {
+      left.abort()
     }
   }
 

@@ -24,7 +24,9 @@ export async function* keptChanges(
       const { key, ...place } = parseHistoryKey(engineKey)
       if (place.modRevision > revision) continue
       const isDeletion = value.length === 0
-      if (place.modRevision <= compactedRevision) {
+      // A watch may begin at the compacted revision, so all of its changes are needed.
+      if (place.modRevision === compactedRevision) last = key
+      if (place.modRevision < compactedRevision) {
         // The newest of these versions can still be read. Older ones are about to be removed.
         if (last?.equals(key)) continue
         last = key

@@ -3,9 +3,11 @@ import type { File } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
+import type { Entry } from '../../storage/engine.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from '../command.ts'
 import { KvError } from '../errors.ts'
 import { HistoryCleaner } from '../history-cleaner.ts'
+import { parseHistoryKey, placeOfEvent } from '../keys.ts'
 import { Machine } from '../machine.ts'
 import { restoreSnapshot } from './restore-snapshot.ts'
 import { SnapshotReader, verifyChecksum } from './snapshot-reader.ts'
@@ -25,11 +27,20 @@ async function openStore() {
     propose({
       txn: { success: [{ deleteRange: { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) } }] },
     })
-  /** Returns all entries of the engine but the position in the log, after a compaction has ended. */
+  /** Returns whether an entry is only for watches from the compacted revision. A restore omits it. */
+  const isForWatches = ({ key, value }: Entry) => {
+    const kind = key.toString('latin1', 0, 1)
+    const place =
+      kind === 'e' ? placeOfEvent(key) : kind === 'h' && value.length === 0 && parseHistoryKey(key)
+    return place && place.modRevision === machine.compactedRevision
+  }
+  /** Returns all other entries of the engine but the position in the log, after a compaction has ended. */
   const entries = async () => {
     await new HistoryCleaner(machine).run()
     const found = await Array.fromAsync(machine.engine.scan({ from: Buffer.from('b') }))
-    return found.map(({ key, value }) => `${key.toString('latin1')} → ${value.toString('latin1')}`)
+    return found
+      .filter(one => !isForWatches(one))
+      .map(({ key, value }) => `${key.toString('latin1')} → ${value.toString('latin1')}`)
   }
   return { machine, propose, put, remove, entries }
 }
@@ -100,6 +111,15 @@ test('keeps the revision if the newest change was compacted', async () => {
   const other = await openStore()
   await restore(await save(store), other)
   expect(other.machine.revision).toBe(3)
+})
+
+test('a snapshot has the deletions of its compacted revision, from which etcd lets a watch begin', async () => {
+  const store = await openStore()
+  await store.put('a')
+  await store.remove('a')
+  await store.propose({ compact: { revision: 3 } })
+  const changes = await Array.fromAsync((await SnapshotReader.open(await save(store))).changes())
+  expect(changes.flat()).toMatchObject([{ modRevision: 3, isDeletion: true }])
 })
 
 test('a snapshot has one moment of the store, whatever is written meanwhile', async () => {

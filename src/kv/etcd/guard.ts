@@ -169,7 +169,7 @@ const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     Defragment: root,
     Snapshot: root,
   },
-  // `guardWatches` has the rules for the watches of a stream.
+  // `watch-methods` checks each watch of a stream.
   'etcdserverpb.Watch': { Watch: everyone },
   'etcdserverpb.Auth': {
     AuthStatus: withLogin,

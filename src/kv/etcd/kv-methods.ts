@@ -54,11 +54,13 @@ export function kvMethods(node: StoreNode, gate: Gate): EtcdMethods {
     Txn: unary(TxnRequest, TxnResponse, async (request, headers, caller) =>
       store.serveTxn(request, await writeOf(headers, caller)),
     ),
-    Compact: unary(CompactionRequest, CompactionResponse, async ({ revision }) => {
+    Compact: unary(CompactionRequest, CompactionResponse, async ({ revision, physical }) => {
       if (revision === 0) await store.region.whenCurrent()
       // In etcd, a new store counts as compacted at −1, so this succeeds and has nothing to do.
       const isIdle = revision === 0 && store.region.machine.compactedRevision === 0
-      return { header: headerOf(node, isIdle ? undefined : await store.compact(revision)) }
+      const newest = isIdle ? undefined : await store.compact(revision)
+      if (physical) await store.region.cleaner.run()
+      return { header: headerOf(node, newest) }
     }),
   }
 }

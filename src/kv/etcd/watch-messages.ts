@@ -1,9 +1,9 @@
-/** The messages of etcd's service `Watch`, and how a large answer is cut into fragments. */
+/** The messages of etcd's service `Watch`. */
 import {
   bool,
   bytes,
   type EncodableMessage,
-  encodeMessage,
+  id64,
   int64,
   message,
   repeated,
@@ -21,19 +21,19 @@ export const WatchCreateRequest = {
   progressNotify: bool(4),
   filters: repeated(int64(5, { values: WatchFilter })),
   prevKv: bool(6),
-  watchId: int64(7),
+  watchId: id64(7),
   fragment: bool(8),
 }
 
 export const WatchRequest = {
   create: message(1, WatchCreateRequest, { name: 'create_request' }),
-  cancel: message(2, { watchId: int64(1) }, { name: 'cancel_request' }),
+  cancel: message(2, { watchId: id64(1) }, { name: 'cancel_request' }),
   progress: message(3, {}, { name: 'progress_request' }),
 }
 
 export const WatchResponse = {
   header: shared(message(1, ResponseHeader)),
-  watchId: int64(2),
+  watchId: id64(2),
   created: bool(3),
   canceled: bool(4),
   compactRevision: int64(5),
@@ -42,24 +42,3 @@ export const WatchResponse = {
   events: shared(repeated(message(11, Event))),
 }
 export type WatchResponse = EncodableMessage<typeof WatchResponse>
-
-/**
- * Cuts a response into parts of less than `bytesMax` bytes. A part has at least one event, however large. All
- * parts but the last are marked as fragments.
- */
-export function* fragmentsOf(response: WatchResponse, bytesMax: number): Iterable<WatchResponse> {
-  const { events = [] } = response
-  const emptyBytes = encodeMessage(WatchResponse, { ...response, events: [], fragment: true }).length
-  let from = 0
-  let bytes = emptyBytes
-  for (const [index, event] of events.entries()) {
-    const eventBytes = encodeMessage(WatchResponse, { events: [event] }).length
-    if (index > from && bytes + eventBytes >= bytesMax) {
-      yield { ...response, events: events.slice(from, index), fragment: true }
-      from = index
-      bytes = emptyBytes
-    }
-    bytes += eventBytes
-  }
-  yield { ...response, events: events.slice(from) }
-}

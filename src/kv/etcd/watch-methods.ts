@@ -3,38 +3,46 @@
  *
  * The client creates and cancels watches with messages on the stream. Each answer names its watch. A watch
  * that cannot be created is answered as created and cancelled, as etcd does.
+ *
+ * Invariants:
+ * - A stream does one thing at a time. It takes the changes of a watch only when the answer before has left.
+ * - A progress notification names a revision up to which all events are sent, and after which none is.
+ * - A client gets only events of keys that it may read. Unlike in etcd, a watch ends when that right is lost.
  */
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { Lanes } from '../../base/lanes.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Gate } from '../access/gate.ts'
+import { Permit } from '../access/permit.ts'
 import type { KvEvent } from '../draft.ts'
-import { KvError } from '../errors.ts'
+import { KvError, Status } from '../errors.ts'
+import { CompactedError } from '../history.ts'
 import { isIn, spanOf } from '../keys.ts'
 import { EventType } from '../messages.ts'
 import { KEY_BYTES_MAX } from '../range.ts'
-import type { Watch } from '../watches.ts'
+import type { Watcher } from '../watcher.ts'
 import { type EtcdMethods, type MessageStream, streaming } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
-import { guardWatches } from './watch-guard.ts'
-import {
-  fragmentsOf,
-  type WatchCreateRequest,
-  WatchFilter,
-  WatchRequest,
-  WatchResponse,
-} from './watch-messages.ts'
+import type { StoreNode } from './store-node.ts'
+import { type Recipient, WatchAnswers } from './watch-answers.ts'
+import { type WatchCreateRequest, WatchFilter, WatchRequest, WatchResponse } from './watch-messages.ts'
 
 type Create = DecodedMessage<typeof WatchCreateRequest>
-type Header = ReturnType<typeof headerOf>
 type Stream = MessageStream<typeof WatchRequest, typeof WatchResponse>
 
 /** The id in answers that belong to no watch. */
-const NO_WATCH = -1
-/** Size from which a response is cut into fragments, if the client wants that. */
-const FRAGMENT_BYTES = 2 << 20
+const NO_WATCH = -1n
 /** The smallest key. */
 const FIRST_KEY = Buffer.of(0)
+/** Time after which a request for progress is tried again, if a watch was behind. */
+const PROGRESS_RETRY_MS = 20
+
+const codeNames: Readonly<Record<number, string>> = {
+  [Status.INVALID_ARGUMENT]: 'InvalidArgument',
+  [Status.PERMISSION_DENIED]: 'PermissionDenied',
+  [Status.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
+  [Status.UNAUTHENTICATED]: 'Unauthenticated',
+}
 
 export interface WatchMethodsOptions {
   readonly clock: Clock
@@ -44,77 +52,17 @@ export interface WatchMethodsOptions {
 }
 
 export function watchMethods(node: StoreNode, options: WatchMethodsOptions): EtcdMethods {
-  const common = new CommonParts(node)
-  const serve = (stream: Stream) => {
-    const guarded = guardWatches({ ...stream, requests: copiesOf(stream.requests) }, options.gate, node)
-    return new WatchStream(node, guarded, common, options).serve()
-  }
+  const answers = new WatchAnswers(node)
+  const serve = (stream: Stream) => new WatchStream(node, stream, answers, options).serve()
   return { Watch: streaming(WatchRequest, WatchResponse, serve) }
 }
 
-/** Copies what a watch keeps of its request. A slice would keep the whole message in memory. */
-async function* copiesOf(requests: Stream['requests']): Stream['requests'] {
-  for await (const { create, ...rest } of requests) {
-    const copy = create && {
-      ...create,
-      key: ownCopyOf(create.key),
-      rangeEnd: ownCopyOf(create.rangeEnd),
-      filters: Object.values(WatchFilter).filter(filter => create.filters.includes(filter)),
-    }
-    yield { ...rest, create: copy }
-  }
-}
-
-/**
- * The parts that the answers to many watchers have in common. All answers get the same objects, so each is
- * encoded only once.
- */
-class CommonParts {
-  readonly #node: StoreNode
-  #header: Header
-  readonly #withoutPrevious = new WeakMap<readonly KvEvent[], readonly KvEvent[]>()
-  /** The answers with the same events, by the id of the watch. Clients often choose the same ids. */
-  readonly #answers = new WeakMap<readonly KvEvent[], Map<number, WatchResponse>>()
-
-  constructor(node: StoreNode) {
-    this.#node = node
-    this.#header = headerOf(node)
-  }
-
-  header(revision = this.#node.store.revision): Header {
-    if (this.#header.revision !== revision || this.#header.raftTerm !== this.#node.term)
-      this.#header = headerOf(this.#node, revision)
-    return this.#header
-  }
-
-  /** Returns the answer that tells a watch of the events that end with a revision. */
-  answer(watchId: number, events: readonly KvEvent[], revision: number): WatchResponse {
-    const header = this.header(revision)
-    const answers = this.#answers.get(events) ?? new Map<number, WatchResponse>()
-    this.#answers.set(events, answers)
-    const known = answers.get(watchId)
-    if (known?.header === header) return known
-    const answer = { watchId, events, header }
-    answers.set(watchId, answer)
-    return answer
-  }
-
-  /** Returns events without the previous versions of the keys. */
-  withoutPrevious(events: readonly KvEvent[]): readonly KvEvent[] {
-    let shown = this.#withoutPrevious.get(events)
-    if (!shown) {
-      shown = events.map(({ type, kv }) => ({ type, kv, prevKv: undefined }))
-      this.#withoutPrevious.set(events, shown)
-    }
-    return shown
-  }
-}
-
 /** A watch of a client. */
-interface Running {
-  readonly watch: Watch
-  readonly end: AbortController
-  readonly wantsProgress: boolean
+interface Running extends Recipient {
+  readonly watcher: Watcher
+  readonly permit: Permit
+  readonly startRevision: number
+  readonly progressNotify: boolean
   /** Whether nothing was sent for this watch since the last progress notification was due. */
   isQuiet: boolean
 }
@@ -122,22 +70,27 @@ interface Running {
 class WatchStream {
   readonly #node: StoreNode
   readonly #stream: Stream
-  readonly #common: CommonParts
+  readonly #answers: WatchAnswers
   readonly #options: WatchMethodsOptions
-  readonly #running = new Map<number, Running>()
+  readonly #running = new Map<bigint, Running>()
   /** The ids of watches that have failed. As in etcd, each remains taken until the client cancels it. */
-  readonly #failed = new Set<number>()
+  readonly #failed = new Set<bigint>()
+  readonly #lane = new Lanes(1)
   readonly #over = Promise.withResolvers<void>()
   #isOver = false
-  #nextId = 0
-  #timer: Timer | undefined
-  /** How many answers to requests for progress are due. Requests that come too fast share one. */
-  #progressDue = 0
+  #nextId = 0n
+  /** Highest revision of an answer with events or with progress. */
+  #sentRevision = 0
+  /** The restores of the store to which that revision belongs. */
+  #restores = 0
+  #periodic: Timer | undefined
+  /** Exists while a request for progress waits for a watch. Further requests share its answer. */
+  #retry: Timer | undefined
 
-  constructor(node: StoreNode, stream: Stream, common: CommonParts, options: WatchMethodsOptions) {
+  constructor(node: StoreNode, stream: Stream, answers: WatchAnswers, options: WatchMethodsOptions) {
     this.#node = node
     this.#stream = stream
-    this.#common = common
+    this.#answers = answers
     this.#options = options
   }
 
@@ -150,57 +103,88 @@ class WatchStream {
       await this.#over.promise
     } finally {
       this.#isOver = true
-      this.#timer?.cancel()
-      for (const { end } of this.#running.values()) end.abort()
+      this.#periodic?.cancel()
+      this.#retry?.cancel()
+      for (const { watcher } of this.#running.values()) watcher.close()
+      this.#running.clear()
     }
   }
 
   async #readRequests(): Promise<void> {
     for await (const { create, cancel, progress } of this.#stream.requests) {
       if (create) await this.#create(create)
-      if (cancel) await this.#cancel(cancel.watchId)
-      if (progress && this.#progressDue < 2 && this.#progressDue++ === 0)
-        this.#tellProgress().catch(this.#over.reject)
+      if (cancel) await this.#inTurn(() => this.#cancel(cancel.watchId))
+      const { revision } = this.#node.store
+      if (progress) await this.#inTurn(() => this.#tellProgress(revision))
+      if (this.#isOver) return
+      await this.#node.store.watches.whenAnswerable()
     }
   }
 
-  async #create(create: Create): Promise<void> {
-    const { store } = this.#node
-    await store.whenWatchable(create.startRevision)
-    if (this.#isOver) return
-    const key = create.key.length > 0 ? create.key : FIRST_KEY
-    const span = spanOf(key, create.rangeEnd)
-    const refusal = this.#refusalOf(create, isIn(key, span))
-    if (refusal) {
-      await this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: refusal })
-      return
-    }
+  /** Does some work after that which waits already. An error ends the stream. */
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    return this.#lane.run(work).catch(this.#over.reject)
+  }
+
+  async #create(request: Create): Promise<void> {
+    // A slice would keep the whole message in memory.
+    const key = request.key.length > 0 ? ownCopyOf(request.key) : FIRST_KEY
+    const create = { ...request, key, rangeEnd: ownCopyOf(request.rangeEnd) }
+    const permit = permitOf(create, this.#options.gate, this.#stream)
+    const denial = await permit.check()?.catch(reasonOf)
+    if (!denial) await this.#node.store.whenWatchable(create.startRevision)
+    await this.#inTurn(async () => {
+      if (this.#isOver) return
+      const cancelReason = denial || this.#refusalOf(create)
+      if (cancelReason) await this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason })
+      else await this.#send({ watchId: this.#begin(create, permit), created: true })
+    })
+  }
+
+  /** Begins a watch, and returns its id. */
+  #begin(create: Create, permit: Permit): bigint {
+    const { startRevision, prevKv, fragment, progressNotify } = create
     let { watchId } = create
-    if (watchId === 0) {
+    if (watchId === 0n) {
       while (this.#isTaken(this.#nextId)) this.#nextId++
       watchId = this.#nextId++
     }
-    const end = new AbortController()
-    const { revision } = store
-    const isWanted = ({ type }: { readonly type: number }) =>
-      !create.filters.includes(type === EventType.PUT ? WatchFilter.NOPUT : WatchFilter.NODELETE)
-    const watch = store.watches.watch({ span, startRevision: create.startRevision, isWanted }, end.signal)
-    const running = { watch, end, wantsProgress: create.progressNotify, isQuiet: true }
+    const { restores } = this.#node.store.region.machine
+    if (restores !== this.#restores) this.#sentRevision = 0
+    this.#restores = restores
+    const wantsPuts = !create.filters.includes(WatchFilter.NOPUT)
+    const wantsDeletions = !create.filters.includes(WatchFilter.NODELETE)
+    const isWanted = ({ type }: KvEvent) => (type === EventType.PUT ? wantsPuts : wantsDeletions)
+    const deliver = () => this.#deliver(running).then(() => watcher.done())
+    const watcher: Watcher = this.#node.store.watches.open(
+      { span: spanOf(create.key, create.rangeEnd), startRevision, isWanted },
+      () => void this.#inTurn(deliver),
+    )
+    const running = {
+      watchId,
+      watcher,
+      permit,
+      startRevision,
+      prevKv,
+      fragment,
+      progressNotify,
+      isQuiet: true,
+    }
     this.#running.set(watchId, running)
-    if (create.progressNotify) this.#timer ??= this.#startTimer()
-    await this.#send({ watchId, created: true }, revision)
-    this.#follow(watchId, create, running).catch(this.#over.reject)
+    if (progressNotify) this.#periodic ??= this.#startPeriod()
+    return watchId
   }
 
-  #isTaken(watchId: number): boolean {
+  #isTaken(watchId: bigint): boolean {
     return this.#running.has(watchId) || this.#failed.has(watchId)
   }
 
-  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create, hasKeys: boolean): string | undefined {
+  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create): string | undefined {
     if (Math.max(key.length, rangeEnd.length) > KEY_BYTES_MAX) return new KvError('REQUEST_TOO_LARGE').message
     if (startRevision < 0) return new KvError('COMPACTED').message
-    if (!hasKeys) return 'mvcc: watcher range is empty'
-    if (watchId !== 0 && this.#isTaken(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
+    if (!isIn(key, spanOf(key, rangeEnd))) return 'mvcc: watcher range is empty'
+    if (watchId !== 0n && this.#isTaken(watchId))
+      return 'mvcc: duplicate watch ID provided on the WatchStream'
     const { limits, watches } = this.#node.store
     if (this.#running.size + this.#failed.size < limits.max.streamWatchers)
       return watches.findRefusal()?.message
@@ -208,31 +192,40 @@ class WatchStream {
     return new KvError('TOO_MANY_REQUESTS').message
   }
 
-  async #follow(watchId: number, { prevKv, fragment }: Create, running: Running): Promise<void> {
+  /** Sends the next changes of a watch up to a revision, or why the watch has ended. */
+  async #deliver(running: Running, upTo?: number): Promise<void> {
     try {
-      for await (const { revision, events } of running.watch) {
-        running.isQuiet = false
-        const shown = prevKv ? events : this.#common.withoutPrevious(events)
-        const answer = this.#common.answer(watchId, shown, revision)
-        if (!fragment) await this.#stream.send(answer)
-        else for (const part of fragmentsOf(answer, FRAGMENT_BYTES)) await this.#stream.send(part)
+      const changes = await running.watcher.take(upTo)
+      if (!changes) return
+      running.isQuiet = false
+      this.#sentRevision = Math.max(this.#sentRevision, changes.revision)
+      for (const answer of this.#answers.of(changes, running)) {
+        const checking = running.permit.check()
+        if (checking) await checking.catch(deny)
+        await this.#stream.send(answer)
       }
     } catch (error) {
       // If the store has stopped, the stream ends. Then the client goes on with its watches in another one.
       if (!(error instanceof KvError) || error.error === 'STOPPED') throw error
-      if (running.end.signal.aborted) return
-      this.#running.delete(watchId)
-      this.#failed.add(watchId)
-      const { compactedRevision } = this.#node.store.region.machine
-      const isCompacted = error.error === 'COMPACTED'
-      const reason = isCompacted ? { compactRevision: compactedRevision } : { cancelReason: error.message }
-      await this.#send({ watchId, canceled: true, ...reason }, 0)
+      await this.#fail(running, error)
+    } finally {
+      running.watcher.release()
     }
   }
 
-  async #cancel(watchId: number): Promise<void> {
+  async #fail({ watchId, watcher }: Running, error: KvError): Promise<void> {
+    watcher.close()
+    this.#running.delete(watchId)
+    this.#failed.add(watchId)
+    const { compactedRevision } = this.#node.store.region.machine
+    const compactRevision = error instanceof CompactedError ? error.firstRevision : compactedRevision
+    const reason = error.error === 'COMPACTED' ? { compactRevision } : { cancelReason: error.message }
+    await this.#send({ watchId, canceled: true, ...reason }, 0)
+  }
+
+  async #cancel(watchId: bigint): Promise<void> {
     if (!this.#isTaken(watchId)) return // etcd does not answer either
-    this.#running.get(watchId)?.end.abort()
+    this.#running.get(watchId)?.watcher.close()
     this.#running.delete(watchId)
     this.#failed.delete(watchId)
     await this.#send({ watchId, canceled: true })
@@ -240,34 +233,72 @@ class WatchStream {
 
   // --- Progress: the revision up to which the client has got all changes
 
-  /** Answers requests for the progress of all watches together. */
-  async #tellProgress(): Promise<void> {
-    for (; this.#progressDue > 0; this.#progressDue--) {
-      const { revision } = this.#node.store
-      const watches = [...this.#running.values()].map(({ watch }) => watch)
-      if (watches.length === 0) continue // etcd does not answer either
-      await Promise.all(watches.map(watch => watch.whenReached(revision)))
-      await this.#send({ watchId: NO_WATCH }, revision)
+  /** Answers a request for the progress of all watches together, with at least the revision of its time. */
+  async #tellProgress(revisionMin: number): Promise<void> {
+    const all = [...this.#running.values()]
+    this.#retry?.cancel()
+    if (all.length === 0 || all.some(one => this.#isFuture(one))) return // etcd does not answer either
+    const revision = all.reduce((lowest, { watcher }) => Math.min(lowest, watcher.knownRevision), Infinity)
+    if (revision < Math.max(revisionMin, this.#sentRevision)) {
+      const retry = () => void this.#inTurn(() => this.#tellProgress(revisionMin))
+      this.#retry = this.#options.clock.after(PROGRESS_RETRY_MS, retry, 'watch-progress-retry')
+      return
     }
+    for (const one of all) while (one.watcher.hasNews(revision)) await this.#deliver(one, revision)
+    await this.#sendProgress(NO_WATCH, revision)
   }
 
-  #startTimer(): Timer {
+  /** Returns whether a client that resumed after the present revision would begin a watch too early. */
+  #isFuture({ startRevision }: Running): boolean {
+    return startRevision > this.#node.store.revision + 1
+  }
+
+  #startPeriod(): Timer {
     const { clock, progressMs } = this.#options
-    return clock.after(progressMs, () => this.#notify().catch(this.#over.reject), 'watch-progress')
+    return clock.after(progressMs, () => void this.#inTurn(() => this.#endPeriod()), 'watch-progress')
   }
 
-  /** Tells the progress of each quiet watch that wants it. */
-  async #notify(): Promise<void> {
-    this.#timer = this.#startTimer()
-    for (const [watchId, running] of this.#running) {
-      if (!running.wantsProgress) continue
-      const revision = Math.min(running.watch.reached, this.#node.store.revision)
-      if (running.isQuiet) await this.#send({ watchId }, revision)
+  /** Tells the progress of each quiet watch that wants it, unless it is behind. */
+  async #endPeriod(): Promise<void> {
+    const { watches } = this.#node.store
+    for (const running of this.#running.values()) {
+      const { watchId, watcher, progressNotify, isQuiet } = running
       running.isQuiet = true
+      if (!progressNotify || !isQuiet) continue
+      await watches.whenAnswerable()
+      const revision = watcher.knownRevision
+      const isBehind = watcher.hasNews(revision) || revision < Math.max(watches.revision, this.#sentRevision)
+      if (!isBehind && !this.#isFuture(running)) await this.#sendProgress(watchId, revision)
     }
+    if (!this.#isOver) this.#periodic = this.#startPeriod()
   }
 
-  #send(answer: WatchResponse, revision?: number): Promise<void> {
-    return this.#stream.send({ ...answer, header: this.#common.header(revision) })
+  #sendProgress(watchId: bigint, revision: number): Promise<void> {
+    this.#sentRevision = revision
+    return this.#send({ watchId }, revision)
   }
+
+  async #send(answer: WatchResponse, revision?: number): Promise<void> {
+    if (!this.#isOver) await this.#stream.send({ ...answer, header: this.#answers.header(revision) })
+  }
+}
+
+function permitOf({ key, rangeEnd }: Create, gate: Gate, { headers }: Stream): Permit {
+  return new Permit({
+    gate,
+    headers,
+    isOpen: () => gate.isOpen,
+    require: rights => rights.requireRead(key, rangeEnd),
+  })
+}
+
+/** Returns why a watch is refused, as etcd writes it. Throws any error that is not about rights. */
+function reasonOf(error: unknown): string {
+  if (!(error instanceof KvError)) throw error
+  return `rpc error: code = ${codeNames[error.code]} desc = ${error.message}`
+}
+
+/** Throws the error for a watch whose client has lost the right to it. */
+function deny(error: unknown): never {
+  throw error instanceof KvError ? new KvError('PERMISSION_DENIED') : error
 }
