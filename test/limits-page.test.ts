@@ -77,13 +77,19 @@ test('fixed limits have the values of the source', () => {
       'CONFIG_RESOURCES_MAX = 10_000',
     ],
     'length of a key in the key-value store': ['src/kv/range.ts', 'KEY_BYTES_MAX = 32_000'],
-    'keys that a transaction deletes besides other operations': [
-      'src/kv/transaction.ts',
-      'DELETIONS_MAX = 10_000',
+    'keys that the conditions of a transaction compare': [
+      'src/kv/transaction-plan.ts',
+      'comparedKeys: 1_000_000',
     ],
-    'keys and values that a transaction reads and deletes': [
-      'src/kv/transaction.ts',
-      'TXN_BYTES_MAX = 32 << 20',
+    'values that a transaction copies with `ignore_value`': [
+      'src/kv/transaction-plan.ts',
+      'copiedBytes: 64 << 20',
+    ],
+    'depth of nested transactions': ['src/kv/check.ts', 'DEPTH_MAX = 128'],
+    'keys and values in a list of `/kv/v1/keys`': ['src/kv/http/items.ts', 'PAGE_BYTES = 4 << 20'],
+    'participants of one lock or election of the services Lock and Election': [
+      'src/kv/places.ts',
+      'LIST_BYTES_MAX = 16 << 20',
     ],
     'bodies of all HTTP requests to the key-value store that are under way': [
       'src/base/node/web-server.ts',
