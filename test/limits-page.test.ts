@@ -91,7 +91,11 @@ test('fixed limits have the values of the source', () => {
       'src/kv/places.ts',
       'LIST_BYTES_MAX = 16 << 20',
     ],
-    'bodies of all HTTP requests to the key-value store that are under way': [
+    'memory for large responses of the key-value store with HTTP/1.1': [
+      'src/base/node/web-server.ts',
+      'partsBytes: 64 << 20',
+    ],
+    'bodies of all HTTP/1.1 requests to the key-value store that are under way': [
       'src/base/node/web-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],

@@ -31,7 +31,7 @@ export const isOfImage = oneOf('docker/**')
 /** Suites that run only with --long. */
 export const isLong = oneOf(
   'cluster/{securing,upgrade}.test.ts',
-  'etcd/{kube-apiserver,kubernetes}.test.ts',
+  'etcd/{h2spec,kube-apiserver,kubernetes}.test.ts',
   'security/{rights,rules,tools}.test.ts',
   'transactions/{epochs,streams-cluster}.test.ts',
 )

@@ -22,11 +22,14 @@ export const CLIENT_HOST = 'client host'
 /** Returns what a client has sent along with a call, which gRPC calls metadata. Names are in lower case. */
 export type RpcHeaders = (name: string) => string | undefined
 
+/** The room that a server keeps for a streamed response while it is measured or sent. */
+export const PART_BYTES_MAX = 2 << 20
+
 /** A response that is made part by part, while the client reads it. */
 export interface StreamedBytes {
   /** Resolves with the length of the response. Called once, before `parts`. It may keep a megabyte. */
   measure(): Promise<number>
-  /** Yields the bytes. A part has up to about 2 MB, and may be empty. */
+  /** Yields the bytes. A part has up to about `PART_BYTES_MAX`, and may be empty. */
   parts(): AsyncIterable<Buffer>
   /** Frees what the response holds. The server calls it in any case, and at once if the client has gone. */
   release(): void
@@ -50,7 +53,10 @@ export async function bytesOf(message: RpcMessage): Promise<Buffer> {
 export interface RpcStream {
   readonly headers: RpcHeaders
   readonly requests: AsyncIterable<Buffer>
-  /** Sends a response. Resolves when the client is ready for more. */
+  /**
+   * Sends a response after the earlier ones. Resolves when the client is ready for more. If a streamed
+   * response fails, the call ends with its error.
+   */
   send(response: RpcMessage): Promise<void>
   /** Aborted when the client has gone or has cancelled the call. */
   readonly signal: AbortSignal
@@ -88,9 +94,9 @@ export interface RpcLimits {
   readonly idleMs: number
   /** Called when a connection is closed for that reason. */
   readonly onIdle: () => void
-  /** Memory for unfinished requests, and for responses that are not read yet, of all connections. */
+  /** Memory for open calls, their requests, and responses that are not read yet, of all connections. */
   readonly memoryBytes: number
-  /** Called when a connection is closed, because it holds most of that memory. */
+  /** Called when a call is refused for lack of that memory, or is ended because its client has stalled. */
   readonly onFullMemory: () => void
 }
 
@@ -102,9 +108,9 @@ export interface OpenRpc {
 
 export interface RpcServices {
   readonly admit: AdmitConnection
-  /** Called when the first client connects with gRPC. */
+  /** Called when the first client connects with HTTP/2. */
   readonly open: () => Promise<OpenRpc>
-  /** Answers the clients that use HTTP/1.1 on the same port. */
+  /** Answers the requests on the same port that do not use gRPC. */
   readonly answer: AnswerWeb
   /** Size of the largest body that such a client can send. */
   readonly bodyBytesMax: number

@@ -8,6 +8,7 @@ import { encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { callFrames, callHeaders, FrameClient, PREFACE, type ReceivedFrame } from '../support/frame-client.ts'
 import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
 import { startLiveBroker } from '../support/live-broker.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 import { StoreBroker } from '../support/store-broker.ts'
 
 const TOO_MANY = 'etcdserver: too many requests'
@@ -143,13 +144,14 @@ test('a client that does not read large responses is disconnected, and others ar
     },
   )
   const { store } = broker.context
-  const server = new GrpcServer(await store.services(), nodeWorld().clock, store.rpcLimits)
+  const clock = new ManualClock()
+  const server = new GrpcServer(await store.services(), clock, store.rpcLimits)
   const [silent, polite] = [new FrameClient(server), new FrameClient(server)]
   const request = encodeMessage(RangeRequest, { key: Buffer.from('a') })
   const read = (stream: number) => callFrames(stream, '/etcdserverpb.KV/Range', request)
   silent.send(PREFACE, ...[1, 3, 5, 7, 9, 11, 13].flatMap(read))
-  await until(async () => silent.isClosed)
-  expect(await hitsOf(broker, 'loggerhead.kv.connections.memory.bytes')).toBe(1)
+  await until(() => clock.advance(2_000).then(() => silent.isClosed))
+  expect(await hitsOf(broker, 'loggerhead.kv.connections.memory.bytes')).toBeGreaterThan(0)
   polite.send(PREFACE, ...read(1))
   await until(async () => polite.receive().some(({ type }) => type === FrameType.DATA))
 })

@@ -2,15 +2,15 @@
 
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
 import type { GrpcServer } from '../../src/base/grpc/grpc-server.ts'
-import { HeaderEncoder } from '../../src/base/grpc/header-encoder.ts'
-import { Flag, FrameType, frameOf } from '../../src/base/grpc/http2-frames.ts'
-import type { Connection } from '../../src/base/network.ts'
+import { HeaderEncoder, type HeaderList } from '../../src/base/grpc/header-encoder.ts'
+import { Flag, FrameType, frameOf, numberFrame } from '../../src/base/grpc/http2-frames.ts'
 
 /** The bytes that every client sends first. */
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
 export interface ReceivedFrame {
   readonly type: number
+  readonly flags: number
   readonly stream: number
   readonly payload: Buffer
 }
@@ -26,7 +26,7 @@ export class FrameClient {
     const close = () => {
       this.isClosed = true
     }
-    const connection: Connection = {
+    const connection = {
       ...{ local: { host: '', port: 0 }, remote: { host: '10.0.0.1', port: 0 }, descriptor: undefined },
       ...{ pendingBytes: 0, sendProgress: 0, certificateSubject },
       pause: () => {
@@ -35,7 +35,10 @@ export class FrameClient {
       resume: () => {
         this.isPaused = false
       },
-      send: parts => void this.#sent.push(...parts.map(part => Buffer.from(part))),
+      send: (parts: readonly Uint8Array[]) => {
+        this.#sent.push(Buffer.concat(parts))
+        connection.sendProgress += this.#sent.at(-1)!.length
+      },
       end: close,
       destroy: close,
     }
@@ -52,8 +55,25 @@ export class FrameClient {
     const frames: ReceivedFrame[] = []
     for (let at = 0; at < bytes.length; at += 9 + bytes.readUIntBE(at, 3)) {
       const payload = bytes.subarray(at + 9, at + 9 + bytes.readUIntBE(at, 3))
-      frames.push({ type: bytes[at + 3]!, stream: bytes.readUInt32BE(at + 5), payload })
+      frames.push({
+        type: bytes[at + 3]!,
+        flags: bytes[at + 4]!,
+        stream: bytes.readUInt32BE(at + 5),
+        payload,
+      })
     }
+    return frames
+  }
+
+  /** Returns the same as `receive`, and allows the server to send as many bytes again. */
+  read(): ReceivedFrame[] {
+    const frames = this.receive()
+    const updates = frames
+      .filter(({ type, payload }) => type === FrameType.DATA && payload.length > 0)
+      .flatMap(({ stream, payload }) =>
+        [0, stream].map(id => numberFrame(FrameType.WINDOW_UPDATE, id, payload.length)),
+      )
+    this.send(...updates)
     return frames
   }
 
@@ -63,11 +83,13 @@ export class FrameClient {
 }
 
 /** Returns the headers that begin a call. */
-export function callHeaders(stream: number, path: string): Buffer {
+export function callHeaders(stream: number, path: string, more: HeaderList = []): Buffer {
   const headers = new HeaderEncoder().encode([
     [':method', 'POST'],
+    [':scheme', 'http'],
     [':path', path],
     ['content-type', 'application/grpc'],
+    ...more,
   ])
   return frameOf(FrameType.HEADERS, Flag.END_HEADERS, stream, headers)
 }

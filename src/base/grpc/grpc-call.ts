@@ -3,22 +3,36 @@
  *
  * The status of a call is in the headers that follow its last message. Compressed requests are refused, and
  * the client learns that it must not compress.
+ *
+ * Messages leave in the order in which they were sent. Each streamed one is released exactly once. If the
+ * call fails in the middle of one, no status can follow, and the stream is reset.
  */
 import type { Clock, Timer } from '../clock.ts'
 import type { Connection } from '../network.ts'
 import { Queue } from '../queue.ts'
 import {
-  bytesOf,
   CERTIFICATE_SUBJECT,
   CLIENT_HOST,
+  PART_BYTES_MAX,
   type RpcCaller,
   type RpcFailure,
+  type RpcMessage,
   type RpcMethod,
   type RpcMethods,
+  type StreamedBytes,
 } from '../rpc.ts'
-import { frameMessage, GrpcError, MessageReader, PREFIX_BYTES, prefixOf, Status } from './grpc-messages.ts'
+import {
+  frameMessage,
+  GrpcError,
+  MessageReader,
+  PREFIX_BYTES,
+  prefixOf,
+  requireSendable,
+  Status,
+} from './grpc-messages.ts'
 import type { Headers } from './header-decoder.ts'
 import { type HeaderList, RESPONSE_END, RESPONSE_START } from './header-encoder.ts'
+import { Http2Error } from './http2-frames.ts'
 import type { Http2Stream, StreamEvents } from './http2-stream.ts'
 
 /** The units of the header `grpc-timeout`, in milliseconds. */
@@ -26,11 +40,10 @@ const units: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_
 
 /** Memory for a message besides its bytes. */
 const MESSAGE_OVERHEAD = 150
-/** Size from which a response is not copied only to get a prefix. */
-const UNCOPIED_BYTES_MIN = 64 << 10
-
-/** Without a reason, each aborted signal would make one, with a stack trace. */
-const GONE = new Error('the client has gone')
+/** Longest text of an error. It may quote a long header that has cost the client one byte. */
+const MESSAGE_LENGTH_MAX = 1_500
+/** Size from which a response is not copied only to get a prefix. Other calls may send the same bytes. */
+const UNCOPIED_BYTES_MIN = 4 << 10
 
 export interface CallOptions {
   readonly stream: Http2Stream
@@ -42,8 +55,17 @@ export interface CallOptions {
   readonly client: Pick<Connection, 'remote' | 'certificateSubject'>
 }
 
+/** Returns whether a request uses gRPC. */
+export function isGrpc(headers: Headers): boolean {
+  const type = headers.get('content-type') ?? ''
+  return (
+    headers.get(':method') === 'POST' && (type === 'application/grpc' || /^application\/grpc[+;]/.test(type))
+  )
+}
+
 export class GrpcCall implements StreamEvents, RpcCaller {
   timeoutMs: number | undefined
+  hasBegun = false
   readonly #options: CallOptions
   readonly #received: MessageReader
   readonly #requests = new Queue<Buffer>()
@@ -53,11 +75,13 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   #keptBytes = 0
   /** Wakes the procedure that waits for the next request of a stream. */
   #wake: (() => void) | undefined
-  /** Aborted when the client no longer waits. Only streams need it. */
-  #gone: AbortController | undefined
+  /** Resolves when the last message that is streamed, or waits for such a one, has left. */
+  #sending: Promise<void> | undefined
+  #unreleased: Set<StreamedBytes> | undefined
   #deadline: Timer | undefined
   #isRunning = false
   #hasStarted = false
+  #isInMessage = false
   #hasEnded = false
 
   constructor(options: CallOptions) {
@@ -71,8 +95,9 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       if (this.timeoutMs !== undefined) this.#deadline = clock.after(this.timeoutMs, expire, 'grpc-deadline')
     } catch (error) {
       this.#fail(error)
+      return
     }
-    if (this.#method && 'stream' in this.#method) void this.#run(this.#serveStream(this.#method))
+    if ('stream' in this.#method) void this.#run(this.#serveStream(this.#method))
   }
 
   get hasGone(): boolean {
@@ -84,29 +109,37 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   }
 
   data(bytes: Buffer): void {
-    if (this.#hasEnded) return
     try {
       for (const message of this.#received.read(bytes)) {
         this.#requests.push(message)
-        this.#options.stream.hold(MESSAGE_OVERHEAD)
+        this.#options.stream.keep(MESSAGE_OVERHEAD)
       }
-      if (this.#method && 'unary' in this.#method && this.#requests.length > 1) this.#refuseCount()
-      this.#wake?.()
+      this.#goOn()
     } catch (error) {
       this.#fail(error)
     }
   }
 
   end(): void {
-    if (this.#hasEnded) return
     this.#hasAllRequests = true
-    if (!this.#received.isEmpty) this.#fail(new GrpcError(Status.INTERNAL, 'unexpected EOF'))
-    else if (this.#method && 'unary' in this.#method) void this.#run(this.#serveUnary(this.#method))
-    this.#wake?.()
+    if (this.#received.unfinishedBytes > 0) this.#fail(new GrpcError(Status.INTERNAL, 'unexpected EOF'))
+    else this.#goOn()
   }
 
   cancel(): void {
     this.#stop()
+  }
+
+  /** Does what the requests that have arrived allow. */
+  #goOn(): void {
+    const method = this.#method
+    if (!method || this.#hasEnded) return
+    const count = this.#requests.length
+    if (!('unary' in method)) this.#wake?.()
+    else if (count > 1 || (this.#hasAllRequests && count === 0))
+      this.#fail(new GrpcError(Status.INTERNAL, `cardinality violation: ${count} requests`))
+    else if (this.#hasAllRequests) void this.#run(this.#serveUnary(method))
+    else if (count === 0) this.#options.stream.expect(this.#received.unfinishedBytes)
   }
 
   /** Releases the stream when the work for the call has ended. */
@@ -122,9 +155,13 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   }
 
   async #serveUnary({ unary }: Extract<RpcMethod, { unary: unknown }>): Promise<void> {
-    if (this.#requests.length !== 1) this.#refuseCount()
+    const { stream } = this.#options
+    if (stream.mustReserve && !(await stream.reserve())) return
+    this.hasBegun = true
     const response = await unary(this.#requests.shift()!, name => this.#header(name), this)
-    this.#send(Buffer.isBuffer(response) ? response : await bytesOf(response))
+    if (!Buffer.isBuffer(response)) await this.#sendInOrder(response)
+    else if (stream.mayHold(response.length)) this.#sendWhole(response)
+    else throw new GrpcError(Status.RESOURCE_EXHAUSTED, 'too many answers are not read yet')
     this.#finish(RESPONSE_END)
   }
 
@@ -134,58 +171,133 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     return name === CLIENT_HOST ? client.remote.host : headers.get(name)
   }
 
-  #refuseCount(): never {
-    throw new GrpcError(Status.INTERNAL, `cardinality violation: ${this.#requests.length} requests`)
-  }
-
   async #serveStream({ stream: serve }: Extract<RpcMethod, { stream: unknown }>): Promise<void> {
     const { stream } = this.#options
-    this.#gone = new AbortController()
+    if (stream.mustReserve && !(await stream.reserve())) return
     await serve({
       headers: name => this.#header(name),
       requests: this.#readRequests(),
-      send: async response => {
-        this.#send(Buffer.isBuffer(response) ? response : await bytesOf(response))
+      send: response => {
+        this.hasBegun = true
+        if (this.#sending || !Buffer.isBuffer(response))
+          return this.#sendInOrder(response).then(() => stream.whenReady())
+        this.#sendWhole(response)
         return stream.whenReady()
       },
-      signal: this.#gone.signal,
+      signal: stream.signal,
     })
+    await this.#sending
     this.#finish(RESPONSE_END)
   }
 
   async *#readRequests(): AsyncIterable<Buffer> {
+    const { stream } = this.#options
     while (!this.#hasEnded) {
       const request = this.#requests.shift()
       if (request) {
-        this.#options.stream.use(PREFIX_BYTES + request.length)
         const more = Math.max(0, request.length - this.#keptBytes)
         this.#keptBytes += more
-        this.#options.stream.hold(more - MESSAGE_OVERHEAD)
-        yield request
+        stream.use(PREFIX_BYTES + request.length, more - MESSAGE_OVERHEAD)
+        this.hasBegun = true
+        if (!this.#hasEnded) yield request
       } else if (this.#hasAllRequests) return
-      else await new Promise<void>(resolve => (this.#wake = resolve))
+      else {
+        // Only now, because a request that the procedure does not take would keep the room.
+        stream.expect(this.#received.unfinishedBytes)
+        await new Promise<void>(resolve => (this.#wake = resolve))
+      }
     }
   }
 
-  #send(response: Buffer): void {
-    if (this.#hasEnded) return
-    const { stream } = this.#options
-    if (!this.#hasStarted) stream.sendHeaders(RESPONSE_START)
+  #start(): void {
+    if (!this.#hasStarted) this.#options.stream.sendHeaders(RESPONSE_START)
     this.#hasStarted = true
+  }
+
+  #sendWhole(response: Buffer): void {
+    const { stream } = this.#options
+    this.#start()
     if (response.length < UNCOPIED_BYTES_MIN) {
       stream.send(frameMessage(response))
       return
     }
-    stream.send(prefixOf(response))
+    stream.send(prefixOf(response.length))
     stream.send(response)
   }
 
+  /** Sends a message after those that were sent before. If that fails, the call ends. */
+  #sendInOrder(message: RpcMessage): Promise<void> {
+    const before = this.#sending
+    const send = async () => {
+      if (Buffer.isBuffer(message)) {
+        await before
+        return this.#sendWhole(message)
+      }
+      if (this.#hasEnded) return message.release()
+      this.#unreleased ??= new Set()
+      this.#unreleased.add(message)
+      await before
+      await this.#sendStreamed(message)
+      if (this.#unreleased.delete(message)) message.release()
+    }
+    const sending = send()
+      .catch(error => this.#fail(error))
+      .then(() => {
+        if (this.#sending === sending) this.#sending = undefined
+      })
+    this.#sending = sending
+    return sending
+  }
+
+  async #sendStreamed(message: StreamedBytes): Promise<void> {
+    const { stream } = this.#options
+    let length = 0
+    await stream.withRoom('parts', async () => {
+      length = await message.measure()
+      // In the same room, because `measure` may have kept the bytes.
+      if (length <= PART_BYTES_MAX) await this.#sendParts(message, length)
+    })
+    if (length <= PART_BYTES_MAX) return
+    requireSendable(length)
+    await stream.withRoom('long', () => this.#sendParts(message, length))
+  }
+
+  /** Sends a message. Its last bytes leave only when it is certain that no others follow. */
+  async #sendParts(message: StreamedBytes, length: number): Promise<void> {
+    const { stream } = this.#options
+    const gathered = [prefixOf(length)]
+    let left = length
+    const send = () => {
+      this.#start()
+      for (const bytes of gathered.splice(0)) stream.send(bytes)
+      this.#isInMessage = left > 0
+    }
+    if (this.#hasEnded) return
+    for await (const part of message.parts()) {
+      gathered.push(part)
+      left -= part.length
+      if (left < 0) break
+      if (length > PART_BYTES_MAX && left > 0) {
+        send()
+        await stream.whenReady()
+      }
+      if (this.#hasEnded) return
+    }
+    if (left !== 0) throw new Error('a response has changed its length')
+    send()
+  }
+
   #fail(error: unknown): void {
+    if (this.#hasEnded) return
     const { code, message } = error as RpcFailure
     const status = typeof code === 'number' ? code : Status.INTERNAL
+    if (this.#isInMessage)
+      this.#options.stream.reset(
+        status === Status.DEADLINE_EXCEEDED ? Http2Error.CANCEL : Http2Error.INTERNAL_ERROR,
+      )
     this.#finish([
       ['grpc-status', String(status)],
-      ['grpc-message', encodeText(message)],
+      ['grpc-message', encodeText(message.slice(0, MESSAGE_LENGTH_MAX))],
       ...(status === Status.UNIMPLEMENTED ? ([['grpc-accept-encoding', 'identity']] as const) : []),
     ])
   }
@@ -199,15 +311,14 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   #stop(): void {
     this.#hasEnded = true
     this.#deadline?.cancel()
-    this.#gone?.abort(GONE)
+    if (this.#unreleased) for (const message of this.#unreleased) message.release()
+    this.#unreleased?.clear()
     this.#wake?.()
     if (!this.#isRunning) this.#options.stream.release()
   }
 }
 
 function findMethod(headers: Headers, methods: RpcMethods): RpcMethod {
-  if (headers.get(':method') !== 'POST' || !headers.get('content-type')?.startsWith('application/grpc'))
-    throw new GrpcError(Status.INTERNAL, 'this is no request with gRPC')
   const encoding = headers.get('grpc-encoding') ?? 'identity'
   if (encoding !== 'identity') {
     const text = `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`

@@ -23,26 +23,47 @@ export class GrpcError extends Error {
 
 /** A message begins with a byte that says whether it is compressed, and with its length. */
 export const PREFIX_BYTES = 5
+const SENT_BYTES_MAX = 2 ** 31 - 1
 
 const NOTHING = Buffer.alloc(0)
 
+/** Collects bytes. The memory for them doubles, so that small parts cost little. */
+export class GrowingBuffer {
+  bytes: Buffer = NOTHING
+  #memory: Buffer = NOTHING
+
+  /** Adds a copy of the bytes, and returns all. */
+  append(more: Buffer): Buffer {
+    const length = this.bytes.length + more.length
+    if (length > this.#memory.length) {
+      this.#memory = Buffer.allocUnsafeSlow(Math.max(length, 2 * this.#memory.length))
+      this.bytes.copy(this.#memory)
+    }
+    more.copy(this.#memory, this.bytes.length)
+    this.bytes = this.#memory.subarray(0, length)
+    return this.bytes
+  }
+}
+
 export class MessageReader {
   readonly #bytesMax: number
-  #held: Buffer = NOTHING
-  #heldBytes = 0
+  /** The beginning of the next message. */
+  #held: GrowingBuffer | undefined
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
 
-  /** Whether all messages are complete. */
-  get isEmpty(): boolean {
-    return this.#heldBytes === 0
+  /** Size of the unfinished message with its prefix, as far as it is known. Zero if all are complete. */
+  get unfinishedBytes(): number {
+    if (!this.#held) return 0
+    const { bytes } = this.#held
+    return PREFIX_BYTES + (bytes.length < PREFIX_BYTES ? 0 : bytes.readUInt32BE(1))
   }
 
   /** Returns the messages that are complete now. Throws if one is too large or compressed. */
   read(received: Buffer): Buffer[] {
-    const bytes = this.#heldBytes === 0 ? received : this.#join(received)
+    const bytes = this.#held?.append(received) ?? received
     const messages: Buffer[] = []
     let at = 0
     while (bytes.length - at >= PREFIX_BYTES) {
@@ -52,29 +73,12 @@ export class MessageReader {
       messages.push(Buffer.from(bytes.subarray(start, start + length)))
       at = start + length
     }
-    if (at === bytes.length) {
-      this.#held = NOTHING
-      this.#heldBytes = 0
-    } else if (bytes === received || at > 0) this.#hold(bytes.subarray(at))
-    return messages
-  }
-
-  /** Adds bytes to those that are held. The memory for them doubles, so that small parts cost little. */
-  #join(received: Buffer): Buffer {
-    const length = this.#heldBytes + received.length
-    if (length > this.#held.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(length, 2 * this.#held.length))
-      this.#held.copy(larger, 0, 0, this.#heldBytes)
-      this.#held = larger
+    if (at > 0) this.#held = undefined
+    if (at < bytes.length && !this.#held) {
+      this.#held = new GrowingBuffer()
+      this.#held.append(bytes.subarray(at))
     }
-    received.copy(this.#held, this.#heldBytes)
-    this.#heldBytes = length
-    return this.#held.subarray(0, length)
-  }
-
-  #hold(rest: Buffer): void {
-    this.#held = Buffer.from(rest)
-    this.#heldBytes = rest.length
+    return messages
   }
 }
 
@@ -89,11 +93,22 @@ function lengthAt(bytes: Buffer, at: number, bytesMax: number): number {
 
 /** Returns a message with the prefix of gRPC. */
 export function frameMessage(message: Buffer): Buffer {
-  return Buffer.concat([prefixOf(message), message])
+  const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
+  framed[0] = 0
+  framed.writeUInt32BE(message.length, 1)
+  framed.set(message, PREFIX_BYTES)
+  return framed
+}
+
+/** Throws if a message is so large that no client could take it. */
+export function requireSendable(length: number): void {
+  if (length <= SENT_BYTES_MAX) return
+  const text = `grpc: trying to send message larger than max (${length} vs. ${SENT_BYTES_MAX})`
+  throw new GrpcError(Status.RESOURCE_EXHAUSTED, text)
 }
 
 /** Returns the prefix of a message. */
-export function prefixOf({ length }: Buffer): Buffer {
+export function prefixOf(length: number): Buffer {
   const prefix = Buffer.allocUnsafe(PREFIX_BYTES)
   prefix[0] = 0
   prefix.writeUInt32BE(length, 1)

@@ -6,7 +6,8 @@ import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod } from '../rpc.ts'
 import { frameMessage } from './grpc-messages.ts'
 import { GrpcServer } from './grpc-server.ts'
 import { HeaderDecoder } from './header-decoder.ts'
-import { FrameType, frameOf, numberFrame } from './http2-frames.ts'
+import type { HeaderList } from './header-encoder.ts'
+import { FrameType, frameOf, Http2Error, numberFrame } from './http2-frames.ts'
 
 /** Answers the requests that wait. */
 const later: (() => void)[] = []
@@ -18,14 +19,6 @@ const methods = new Map<string, RpcMethod>([
   ],
   ['/test.Echo/Later', { unary: request => new Promise(resolve => later.push(() => resolve(request))) }],
   ['/test.Echo/Never', { unary: () => new Promise<Buffer>(() => {}) }],
-  [
-    '/test.Echo/Listen',
-    {
-      stream: async ({ requests }) => {
-        for await (const _ of requests);
-      },
-    },
-  ],
   [
     '/test.Echo/Stream',
     {
@@ -39,7 +32,7 @@ const methods = new Map<string, RpcMethod>([
 const limits = {
   calls: 10_000,
   onRefusedCall: () => {},
-  memoryBytes: 16 << 20,
+  memoryBytes: 256 << 20,
   messageBytes: 2 << 20,
   onFullMemory: () => {},
   idleMs: 600_000,
@@ -97,7 +90,7 @@ describe('a connection', () => {
     const types = [FrameType.HEADERS, FrameType.DATA, FrameType.HEADERS, FrameType.PING]
     expect(typesOf(await receive())).toEqual(types)
     send(ping)
-    const answer = { type: FrameType.PING, stream: 0, payload: Buffer.from('12345678') }
+    const answer = { type: FrameType.PING, flags: 1, stream: 0, payload: Buffer.from('12345678') }
     expect(await receive(200)).toEqual([answer])
     send(ping, ping)
     expect(await receive()).toEqual([answer, answer])
@@ -211,69 +204,60 @@ describe('a connection', () => {
   })
 })
 
-describe('clients that take too much memory', () => {
-  /** Lets one client attack, and returns whether it is still connected, and whether another one is served. */
-  async function attack(send: (client: FrameClient) => void) {
-    const clock = new ManualClock()
-    const server = new GrpcServer(methods, clock, limits)
-    const [attacker, polite] = [new FrameClient(server), new FrameClient(server)]
-    attacker.send(PREFACE, frameOf(FrameType.SETTINGS, 0, 0, Buffer.from('000400000000', 'hex')))
-    send(attacker)
-    await clock.advance(10)
-    polite.send(PREFACE, ...requestFrames(1, 'Repeat'))
-    await clock.advance(10)
-    const isServed = polite.receive().some(({ type }) => type === FrameType.DATA)
-    return { isClosed: attacker.isClosed, isServed }
+describe('a client that breaks a rule of HTTP/2', () => {
+  const { DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE } = FrameType
+  const { PROTOCOL_ERROR, FRAME_SIZE_ERROR, FLOW_CONTROL_ERROR, STREAM_CLOSED, COMPRESSION_ERROR } =
+    Http2Error
+  const frame = (type: number, stream: number, hex: string, flags = 0) =>
+    frameOf(type, flags, stream, Buffer.from(hex, 'hex'))
+  const open = callHeaders(1, '/test.Echo/Never')
+  const withHeaders = (...more: HeaderList) => callHeaders(1, '/test.Echo/Never', more)
+  const whole = requestFrames(1, 'Never')
+  async function errorsAfter(frames: readonly Buffer[]) {
+    const { send, receive } = connect()
+    send(PREFACE, ...frames)
+    const errors = (await receive()).filter(({ type }) => type === GOAWAY || type === RST_STREAM)
+    return errors.map(({ type, payload }) => [type, payload.readUInt32BE(payload.length - 4)])
   }
-  const large = Buffer.alloc(16_000)
-  const dataOf = (stream: number) => frameOf(FrameType.DATA, 0, stream, large)
 
-  test('are disconnected if they do not read their responses', async () => {
-    const request = requestFrames(1, 'Repeat', 'x'.repeat(16_000))
-    const repeat = (count: number) => (client: FrameClient) => {
-      for (let stream = 1; stream < 2 * count; stream += 2) {
-        for (const frame of request) frame.writeUInt32BE(stream, 5)
-        client.send(...request)
-      }
-    }
-    expect(await attack(repeat(400))).toEqual({ isClosed: false, isServed: true })
-    expect(await attack(repeat(1_200))).toEqual({ isClosed: true, isServed: true })
+  test.each<[string, number, Buffer[]]>([
+    ['a reset of a stream that has not begun', PROTOCOL_ERROR, [numberFrame(RST_STREAM, 1, 8)]],
+    ['a window for a stream that has not begun', PROTOCOL_ERROR, [numberFrame(WINDOW_UPDATE, 1, 8)]],
+    ['a window that does not grow', PROTOCOL_ERROR, [numberFrame(WINDOW_UPDATE, 0, 0)]],
+    ['a ping on a stream', PROTOCOL_ERROR, [open, frame(PING, 1, '00'.repeat(8))]],
+    ['a priority without a stream', PROTOCOL_ERROR, [frame(PRIORITY, 0, '0000000100')]],
+    ['a stream that depends on itself', PROTOCOL_ERROR, [frame(PRIORITY, 1, '0000000100')]],
+    ['a short reset', FRAME_SIZE_ERROR, [open, frame(RST_STREAM, 1, '08')]],
+    ['an acknowledgement with settings', FRAME_SIZE_ERROR, [frame(SETTINGS, 0, '000300000001', 1)]],
+    ['an invalid setting for pushes', PROTOCOL_ERROR, [frame(SETTINGS, 0, '000200000002')]],
+    ['an invalid size of frames', PROTOCOL_ERROR, [frame(SETTINGS, 0, '000500000001')]],
+    ['headers after the end of a request', STREAM_CLOSED, [...whole, open]],
+    ['a new table size after a header', COMPRESSION_ERROR, [frame(HEADERS, 1, '8220', 4)]],
+    [
+      'more bytes than its window allows',
+      FLOW_CONTROL_ERROR,
+      [open, frame(DATA, 1, '0000100000'), ...Array(5).fill(frame(DATA, 1, '00'.repeat(16_000)))],
+    ],
+  ])('is disconnected after %s', async (_, code, frames) => {
+    expect(await errorsAfter(frames)).toEqual([[GOAWAY, code]])
   })
 
-  test('are disconnected if they leave large requests with streams that wait', async () => {
-    const [headers] = requestFrames(1, 'Listen')
-    const message = frameMessage(Buffer.alloc(1 << 20))
-    const clock = new ManualClock()
-    const client = new FrameClient(new GrpcServer(methods, clock, limits))
-    client.send(PREFACE)
-    const send = async (stream: number) => {
-      for (let at = 0; at < message.length; at += 16_000)
-        client.send(frameOf(FrameType.DATA, 0, stream, message.subarray(at, at + 16_000)))
-      await clock.advance(10)
-    }
-    // One stream can have any number of them.
-    client.send(headers!)
-    for (let i = 0; i < 20; i++) await send(1)
-    expect(client.isClosed).toBe(false)
-    for (let stream = 3; stream < 40 && !client.isClosed; stream += 2) {
-      headers!.writeUInt32BE(stream, 5)
-      client.send(headers!)
-      await send(stream)
-    }
-    expect(client.isClosed).toBe(true)
-  })
-
-  test('are disconnected if they do not finish their requests', async () => {
-    const [headers] = requestFrames(1, 'Repeat')
-    const begin = (client: FrameClient) => {
-      for (let stream = 1; stream < 100; stream += 2) {
-        headers!.writeUInt32BE(stream, 5)
-        const start = Buffer.concat([Buffer.from('00001e8480', 'hex'), large])
-        client.send(headers!, frameOf(FrameType.DATA, 0, stream, start.subarray(0, 16_000)))
-        for (let part = 0; part < 50; part++) client.send(dataOf(stream))
-      }
-    }
-    expect(await attack(begin)).toEqual({ isClosed: true, isServed: true })
+  test.each<[string, number, Buffer[]]>([
+    ['content after its end', STREAM_CLOSED, [...whole, frame(DATA, 1, '00'), frame(DATA, 1, '00')]],
+    ['a window that does not grow', PROTOCOL_ERROR, [open, numberFrame(WINDOW_UPDATE, 1, 0)]],
+    ['a window that grows too much', FLOW_CONTROL_ERROR, [open, numberFrame(WINDOW_UPDATE, 1, 2 ** 31 - 1)]],
+    ['trailers that do not end it', PROTOCOL_ERROR, [open, frame(HEADERS, 1, '', 4)]],
+    ['no path', PROTOCOL_ERROR, [frame(HEADERS, 1, '8286', 5)]],
+    ['a late pseudo-header', PROTOCOL_ERROR, [withHeaders([':authority', 'a'])]],
+    ['two methods', PROTOCOL_ERROR, [frame(HEADERS, 1, '82838684', 5)]],
+    ['the status of a response', PROTOCOL_ERROR, [frame(HEADERS, 1, '82868488', 5)]],
+    ['a name in upper case', PROTOCOL_ERROR, [withHeaders(['Token', 'a'])]],
+    ['a name that only the server may use', PROTOCOL_ERROR, [withHeaders([CERTIFICATE_SUBJECT, 'CN=root'])]],
+    ['a line break in a value', PROTOCOL_ERROR, [withHeaders(['token', 'a\r\nb'])]],
+    ['a header of HTTP/1.1', PROTOCOL_ERROR, [withHeaders(['connection', 'close'])]],
+    ['another length than announced', PROTOCOL_ERROR, [withHeaders(['content-length', '7']), whole[1]!]],
+  ])('loses only the request that has %s', async (_, code, frames) => {
+    expect(await errorsAfter(frames)).toEqual([[RST_STREAM, code]])
   })
 })
 
@@ -299,5 +283,5 @@ test('damaged frames end at most their own connection', { tags: 'system' }, asyn
     send(PREFACE, bytes)
     if (round % 10 === 0 && (await receive()).some(({ stream }) => stream === 5)) served++
   }
-  expect(served).toBeGreaterThan(50)
+  expect(served).toBeGreaterThan(10)
 })

@@ -1,18 +1,21 @@
 /**
- * Serves procedures with gRPC over connections that others have accepted.
+ * Serves procedures with gRPC, and other requests with HTTP/2, over connections that others have accepted.
  *
- * A client can begin requests without an end, and leave responses unread. When all clients together hold too
- * much memory in this way, the connection with the most is closed. So a client that reads is not disturbed.
+ * All clients share a limited amount of memory, and wait if it is used up. A client that reads is never
+ * disconnected for that. One that has stalled is, if it holds memory that others need.
  *
  * A connection without calls is closed after a while. The client hears of it, and connects again when it has
  * something to ask.
  */
 import type { Clock, Timer } from '../clock.ts'
+import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
-import { GrpcCall } from './grpc-call.ts'
-import { Http2Connection } from './http2-connection.ts'
-import { Http2Error } from './http2-frames.ts'
+import { STALL_CHECK_MS } from '../stall-watch.ts'
+import { GrpcCall, isGrpc } from './grpc-call.ts'
+import { Http2Connection, type OpenStream } from './http2-connection.ts'
+import { accountsOf, type Memory, poolsOf } from './http2-memory.ts'
+import { WebCall, type WebOptions } from './web-call.ts'
 
 /**
  * Longest time in milliseconds until a client makes its first call. Many clients connect to every server of a
@@ -20,31 +23,36 @@ import { Http2Error } from './http2-frames.ts'
  */
 const FIRST_CALL_MS = 60_000
 
+const ONLY_GRPC: WebOptions = { answer: async () => ({ status: 415 }), bodyBytesMax: 0 }
+
 export class GrpcServer {
+  readonly memory: Memory<MemoryPool>
   readonly #methods: RpcMethods
   readonly #clock: Clock
   readonly #limits: RpcLimits
+  readonly #web: WebOptions
   readonly #connections = new Set<Http2Connection>()
-  #heldBytes = 0
+  #stallCheck: Timer | undefined
 
-  constructor(methods: RpcMethods, clock: Clock, limits: RpcLimits) {
+  constructor(methods: RpcMethods, clock: Clock, limits: RpcLimits, web = ONLY_GRPC) {
+    this.memory = poolsOf(clock, limits.memoryBytes)
     this.#methods = methods
     this.#clock = clock
     this.#limits = limits
+    this.#web = web
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
-  accept(connection: Connection): ConnectionEvents {
-    const methods = this.#methods
+  accept(client: Connection): ConnectionEvents {
     const clock = this.#clock
+    const methods = this.#methods
     const { messageBytes } = this.#limits
-    const http2 = new Http2Connection(
-      connection,
-      clock,
-      { ...this.#limits, onHeld: bytes => this.#noteHeld(bytes) },
-      (stream, headers) =>
-        new GrpcCall({ stream, headers, methods, clock, messageBytes, client: connection }),
-    )
+    const open: OpenStream = (stream, headers) =>
+      isGrpc(headers)
+        ? new GrpcCall({ stream, headers, methods, clock, messageBytes, client })
+        : new WebCall(stream, headers, this.#web, client.remote.host)
+    const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open)
+    this.#checkStallsLater()
     this.#connections.add(http2)
     const watch = this.#watchIdle(http2)
     return {
@@ -56,6 +64,15 @@ export class GrpcServer {
         http2.close()
       },
     }
+  }
+
+  #checkStallsLater(): void {
+    const check = () => {
+      this.#stallCheck = undefined
+      for (const connection of this.#connections) connection.checkStalls()
+      if (this.#connections.size > 0) this.#checkStallsLater()
+    }
+    this.#stallCheck ??= this.#clock.after(STALL_CHECK_MS, check, 'grpc-stalls')
   }
 
   /** Closes a connection that has no calls during a whole interval between two checks. */
@@ -76,21 +93,10 @@ export class GrpcServer {
     return { cancel: () => timer.cancel() }
   }
 
-  /** Notes that a connection holds more or less memory than before. */
-  #noteHeld(bytes: number): void {
-    this.#heldBytes += bytes
-    if (bytes < 0 || this.#heldBytes <= this.#limits.memoryBytes) return
-    let largest: Http2Connection | undefined
-    for (const one of this.#connections) if (!largest || one.heldBytes > largest.heldBytes) largest = one
-    if (!largest) return
-    this.#limits.onFullMemory()
-    this.#connections.delete(largest)
-    largest.end(Http2Error.ENHANCE_YOUR_CALM)
-  }
-
   /** Closes all connections. The clients learn which of their requests were not begun. */
   close(): void {
     for (const connection of this.#connections) connection.end()
     this.#connections.clear()
+    this.#stallCheck?.cancel()
   }
 }

@@ -10,9 +10,42 @@ import { decodeHuffman } from './huffman-code.ts'
 import { staticHeaders } from './static-headers.ts'
 
 /** The headers of a request by name. Only the first of several headers with the same name is kept. */
-export type Headers = ReadonlyMap<string, string>
+export class Headers extends Map<string, string> {
+  /** Size of all headers, as HPACK counts it. */
+  bytes = 0
+  /** Whether they break a rule of HTTP/2 (RFC 9113, sections 8.2 and 8.3). */
+  isMalformed = false
+  hasPseudoHeader = false
+  #hasRegularHeader = false
 
-type Header = readonly [name: string, value: string]
+  add(header: Header): void {
+    const name = header[0]
+    const isKnown = this.has(name)
+    const isPseudo = name.startsWith(':')
+    if (header[2] || (isPseudo && (isKnown || this.#hasRegularHeader))) this.isMalformed = true
+    if (isPseudo) this.hasPseudoHeader = true
+    else this.#hasRegularHeader = true
+    if (!isKnown) this.set(name, header[1])
+    this.bytes += sizeOf(header)
+  }
+
+  get isRequest(): boolean {
+    return !this.isMalformed && this.has(':method') && this.has(':scheme') && Boolean(this.get(':path'))
+  }
+}
+
+type Header = readonly [name: string, value: string, isInvalid?: boolean]
+
+/** A pseudo-header of requests, or a name in lower case that HTTP/1.1 does not have for its connection. */
+const NAME =
+  /^(?::(?:method|scheme|path|authority)|(?!(?:(?:proxy-)?connection|keep-alive|transfer-encoding|upgrade)$)[a-z0-9!#$%&'*+.^_`|~-]+)$/
+
+function headerOf(name: string, value: string): Header {
+  const isAllowed = name === 'te' ? value === 'trailers' : NAME.test(name)
+  return [name, value, !isAllowed || /[\0\r\n]/.test(value)]
+}
+
+const fixedHeaders = staticHeaders.map(([name, value]) => headerOf(name, value))
 
 /** The size of the table that clients may use if the server has not announced another one. */
 const TABLE_BYTES_MAX = 4_096
@@ -34,37 +67,35 @@ export class HeaderDecoder {
 
   decode(block: Buffer): Headers {
     if (this.#last?.block.equals(block)) return this.#last.headers
-    const headers = new Map<string, string>()
+    const headers = new Headers()
     const reader = new BlockReader(block)
-    let bytes = 0
     let hasOnlyNumbers = true
     while (!reader.isAtEnd) {
       const kind = reader.peek()
-      if (kind >= 0x80) {
-        const header = this.#find(reader.integer(7))
-        bytes += note(headers, header)
-      } else if (kind >= 0x20 && kind < 0x40) {
+      if (kind >= 0x80) headers.add(this.#find(reader.integer(7)))
+      else if (kind >= 0x20 && kind < 0x40) {
+        if (headers.size > 0) throw new ConnectionError(Http2Error.COMPRESSION_ERROR)
         this.#resize(reader.integer(5))
         hasOnlyNumbers = false
       } else {
         const isAdded = kind >= 0x40
         const number = reader.integer(isAdded ? 6 : 4)
-        const name = number > 0 ? this.#find(number)[0] : reader.text()
-        const header: Header = [name, reader.text()]
+        const header = headerOf(number > 0 ? this.#find(number)[0] : reader.text(), reader.text())
         if (isAdded) this.#add(header)
-        bytes += note(headers, header)
+        headers.add(header)
         hasOnlyNumbers = false
       }
-      if (bytes > HEADERS_BYTES_MAX) throw new ConnectionError(Http2Error.ENHANCE_YOUR_CALM)
+      if (headers.bytes > HEADERS_BYTES_MAX) throw new ConnectionError(Http2Error.ENHANCE_YOUR_CALM)
     }
-    if (hasOnlyNumbers) this.#last = { block: Buffer.from(block), headers }
+    if (hasOnlyNumbers && headers.bytes <= TABLE_BYTES_MAX)
+      this.#last = { block: Buffer.from(block), headers }
     return headers
   }
 
   #find(number: number): Header {
     const header =
       number <= staticHeaders.length
-        ? staticHeaders[number - 1]
+        ? fixedHeaders[number - 1]
         : this.#added[this.#added.length - (number - staticHeaders.length)]
     if (!header) throw new ConnectionError(Http2Error.COMPRESSION_ERROR)
     return header
@@ -89,13 +120,8 @@ export class HeaderDecoder {
   }
 }
 
-function note(headers: Map<string, string>, header: Header): number {
-  if (!headers.has(header[0])) headers.set(header[0], header[1])
-  return sizeOf(header)
-}
-
-function sizeOf([name, value]: Header): number {
-  return name.length + value.length + HEADER_BYTES
+function sizeOf(header: Header): number {
+  return header[0].length + header[1].length + HEADER_BYTES
 }
 
 /** Reads the integers and strings of a block. */

@@ -20,17 +20,22 @@ export const Flag = { ACK: 0x1, END_STREAM: 0x1, END_HEADERS: 0x4, PADDED: 0x8, 
 
 export const Setting = {
   HEADER_TABLE_SIZE: 1,
+  ENABLE_PUSH: 2,
   MAX_CONCURRENT_STREAMS: 3,
   INITIAL_WINDOW_SIZE: 4,
+  MAX_FRAME_SIZE: 5,
   MAX_HEADER_LIST_SIZE: 6,
 } as const
 
 export const Http2Error = {
   NO_ERROR: 0,
   PROTOCOL_ERROR: 1,
+  INTERNAL_ERROR: 2,
   FLOW_CONTROL_ERROR: 3,
+  STREAM_CLOSED: 5,
   FRAME_SIZE_ERROR: 6,
   REFUSED_STREAM: 7,
+  CANCEL: 8,
   COMPRESSION_ERROR: 9,
   ENHANCE_YOUR_CALM: 11,
 } as const
@@ -51,6 +56,21 @@ const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const FRAME_HEADER_BYTES = 9
 /** Largest frame that each side accepts if it has not announced another size. */
 export const FRAME_BYTES_MAX = 16_384
+/** The windows before a side has announced others. */
+export const FIRST_WINDOW = 65_535
+export const WINDOW_MAX = 2 ** 31 - 1
+
+/** For each type of frame: whether it has a stream, and the length of its payload, if these are fixed. */
+const shapes: Readonly<Record<number, readonly [hasStream: boolean | undefined, length?: number]>> = {
+  [FrameType.DATA]: [true],
+  [FrameType.HEADERS]: [true],
+  [FrameType.PRIORITY]: [true, 5],
+  [FrameType.RST_STREAM]: [true, 4],
+  [FrameType.SETTINGS]: [false],
+  [FrameType.PING]: [false, 8],
+  [FrameType.GOAWAY]: [false],
+  [FrameType.WINDOW_UPDATE]: [undefined, 4],
+}
 
 /** The payload is valid only during the call. */
 export type ReceiveFrame = (type: number, flags: number, stream: number, payload: Buffer) => void
@@ -116,7 +136,12 @@ export class FrameReader {
 
   #deliver(frame: Buffer): void {
     const stream = frame.readUInt32BE(5) & 0x7fff_ffff
-    this.#receive(frame[3]!, frame[4]!, stream, frame.subarray(FRAME_HEADER_BYTES))
+    const payload = frame.subarray(FRAME_HEADER_BYTES)
+    const shape = shapes[frame[3]!]
+    if (shape?.[0] === (stream === 0)) throw new ConnectionError(Http2Error.PROTOCOL_ERROR)
+    if (payload.length !== (shape?.[1] ?? payload.length))
+      throw new ConnectionError(Http2Error.FRAME_SIZE_ERROR)
+    this.#receive(frame[3]!, frame[4]!, stream, payload)
   }
 }
 

@@ -1,8 +1,12 @@
+import { once } from 'node:events'
+import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { afterEach, describe, expect, test } from 'vitest'
+import { connect as connectTls } from 'node:tls'
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { admitAll } from '../../../test/support/admit-all.ts'
 import { certificateText } from '../../../test/support/certificates.ts'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
 import type { AdmitConnection, Listener } from '../network.ts'
 import { CLIENT_HOST, type RpcServices } from '../rpc.ts'
 import type { TlsServer } from '../tls.ts'
@@ -270,4 +274,140 @@ test('an answer that fails is status 500, and the next one succeeds', async () =
   expect((await fetch(url)).status).toBe(500)
   isBroken = false
   expect((await fetch(url)).status).toBe(200)
+})
+
+test('a client with TLS that offers both protocols gets HTTP/2, as a proxy needs it', async () => {
+  const certificate = certificateText('server.pem')
+  const context = {
+    key: certificate,
+    certificate,
+    versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' },
+  } as const
+  const { port } = await serve(
+    {},
+    {},
+    { context: () => context, clientCertificates: 'none', handshakeMs: 5_000 },
+  )
+  const chosen = async (...ALPNProtocols: string[]) => {
+    const socket = connectTls({ host: '127.0.0.1', port, ALPNProtocols, rejectUnauthorized: false })
+    sockets.push(socket)
+    await once(socket, 'secureConnect')
+    return socket.alpnProtocol
+  }
+  expect([await chosen('http/1.1', 'h2'), await chosen('http/1.1')]).toEqual(['h2', 'http/1.1'])
+})
+
+describe('a request with HTTP/2 that does not use gRPC', () => {
+  async function serveHttp2(services: Partial<RpcServices> = {}) {
+    const { url } = await serve(services)
+    const session = connectHttp2(url).on('error', () => {})
+    onTestFinished(() => session.destroy())
+    const begin = (headers: OutgoingHttpHeaders = {}, body = '') =>
+      session.request({ ':method': 'POST', ':path': '/a?b=1', ...headers }, { endStream: false }).end(body)
+    const ask = async (headers?: OutgoingHttpHeaders, body?: string) => {
+      const stream = begin(headers, body)
+      const [answered] = await once(stream, 'response')
+      return { status: answered[':status'], headers: answered, body: await text(stream) }
+    }
+    return { begin, ask }
+  }
+
+  test.each([0, 20_000, 100_000])('is answered with its body of %i bytes, announced or not', async bytes => {
+    const { ask } = await serveHttp2()
+    const body = 'x'.repeat(bytes)
+    for (const headers of [{}, { 'content-length': bytes }, { 'content-type': 'application/grpc-web' }])
+      expect(await ask(headers, body)).toMatchObject({ status: 200, body: `POST /a?b=1 ${body}` })
+  })
+
+  test('has its authority as host, and gets headers of any size', async () => {
+    const location = 'x'.repeat(40_000)
+    const { ask } = await serveHttp2({
+      answer: async ({ header, clientHost }) => ({
+        ...{ status: 307, headers: { Location: location } },
+        body: `${header('host')} ${clientHost}`,
+      }),
+    })
+    const answer = { status: 307, headers: { location, 'content-length': '19' } }
+    const body = 'a.example 127.0.0.1'
+    expect(await ask({ ':authority': 'a.example', host: 'localhost' })).toMatchObject({ ...answer, body })
+    expect(await ask({ ':authority': 'a.example', ':method': 'HEAD' })).toMatchObject({ ...answer, body: '' })
+  })
+
+  test('never gets status 200 if it is not served', async () => {
+    const { ask } = await serveHttp2({ bodyBytesMax: 10, answer: () => Promise.reject(new Error('broken')) })
+    expect([(await ask()).status, (await ask({}, 'x'.repeat(11))).status]).toEqual([500, 413])
+  })
+
+  test('gets a stream part by part, until it goes', async () => {
+    const ended = Promise.withResolvers<void>()
+    const { begin } = await serveHttp2({
+      answer: async ({ signal }) => ({
+        status: 200,
+        body: write =>
+          write('first\n')
+            .then(() => endOf(signal))
+            .then(ended.resolve),
+      }),
+    })
+    const stream = begin()
+    expect(String(await once(stream, 'data'))).toBe('first\n')
+    stream.close(8)
+    await ended.promise
+  })
+
+  test('gets a large body in pieces, and an error if that breaks off', async () => {
+    async function* pieces(isBroken: boolean) {
+      for (let i = 0; i < 3; i++) yield `${i}`.repeat(100_000)
+      if (isBroken) throw new Error('broken')
+    }
+    const { ask } = await serveHttp2({
+      answer: async ({ body }) => ({ status: 200, body: write => write(pieces(body.length > 0)) }),
+    })
+    expect((await ask()).body).toBe((await Array.fromAsync(pieces(false))).join(''))
+    await expect(ask({}, 'break')).rejects.toThrow('INTERNAL_ERROR')
+  })
+})
+
+describe('clients of HTTP/1.1 that do not read a large body', () => {
+  async function stall(clients: number, partsBytes: number) {
+    const clock = new ManualClock()
+    const counts = { begun: 0, ended: 0 }
+    async function* endless() {
+      counts.begun++
+      try {
+        // More than the buffers of a socket take.
+        for (;;) yield 'x'.repeat(16 << 20)
+      } finally {
+        counts.ended++
+      }
+    }
+    let asked = 0
+    const answer = async () => {
+      asked++
+      return { status: 200, body: (write: WritePart) => write(endless()) }
+    }
+    const { open } = await serve({ answer }, { clock, partsBytes })
+    for (let i = 0; i < clients; i++)
+      open()
+        .on('error', () => {})
+        .write('GET / HTTP/1.1\r\nhost: a\r\n\r\n')
+    await expect.poll(() => asked).toBe(clients)
+    /** Returns the time at which the first one is disconnected. */
+    const whenEnded = async () => {
+      while (counts.ended === 0) await clock.advance(1_000)
+      return clock.mono()
+    }
+    return { counts, whenEnded }
+  }
+
+  test('wait for each other, and are disconnected soon', async () => {
+    const { counts, whenEnded } = await stall(5, 2 << 20)
+    expect(counts.begun).toBe(1)
+    expect(await whenEnded()).toBeLessThan(60_000)
+  })
+
+  test('are disconnected after a minute if nobody needs their memory', async () => {
+    const { whenEnded } = await stall(1, 64 << 20)
+    expect(await whenEnded()).toBeGreaterThan(60_000)
+  })
 })

@@ -1,13 +1,13 @@
 /**
- * Implements `Rpc` with gRPC, next to HTTP/1.1 on the same port. The first bytes of a connection show which
- * of the two a client uses.
+ * Implements `Rpc` with HTTP/2, next to HTTP/1.1 on the same port. The first bytes of a connection show which
+ * of the two a client uses. Only HTTP/2 has gRPC; all other requests get the same answers with both.
  *
  * The libraries are loaded when the first client connects, because most brokers have no such clients.
  */
 import { createServer, type Socket } from 'node:net'
 import type { GrpcServer } from '../grpc/grpc-server.ts'
 import type { Address, Listener } from '../network.ts'
-import type { OpenRpc, Rpc, RpcServices } from '../rpc.ts'
+import type { Rpc, RpcServices } from '../rpc.ts'
 import type { TlsServer } from '../tls.ts'
 import { admitSocket } from './admitted-socket.ts'
 import { bindAddressOf } from './name-cache.ts'
@@ -18,10 +18,8 @@ import { type WebLimits, WebServer } from './web-server.ts'
 
 /** Beginning of a connection with HTTP/2, which gRPC uses. No request of HTTP/1.1 begins like this. */
 const HTTP2_START = Buffer.from('PRI * HTTP/2.0')
-/**
- * The protocols that clients with TLS can choose. Those that speak both, such as curl, do not mean gRPC.
- */
-const PROTOCOLS = ['http/1.1', 'h2']
+/** The protocols that clients with TLS can choose. A proxy offers both, and needs HTTP/2 for gRPC. */
+const PROTOCOLS = ['h2', 'http/1.1']
 /** Time in milliseconds until a new client must have sent something. */
 const SILENCE_MS = 10_000
 /** Time in milliseconds until the operating system asks a silent client whether it still exists. */
@@ -52,7 +50,7 @@ export class NodeRpc implements Rpc {
       socket.on('error', () => {}) // the client has gone
       try {
         if (!(await startsWithHttp2(socket, this.#silenceMs))) return await web.accept(socket)
-        opening ??= services.open().then(openServer)
+        opening ??= openServer(services)
         const opened = await opening
         grpc = opened
         if (socket.destroyed) return // the client has gone while the procedures were opening
@@ -128,7 +126,8 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
   })
 }
 
-async function openServer({ methods, limits }: OpenRpc): Promise<GrpcServer> {
+async function openServer(services: RpcServices): Promise<GrpcServer> {
+  const { methods, limits } = await services.open()
   const { GrpcServer } = await import('../grpc/grpc-server.ts')
-  return new GrpcServer(methods, new NodeClock(), limits)
+  return new GrpcServer(methods, new NodeClock(), limits, services)
 }

@@ -4,12 +4,16 @@
  * Limits protect the process from its clients: the size of headers and bodies, the bytes of all bodies
  * together, the number of connections, and the time for sending a request and for reading an answer. A client
  * that sends its next request before it has the answer to the last one is disconnected, because answers that
- * nobody reads would fill the memory.
+ * nobody reads would fill the memory. The pieces of large answers are made only when there is room for them.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { CLIENT_HOST } from '../rpc.ts'
-import type { AnswerWeb, WebAnswer, WritePart } from '../web.ts'
+import type { Clock } from '../clock.ts'
+import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
+import { CLIENT_HOST, PART_BYTES_MAX } from '../rpc.ts'
+import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
+import { type AnswerWeb, lengthHeaderOf, refusalOf, type WebAnswer, type WritePart } from '../web.ts'
+import { NodeClock } from './node-clock.ts'
 
 export interface WebLimits {
   readonly connectionsMax: number
@@ -19,20 +23,29 @@ export interface WebLimits {
   readonly requestMs: number
   /** Time in milliseconds until a client is disconnected if it neither reads nor sends. */
   readonly stalledMs: number
+  /** Memory for answers that come in pieces. Each keeps room for one piece to its end. */
+  readonly partsBytes: number
+  /** The clock by which a client stalls in a streamed answer. */
+  readonly clock: Clock
 }
 
 const HEADER_BYTES_MAX = 16 << 10
+/** Size of the slices in which pieces are written. A client that takes one has made progress. */
+const SLICE_BYTES = 128 << 10
 const LIMITS: WebLimits = {
   connectionsMax: 1_000,
   bodiesBytesMax: 64 << 20,
   requestMs: 30_000,
   stalledMs: 75_000,
+  partsBytes: 64 << 20,
+  clock: new NodeClock(),
 }
 
 export class WebServer {
   readonly #answer: AnswerWeb
   readonly #bodyBytesMax: number
   readonly #limits: WebLimits
+  readonly #parts: MemoryPool
   #opening: Promise<Server> | undefined
   #connections = 0
   #bodyBytes = 0
@@ -42,6 +55,7 @@ export class WebServer {
     this.#answer = answer
     this.#bodyBytesMax = bodyBytesMax
     this.#limits = { ...LIMITS, ...limits }
+    this.#parts = new MemoryPool(this.#limits.clock, 0.75 * this.#limits.partsBytes)
   }
 
   /** Serves a connection. Some of its bytes may have been read and put back. */
@@ -114,7 +128,8 @@ export class WebServer {
         // A stream may last for days, and does not need the body any more.
         hold(-held)
       }
-      await send(response, answer, request.method === 'HEAD', this.#limits.stalledMs)
+      const write = writerOf(response, new MemoryAccount(this.#parts), this.#limits.clock, gone.signal)
+      await send(response, answer, write, this.#limits.stalledMs)
     } catch {
       // Either the client has gone, or the answer could not be made.
       if (response.headersSent) response.destroy()
@@ -127,10 +142,10 @@ export class WebServer {
   /**
    * Returns the body of a request, or the status that refuses it. Calls `hold` with the bytes that it takes.
    */
-  async #receive(request: IncomingMessage, hold: (bytes: number) => void): Promise<Buffer | number> {
+  async #receive(request: IncomingMessage, hold: (bytes: number) => void): Promise<Buffer | Refusal> {
     const parts: Buffer[] = []
     let size = 0
-    let refusal: number | undefined
+    let refusal: Refusal | undefined
     for await (const part of request as AsyncIterable<Buffer>) {
       size += part.length
       if (size > this.#bodyBytesMax) refusal = 413
@@ -147,53 +162,77 @@ export class WebServer {
   }
 }
 
-const REASONS: Readonly<Record<number, string>> = {
-  413: 'the body of the request is too large\n',
-  503: 'other requests take all the memory: try again later\n',
-}
+type Refusal = Parameters<typeof refusalOf>[0]
 
 /** Answers with a reason, if there is one for the client, and disconnects it. */
-async function refuse(response: ServerResponse, status: number): Promise<void> {
+async function refuse(response: ServerResponse, status: Refusal): Promise<void> {
   if (response.destroyed) return
-  const reason = REASONS[status] ?? ''
-  response.writeHead(status, { 'content-length': reason.length, connection: 'close' })
-  response.end(reason)
+  const { body } = refusalOf(status)
+  response.writeHead(status, { 'content-length': body.length, connection: 'close' })
+  response.end(body)
 }
 
 async function send(
   response: ServerResponse,
   { status, headers, body = '' }: WebAnswer,
-  isHead: boolean,
+  write: WritePart,
   stalledMs: number,
 ): Promise<void> {
-  if (response.destroyed) return
+  // A function is called even if the client has gone, so that it can free what it holds.
   if (typeof body !== 'function') {
+    if (response.destroyed) return
     response.setTimeout(stalledMs)
     const bytes = typeof body === 'string' ? Buffer.from(body) : body
-    // An answer that never has a body must not announce its length (RFC 9110 §8.6).
-    const length = status === 204 || status === 304 ? {} : { 'content-length': bytes.length }
-    response.writeHead(status, { ...length, ...headers })
-    response.end(isHead ? undefined : bytes)
+    response.writeHead(status, { ...lengthHeaderOf(status, bytes.length), ...headers })
+    response.end(response.req.method === 'HEAD' ? undefined : bytes)
     return
   }
   response.writeHead(status, headers)
   response.flushHeaders()
-  const write: WritePart = async part => {
-    if (response.destroyed) return
-    // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk for
-    // one message.
-    if (response.write(part)) return new Promise(resolve => process.nextTick(resolve))
-    // A client that does not read is disconnected.
-    response.setTimeout(stalledMs)
-    await new Promise<void>(resolve => {
+  await body(write)
+  response.setTimeout(stalledMs)
+  response.end()
+}
+
+/** Returns the function that writes a body. It disconnects a client that has stalled. */
+function writerOf(
+  response: ServerResponse,
+  account: MemoryAccount,
+  clock: Clock,
+  gone: AbortSignal,
+): WritePart {
+  const writeChunk = (chunk: string | Buffer) =>
+    new Promise<void>(resolve => {
+      if (response.destroyed) return resolve()
+      // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
+      // for one message.
+      if (response.write(chunk)) return process.nextTick(resolve)
+      const stall = new StallWatch()
+      const check = () => {
+        stall.check(true, 0)
+        if (stall.isDead || (stall.isStalled && account.isInTheWay)) response.destroy()
+        else timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
+      }
+      let timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
       const goOn = () => {
+        timer.cancel()
         response.off('drain', goOn).off('close', goOn)
         resolve()
       }
       response.on('drain', goOn).on('close', goOn)
     })
-    response.setTimeout(0)
+  return async part => {
+    if (typeof part === 'string') return writeChunk(part)
+    if (!(await account.take(PART_BYTES_MAX, gone))) return
+    try {
+      for await (const text of part) {
+        const bytes = Buffer.from(text)
+        for (let at = 0; at < bytes.length; at += SLICE_BYTES)
+          await writeChunk(bytes.subarray(at, at + SLICE_BYTES))
+        if (response.destroyed) return
+      }
+    } finally {
+      account.add(-PART_BYTES_MAX)
+    }
   }
-  await body(write)
-  response.end()
 }

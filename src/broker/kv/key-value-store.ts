@@ -18,7 +18,7 @@ const FRAMING_BYTES = 512 << 10
 const messageBytesOf = (config: Config) => config.value('loggerhead.kv.request.max.bytes') + FRAMING_BYTES
 
 /**
- * Returns the size of the largest body that a client of HTTP/1.1 can send. In JSON, a message is longer than
+ * Returns the size of the largest body that a client of HTTP can send. In JSON, a message is longer than
  * with gRPC by a third, because its bytes are base64, and by its names.
  */
 export const bodyBytesOf = (config: Config): number => 1.5 * messageBytesOf(config)
@@ -76,7 +76,7 @@ export class KeyValueStore {
     }
   }
 
-  /** Answers a client that uses HTTP/1.1. */
+  /** Answers a client that does not use gRPC. */
   async answer(request: WebRequest): Promise<WebAnswer> {
     return (await this.#load()).web.answer(request)
   }

@@ -89,7 +89,7 @@ export class RunningStore {
   /** Aborted when the broker stops. */
   readonly #closing = new AbortController()
 
-  /** Answers the clients that use HTTP/1.1. */
+  /** Answers the clients that do not use gRPC. */
   readonly web: StoreWeb
   /** The procedures for clients with gRPC. A call opens the store, and creates its topic, if necessary. */
   readonly methods: RpcMethods

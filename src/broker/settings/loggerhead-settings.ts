@@ -133,11 +133,11 @@ export const loggerheadSettings = {
     min: 1,
     doc: 'Maximum number of calls and streams of the key-value store on one connection at the same time.',
   }),
-  'loggerhead.kv.connections.memory.bytes': long(67_108_864, {
+  'loggerhead.kv.connections.memory.bytes': long(201_326_592, {
     min: 8_388_608,
     doc:
-      'Memory for requests to the key-value store that are still arriving, and for responses that clients ' +
-      'have not read yet.',
+      'Memory for open calls to the key-value store with HTTP/2, for their requests, and for responses that ' +
+      'clients have not read yet. If it is used up, clients wait.',
   }),
   'loggerhead.kv.leases.max': int(100_000, {
     min: 1,

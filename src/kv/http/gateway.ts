@@ -134,23 +134,19 @@ function answerWith(
   gone: AbortSignal,
 ): WebAnswer {
   if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
-  // The server does not ask for the body if the client has gone.
+  // A piece of the body may take long, and nobody needs it if the client has gone.
   if (gone.aborted) response.release()
   gone.addEventListener('abort', () => response.release(), { once: true })
-  return { status: 200, headers: JSON_TYPE, body: write => writeStreamed(fields, response, write, gone) }
+  return { status: 200, headers: JSON_TYPE, body: write => writeStreamed(fields, response, write) }
 }
 
 async function writeStreamed(
   fields: ProtobufFields,
   response: StreamedMessage,
   write: WritePart,
-  gone: AbortSignal,
 ): Promise<void> {
   try {
-    for await (const text of streamJson(fields, response)) {
-      if (gone.aborted) return
-      await write(text)
-    }
+    await write(streamJson(fields, response))
   } finally {
     response.release()
   }
@@ -175,7 +171,7 @@ async function answerStream(
   for (const _ of messagesOf(method, text));
   const serve = (send: MessageStream['send']) =>
     method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
-  if (hasManyAnswers) return answerInLines(method, serve, signal)
+  if (hasManyAnswers) return answerInLines(method, serve)
   let answer: Parameters<MessageStream['send']>[0] = {}
   await serve(async response => {
     answer = response
@@ -196,7 +192,6 @@ async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
 async function answerInLines(
   method: Streaming,
   serve: (send: MessageStream['send']) => Promise<void>,
-  gone: AbortSignal,
 ): Promise<WebAnswer> {
   const writer = Promise.withResolvers<WritePart>()
   const started = Promise.withResolvers<void>()
@@ -206,7 +201,7 @@ async function answerInLines(
     if (!(response instanceof StreamedMessage))
       return write(`${JSON.stringify({ result: messageToJson(method.response, response) })}\n`)
     await write('{"result":')
-    await writeStreamed(method.response, response, write, gone)
+    await writeStreamed(method.response, response, write)
     await write('}\n')
   })
   try {

@@ -1,5 +1,5 @@
 /**
- * Answers the clients of the key-value store that use HTTP/1.1.
+ * Answers the clients of the key-value store that do not use gRPC.
  *
  * The store starts with the first request for keys. Until then, health, version and metrics are answered
  * without it.

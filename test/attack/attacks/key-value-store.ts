@@ -5,7 +5,8 @@
 import { connect } from 'node:net'
 import { sleep } from '../../../compat-tests/support/process.ts'
 import { frameMessage } from '../../../src/base/grpc/grpc-messages.ts'
-import { FrameType, frameOf, numberFrame } from '../../../src/base/grpc/http2-frames.ts'
+import { HeaderEncoder } from '../../../src/base/grpc/header-encoder.ts'
+import { Flag, FrameType, frameOf, numberFrame } from '../../../src/base/grpc/http2-frames.ts'
 import { RpcClient, RpcError } from '../../../src/base/node/rpc-client.ts'
 import { PutRequest, RangeRequest, RangeResponse, TxnRequest } from '../../../src/kv/messages.ts'
 import { decodeMessage, encodeMessage, id64, int64 } from '../../../src/protocol/protobuf/protobuf-message.ts'
@@ -16,6 +17,7 @@ import { inLanes, type Target } from '../target.ts'
 
 const PUT = '/etcdserverpb.KV/Put'
 const RANGE = '/etcdserverpb.KV/Range'
+const WATCH = '/etcdserverpb.Watch/Watch'
 const LARGE = Buffer.from('large')
 const CANCEL = 8
 const STEP_MS = 20
@@ -103,9 +105,10 @@ function* unread(): Iterable<Buffer> {
 
 function* unfinished(): Iterable<Buffer> {
   const start = frameMessage(Buffer.alloc(1_500_000))
-  for (let stream = 1; stream < 400; stream += 2) {
+  for (let stream = 1; stream < 10_000; stream += 2) {
     yield callHeaders(stream, PUT)
-    for (let at = 0; at < 1_400_000; at += 16_000)
+    // More would break the rules of flow control, and end the connection.
+    for (let at = 0; at < 64_000; at += 16_000)
       yield frameOf(FrameType.DATA, 0, stream, start.subarray(at, at + 16_000))
   }
 }
@@ -123,7 +126,7 @@ function* cancelled(): Iterable<Buffer> {
 /** Changes the windows of many streams, again and again, and asks for answers to pings. */
 function* windows(): Iterable<Buffer> {
   yield frameOf(FrameType.SETTINGS, 0, 0, setWindow(0))
-  for (let stream = 1; stream < 8_000; stream += 2) yield callHeaders(stream, '/etcdserverpb.Watch/Watch')
+  for (let stream = 1; stream < 8_000; stream += 2) yield callHeaders(stream, WATCH)
   const settings = frameOf(
     FrameType.SETTINGS,
     0,
@@ -140,6 +143,29 @@ function* windows(): Iterable<Buffer> {
 function* endlessHeaders(): Iterable<Buffer> {
   yield frameOf(FrameType.HEADERS, 0, 1, Buffer.alloc(16_000, 0x82))
   for (let i = 0; i < 1_000; i++) yield frameOf(FrameType.CONTINUATION, 0, 1, Buffer.alloc(16_000, 0x82))
+}
+
+/** Opens streams whose headers are large. With `isBomb`, they are small until they are decoded. */
+function* largeHeaders(isBomb: boolean): Iterable<Buffer> {
+  const open = (stream: number, more: Buffer) => {
+    const block = Buffer.concat([callHeaders(stream, WATCH).subarray(9), more])
+    return frameOf(FrameType.HEADERS, Flag.END_HEADERS, stream, block)
+  }
+  // Adds a header of 4,000 bytes to the table. One byte stands for it from then on.
+  const added = Buffer.concat([Buffer.from('4001617fa11e', 'hex'), Buffer.alloc(4_000, 'x')])
+  yield open(1, added)
+  const more = isBomb ? Buffer.alloc(15, 0xbe) : new HeaderEncoder().encode([['token', 'x'.repeat(16_000)]])
+  for (let stream = 3; stream < 10_000; stream += 2) yield open(stream, more)
+}
+
+/** Lets the server reset each call, so that the client never cancels one. */
+function* provokedResets(): Iterable<Buffer> {
+  const request = encodeMessage(RangeRequest, { key: LARGE })
+  for (let stream = 1; stream < 20_000; stream += 2)
+    yield Buffer.concat([
+      ...callFrames(stream, RANGE, request),
+      numberFrame(FrameType.WINDOW_UPDATE, stream, 0),
+    ])
 }
 
 /** Calls procedures with random bytes and extreme numbers. The broker must answer every call. */
@@ -242,6 +268,18 @@ const attacks: readonly Attack[] = [
   { name: 'the store: requests that are cancelled at once', play: target => flood(target, 2, cancelled) },
   { name: 'the store: windows that change all the time', play: target => flood(target, 2, windows) },
   { name: 'the store: headers without an end', play: target => flood(target, 20, endlessHeaders) },
+  {
+    name: 'the store: open calls with large headers',
+    play: target => flood(target, 4, () => largeHeaders(false)),
+  },
+  {
+    name: 'the store: headers that grow when decoded',
+    play: target => flood(target, 4, () => largeHeaders(true)),
+  },
+  {
+    name: 'the store: requests that the server must reset',
+    play: target => flood(target, 2, provokedResets),
+  },
   { name: 'the store: connections that say nothing', play: target => flood(target, 500, () => []) },
   { name: 'the store: malformed requests', play: malformed },
   { name: 'the store: huge keys and transactions', play: heavy },
