@@ -76,6 +76,8 @@ export class Responder {
         // Hot path: a single key needs no parts.
         const version = await view.get(request.key)
         if (!version || sizeOf(version) < SMALL_BYTES) return { ...responseWith(version, request), header }
+        // The value was read, although the response may never be sent.
+        await this.#machine.readTurns.encode(sizeOf(version))
       }
       const response = await this.#respond(RangeResponse, snapshot, state, read =>
         partsOf('range', { header }, () => read(request)),
