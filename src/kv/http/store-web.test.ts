@@ -407,7 +407,11 @@ test('transactions at the same time are as if one followed the other', async () 
       outcomes.push((await ask(`POST /kv/v1/transactions/${id}/commit`)).status)
     }
   }
-  await Promise.all([transfer(), transfer(), transfer()])
+  let isDone = false
+  const transfers = Promise.all([transfer(), transfer(), transfer()]).finally(() => (isDone = true))
+  // A client that does not come back for its turn at a key holds up the others for a moment.
+  while (!isDone) await web.clock.advance(1)
+  await transfers
   expect(await sumOf('')).toBe(400)
   expect(new Set(outcomes)).toEqual(new Set([200, 409]))
 })
