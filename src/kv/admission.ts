@@ -4,6 +4,10 @@
  * Commands wait for each other if their sizes together exceed the memory for requests. Responses take no
  * memory here: a large one is streamed (see `Responder`).
  *
+ * A command waits in its encoded form. Decoded, a transaction takes five times the memory, and lives long
+ * enough to reach the old generation of the garbage collector. So no caller awaits while it holds the
+ * request.
+ *
  * Commands of the store itself do not come through here. So leases end also when clients send too much.
  */
 import { Lanes } from '../base/lanes.ts'
@@ -31,6 +35,16 @@ export interface AdmissionOptions {
   readonly featureLevel: () => number
 }
 
+/** A command that the limits allow. */
+interface Submission {
+  readonly encoded: Buffer
+  /** Bytes that it adds to the store, as far as they are known. */
+  readonly cost: number
+  /** Bytes of the memory for requests that it takes. */
+  readonly weight: number
+  readonly hasSession: boolean
+}
+
 export class Admission {
   readonly #options: AdmissionOptions
   /** One lane for each byte of the commands that are on their way. */
@@ -54,8 +68,8 @@ export class Admission {
   }
 
   /** Carries out the command of a client, which may have to wait for its turn. */
-  async propose(command: NewCommand, caller?: RpcCaller): Promise<Outcome> {
-    return this.#run(command, caller, propose => propose())
+  async propose(command: NewCommand): Promise<Outcome> {
+    return this.#submit(this.#prepare(command), undefined)
   }
 
   /** Carries out a transaction, which may have to wait for its turn. */
@@ -65,9 +79,9 @@ export class Admission {
     if (session?.user && Buffer.byteLength(session.user) > KEY_BYTES_MAX)
       throw new KvError('REQUEST_TOO_LARGE')
     const newest = FeatureLevel.LARGE_KV_TRANSACTIONS
-    const command = { txn, session, level: featureLevel() >= newest ? newest : 0 }
-    if (txn.compare.length === 0) return this.propose(command, caller)
-    return this.#run(command, caller, propose => {
+    const submission = this.#prepare({ txn, session, level: featureLevel() >= newest ? newest : 0 })
+    if (txn.compare.length === 0) return this.#submit(submission, caller)
+    return this.#submit(submission, caller, propose => {
       // The first answer to a repeated write is in the log.
       const fail = async () =>
         (session ? undefined : await region.machine.transactUnchanged(txn)) ?? propose()
@@ -92,41 +106,40 @@ export class Admission {
     }
   }
 
-  /** Writes the command of a client to the log; see `Region.propose`. */
-  async #run(
-    command: NewCommand,
-    caller: RpcCaller | undefined,
-    run: (propose: () => Promise<Outcome>) => Promise<Outcome>,
-  ): Promise<Outcome> {
-    const { region, limits, space } = this.#options
+  #prepare(command: NewCommand): Submission {
+    const { region, limits } = this.#options
     const encoded = encodeCommand(command)
     const { max } = limits
     if (encoded.length > max.requestBytes) limits.refuse('requestBytes', 'REQUEST_TOO_LARGE')
     if (command.grant && region.leases.count >= max.leases) limits.refuse('leases', 'TOO_MANY_REQUESTS')
-    const cost = costOf(command)
+    const copies = copiesOf(command)
     // The quota learns of copied values only afterwards. So not too many of them must be on their way.
-    const copiedBytes = Math.min(copiesOf(command) * max.requestBytes, PLAN_LIMITS.copiedBytes)
-    return this.run(encoded.length + copiedBytes, async () => {
+    const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, PLAN_LIMITS.copiedBytes) : 0
+    const weight = encoded.length + copiedBytes
+    return { encoded, cost: costOf(command), weight, hasSession: command.session !== undefined }
+  }
+
+  /** Writes the command of a client to the log; see `Region.propose`. `run` can decide when, and whether. */
+  #submit(
+    { encoded, cost, weight, hasSession }: Submission,
+    caller: RpcCaller | undefined,
+    run?: (propose: () => Promise<Outcome>) => Promise<Outcome>,
+  ): Promise<Outcome> {
+    const { region, space } = this.#options
+    const propose = () => region.proposeEncoded(encoded).catch(this.#noteFailure)
+    return this.run(weight, async () => {
       // The client may have sent its next write meanwhile.
       if (caller?.hasGone) throw new KvError('TIMED_OUT')
-      if (cost > 0) await this.#requireSpace(cost, command)
-      const outcome = await run(() =>
-        region.proposeEncoded(encoded).catch(error => {
-          if (error instanceof KvError && error.code === Status.UNAVAILABLE) this.#failed++
-          throw error
-        }),
-      )
+      // The machine knows whether a session repeats a write that was carried out when there was room.
+      if (cost > 0) await (hasSession ? space.require(cost).catch(() => {}) : space.require(cost))
+      const outcome = await (run ? run(propose) : propose())
       if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
       return outcome
     })
   }
 
-  async #requireSpace(bytes: number, { session }: NewCommand): Promise<void> {
-    try {
-      await this.#options.space.require(bytes)
-    } catch (error) {
-      // The machine knows whether this repeats a write that was carried out when there was room.
-      if (!session) throw error
-    }
+  readonly #noteFailure = (error: unknown): never => {
+    if (error instanceof KvError && error.code === Status.UNAVAILABLE) this.#failed++
+    throw error
   }
 }

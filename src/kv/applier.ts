@@ -8,14 +8,16 @@ import type { Clock, Timer } from '../base/clock.ts'
 import { hasCode } from '../base/disk.ts'
 import { Restoration } from './checkpoint.ts'
 import { type Command, decodeCommand } from './command.ts'
-import type { Machine, Outcome } from './machine.ts'
+import type { Applied, Machine } from './machine.ts'
 import type { LoggedCommand, LogPart, RegionLog } from './region-log.ts'
 
 export interface ApplierOptions {
   log: RegionLog
   machine: Machine
   clock: Clock
-  onApplied: (command: Command, outcome: Outcome, logged: LoggedCommand) => void
+  onApplied: (command: Command, outcome: Applied, logged: LoggedCommand) => void
+  /** Called when the machine has written a part of a large command. */
+  onPart: (logged: LoggedCommand) => void
   /** Called when the machine has applied a part of the log. */
   onProgress: () => void
   /** Called when the machine has another state than that of the commands before. */
@@ -135,18 +137,22 @@ export class Applier {
    * closed.
    */
   async #applyPart({ commands, end }: LogPart): Promise<boolean> {
-    const { machine, onApplied, onProgress } = this.#options
+    const { machine, onApplied, onPart, onProgress } = this.#options
     let applied: Parameters<ApplierOptions['onApplied']>[] = []
     const report = () => {
       // If the disk is full, the machine may have written only the first commands. They are not repeated.
       for (const one of applied) if (one[2].offset < machine.appliedEnd) onApplied(...one)
       applied = []
     }
-    // Otherwise, watchers would hear of a large deletion before they hear of what came before.
-    machine.beforePart = report
+    let present: LoggedCommand
+    machine.beforePart = () => {
+      report() // or watchers would hear of a large deletion before they hear of what came before
+      onPart(present)
+    }
     try {
       for (const logged of commands) {
         if (this.#isClosed) return true
+        present = logged
         // The outcome may have parts of the command, and is used longer than the buffers of the log.
         const command = decodeCommand(Buffer.from(logged.command))
         const outcome = await machine.apply(command, logged.offset) // may call `report`

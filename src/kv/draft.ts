@@ -9,7 +9,7 @@
 import { operationBytes } from '../storage/engine/operation-sizes.ts'
 import { BATCH_BYTES_MAX, type Operation } from '../storage/engine.ts'
 import { KvError } from './errors.ts'
-import { eventKey, historyKey, latestKey, leasedKey, nameOf, type Span } from './keys.ts'
+import { eventKey, historyKey, latestKey, latestRange, leasedKey, nameOf, type Span } from './keys.ts'
 import { mergeByKey } from './merge-by-key.ts'
 import { EventType, type KeyValue } from './messages.ts'
 import { namesOf, SpanSet } from './span-set.ts'
@@ -51,6 +51,8 @@ export class Draft implements View {
   changeCount = 0
   /** Size of the replaced values in `events`. */
   #replacedBytes = 0
+  /** Whether an operation deletes a range, which commands that share a batch could not see. */
+  #hasRun = false
   /** The keys that were put, and not deleted since. */
   readonly #puts = new Map<string, Version>()
   readonly #deleted = new SpanSet()
@@ -68,7 +70,7 @@ export class Draft implements View {
 
   /** Whether there are enough changes for a part. */
   get hasPart(): boolean {
-    return this.events.length >= PART_CHANGES || this.#replacedBytes >= PART_BYTES
+    return this.#hasRun || this.events.length >= PART_CHANGES || this.#replacedBytes >= PART_BYTES
   }
 
   /** Forgets the changes, because they are written. */
@@ -78,9 +80,10 @@ export class Draft implements View {
     this.bytes = 0
     this.events = []
     this.#replacedBytes = 0
+    this.#hasRun = false
   }
 
-  async get(key: Buffer): Promise<Version | undefined> {
+  get(key: Buffer): Version | undefined | Promise<Version | undefined> {
     if (this.isEmpty) return this.#view.get(key)
     const name = nameOf(key)
     return this.#puts.get(name) ?? (this.#deleted.has(name) ? undefined : this.#view.get(key))
@@ -98,9 +101,8 @@ export class Draft implements View {
     return countOf(this.scan(span), max)
   }
 
-  /** Puts a key, and returns its previous version. */
-  async put(key: Buffer, value: Buffer, lease: bigint): Promise<Version | undefined> {
-    const previous = await this.get(key)
+  /** Puts a key. `previous` is what `get` returns for it. */
+  put(key: Buffer, value: Buffer, lease: bigint, previous: Version | undefined): void {
     const version: Version = {
       key,
       createRevision: previous?.createRevision ?? this.revision,
@@ -111,29 +113,42 @@ export class Draft implements View {
       change: this.changeCount,
     }
     this.#puts.set(nameOf(key), version)
-    if (this.changeCount++ < this.firstChange) return previous
+    if (this.changeCount++ < this.firstChange) return
     this.#note({ type: EventType.PUT, kv: version, prevKv: previous }, version.change)
     this.#add({ type: 'put', key: latestKey(key), value: encodeVersion(version) })
     if (lease !== 0n && previous?.lease !== lease)
       this.#add({ type: 'put', key: leasedKey(lease, key), value: NO_VALUE })
-    return previous
   }
 
   /** Deletes a key that exists. Later operations see that after `hide`. */
   delete(previous: Version): void {
-    const { key } = previous
-    const place = { modRevision: this.revision, change: this.changeCount }
-    if (this.changeCount++ < this.firstChange) return
-    const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
-    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
-    this.#add({ type: 'delete', key: latestKey(key) })
-    this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
+    if (this.#noteDeletion(previous)) this.#add({ type: 'delete', key: latestKey(previous.key) })
+  }
+
+  /** Like `delete`, for keys that a scan has found one after another. They must be written as a part. */
+  deleteRun(versions: readonly Version[]): void {
+    const first = versions.filter(one => this.#noteDeletion(one))[0]
+    if (!first) return
+    const to = Buffer.concat([versions.at(-1)!.key, Buffer.of(0)])
+    this.#add({ type: 'deleteRange', ...latestRange({ from: first.key, to }) })
+    this.#hasRun = true
   }
 
   /** Notes that all keys of a span are deleted. */
   hide(span: Span): void {
     for (const name of this.#putsIn(span)) this.#puts.delete(name)
     this.#deleted.add(...namesOf(span))
+  }
+
+  /** Returns false if the change is written already. */
+  #noteDeletion(previous: Version): boolean {
+    const { key } = previous
+    const place = { modRevision: this.revision, change: this.changeCount }
+    if (this.changeCount++ < this.firstChange) return false
+    const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
+    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
+    this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
+    return true
   }
 
   #putsIn(span: Span): string[] {

@@ -10,7 +10,7 @@ import { Responder } from './responder.ts'
 
 const ALL = Buffer.of(0)
 
-const find = (machine: Machine, key: string) => machine.read(0, view => view.get(Buffer.from(key)))
+const find = (machine: Machine, key: string) => machine.read(0, async view => view.get(Buffer.from(key)))
 
 async function openMachine() {
   const machine = await Machine.open(openMemoryEngine(), 'log')

@@ -73,21 +73,25 @@ export type State = DecodedMessage<typeof State>
 
 const StoredLease = { ttl: int64(1) }
 
-/** The result of a command. */
+/** The result of a command, for its caller. */
 export interface Outcome {
   /** Revision of the store after the command. */
   readonly revision: number
-  /** Undefined if the command has failed. It has then changed nothing. */
-  readonly txn?: TxnResponse
+  readonly txn?: TxnResponse | undefined
   /** The results that `txn` lacks. */
   readonly reads: readonly DeferredRead[]
   /** The store just after the command, if there are such reads. The caller of the command must release it. */
   readonly snapshot?: MachineSnapshot
   /** Bytes that the store has gained, and that the size of the command does not show. */
   readonly hiddenBytes?: number | undefined
-  readonly error?: KvErrorName
   /** The alarm that the command has raised or ended. */
   readonly alarm?: Alarm | undefined
+}
+
+/** The result of a command, for its replica. */
+export interface Applied extends Outcome {
+  /** Set if the command has failed. It has then changed nothing. */
+  readonly error?: KvErrorName
   /** The changes, without those that `onPart` has received. */
   readonly events: readonly KvEvent[]
   /** Number of changes that `onPart` has received. */
@@ -294,7 +298,7 @@ export class Machine {
    * Applies the command at an offset of the log. Its changes can be read when `flush` has written them, or an
    * error if it has failed: then the command must be applied again.
    */
-  async apply(command: Command, offset: number): Promise<Outcome> {
+  async apply(command: Command, offset: number): Promise<Applied> {
     const { revision: before, partialChanges } = this.#next
     const draft = new Draft(viewAt(0, this.#batch, this.#next), before + 1, partialChanges)
     const { session } = command
@@ -317,7 +321,7 @@ export class Machine {
       this.#batchEvents.push(events)
       this.#batchBytes += bytes
       this.#next = { ...this.#next, ...state, appliedEnd: offset + 1, revision, partialChanges: 0 }
-      return { revision, reads, hiddenBytes, events, firstChange, alarm, ...(txn && { txn }) }
+      return { revision, reads, hiddenBytes, events, firstChange, alarm, txn }
     } catch (error) {
       if (!(error instanceof KvError) || draft.firstChange > 0) throw error
       this.#next = { ...this.#next, appliedEnd: offset + 1 }
@@ -453,7 +457,7 @@ export function encodeState(state: State): Buffer {
   return encodeMessage(State, state)
 }
 
-function unchanged(revision: number): Outcome {
+function unchanged(revision: number): Applied {
   return { revision, reads: NO_READS, events: NO_EVENTS, firstChange: 0 }
 }
 

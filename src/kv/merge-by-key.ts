@@ -1,4 +1,5 @@
 /** Merges two sequences that are sorted by key, and come in chunks. */
+import { compareKeys } from '../storage/lsm/table/key-order.ts'
 
 type Chunks<T> = AsyncIterable<readonly T[]> | Iterable<readonly T[]>
 
@@ -17,7 +18,7 @@ export async function* mergeByKey<T extends { readonly key: Buffer }>(
     while ((await one.fill()) && (await other.fill())) {
       const merged: T[] = []
       while (one.item && other.item)
-        merged.push((sign * one.item.key.compare(other.item.key) <= 0 ? one : other).take())
+        merged.push((sign * compareKeys(one.item.key, other.item.key) <= 0 ? one : other).take())
       yield merged
     }
     for (const cursor of [one, other]) while (await cursor.fill()) yield cursor.takeRest()

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { MemoryRegionLog } from '../../test/support/memory-region-log.ts'
-import { MemoryStore } from '../../test/support/memory-store.ts'
+import { allOf, MemoryStore } from '../../test/support/memory-store.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 import { openMemoryEngine } from '../storage/engine/memory-engine.ts'
@@ -87,4 +87,15 @@ describe('while the machine is busy with a long command', () => {
     const times = await Promise.all([1n, 2n, 3n, 4n].map(lease => region.askForLease(lease, true)))
     expect(times.map(({ left }) => left)).toEqual([-1, 5, 9, -1])
   })
+})
+
+test('the caller of a large deletion waits for its end, however long that takes', async () => {
+  const one = await MemoryStore.open()
+  await one.fill(3_000)
+  const write = one.engine.write.bind(one.engine)
+  one.engine.write = async operations => {
+    await write(operations)
+    await one.clock.advance(400) // the timeout is a second
+  }
+  expect((await one.store.deleteRange(allOf())).deleted).toBe(3_000)
 })

@@ -28,7 +28,7 @@ import { HistoryCleaner } from './history-cleaner.ts'
 import { LeaseCommands } from './lease-commands.ts'
 import { Leases } from './leases.ts'
 import { LogTrimmer } from './log-trimmer.ts'
-import { Machine, type Outcome } from './machine.ts'
+import { type Applied, Machine, type Outcome } from './machine.ts'
 import { Patience, type Wait } from './patience.ts'
 import { type Reading, Reads } from './reads.ts'
 import type { LoggedCommand, RegionLog } from './region-log.ts'
@@ -101,6 +101,8 @@ export class Region {
   #proposals: Proposal[] = []
   /** The callers that wait for the outcome of their command, by the number of the proposal. */
   readonly #callers: Patience<Outcome>
+  /** The caller of the command that is being written in parts. It has no timeout: the command will end. */
+  #longCaller: Wait<Outcome> | undefined
   /** Callers that wait for a state of the machine. */
   readonly #waiting = new Map<PromiseWithResolvers<unknown>, () => boolean>()
   readonly #observers: RegionObserver[] = []
@@ -139,11 +141,15 @@ export class Region {
       ...options,
       machine,
       onApplied: (command, outcome, logged) => this.#applied(command, outcome, logged),
+      onPart: ({ origin }) => {
+        this.#longCaller ??= this.#takeCaller(origin)
+      },
       onProgress: () => {
         this.#wake()
         this.#trimmer.check()
       },
       onRestored: async () => {
+        this.#giveUpLong(new KvError('TIMED_OUT'))
         await this.#readLeases()
         this.#leaseCommands.noteRestored(machine.appliedEnd)
         for (const observer of this.#observers) observer.onRestored?.()
@@ -277,6 +283,11 @@ export class Region {
     return isOwn ? this.#callers.end(origin.readUInt32BE(NAME_BYTES)) : undefined
   }
 
+  #giveUpLong(error: KvError): void {
+    this.#longCaller?.reject(error)
+    this.#longCaller = undefined
+  }
+
   /** Returns the time that a lease has left. With `isRenewal`, the lease first gets its full time again. */
   async askForLease(lease: bigint, isRenewal: boolean): Promise<LeaseTime> {
     const question = encodeMessage(LeaseQuestion, { lease, isRenewal })
@@ -337,6 +348,7 @@ export class Region {
     this.leases.close()
     this.#patience.close()
     this.#callers.close()
+    this.#giveUpLong(new KvError('STOPPED'))
     for (const { reject } of this.#waiting.keys()) reject(new KvError('STOPPED'))
     await this.#trimmer.close()
     await this.cleaner.close()
@@ -381,15 +393,19 @@ export class Region {
     await this.#readingLeases
   }
 
-  #applied(command: Command, outcome: Outcome, { offset, origin, command: { length } }: LoggedCommand): void {
+  #applied(command: Command, outcome: Applied, { offset, origin, command: { length } }: LoggedCommand): void {
     this.#trimmer.note(length, command.checkpoint?.state !== undefined)
     if (!outcome.error) this.#noteSideEffects(command)
     this.#leaseCommands.noteApplied(command, offset)
-    const { revision, events, firstChange, reads } = outcome
+    const { revision, events, firstChange, txn, alarm, reads, hiddenBytes } = outcome
     if (firstChange + events.length > 0) this.#tell({ revision, events, firstChange, isLast: true })
-    const caller = this.#takeCaller(origin)
-    if (outcome.error) caller?.reject(new KvError(outcome.error))
-    else caller?.resolve(reads.length > 0 ? { ...outcome, snapshot: this.machine.snapshot() } : outcome)
+    const caller = this.#longCaller ?? this.#takeCaller(origin)
+    this.#longCaller = undefined
+    if (!caller) return
+    // The promise may be old by now. Then it keeps its result in memory until the next full collection.
+    const result = { revision, txn, alarm, reads, hiddenBytes }
+    if (outcome.error) caller.reject(new KvError(outcome.error))
+    else caller.resolve(reads.length > 0 ? { ...result, snapshot: this.machine.snapshot() } : result)
   }
 
   #tell(changes: RevisionChanges): void {

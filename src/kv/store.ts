@@ -174,8 +174,8 @@ export class Store {
   ): Promise<OperationResponse<Kind>> {
     const txn = { compare: [], success: [completeMessage(RequestOp, { [kind]: request })], failure: [] }
     checkTxn(txn, this.limits)
-    const outcome = await this.admission.transact(txn, call.session, call.caller)
-    return this.#responder.operation(kind, outcome, call.headerOf)
+    const respond = (outcome: Outcome) => this.#responder.operation(kind, outcome, call.headerOf)
+    return this.admission.transact(txn, call.session, call.caller).then(respond)
   }
 
   /** Carries out a transaction. With a session, it is carried out once, even if it is sent again. */
@@ -186,7 +186,8 @@ export class Store {
 
   async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {
     checkTxn(txn, this.limits)
-    return this.#responder.txn(await this.admission.transact(txn, call.session, call.caller), call.headerOf)
+    const respond = (outcome: Outcome) => this.#responder.txn(outcome, call.headerOf)
+    return this.admission.transact(txn, call.session, call.caller).then(respond)
   }
 
   /** Forgets what was replaced before a revision. Returns the newest revision. */

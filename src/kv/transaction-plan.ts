@@ -81,8 +81,9 @@ export class Planner {
     for (const operation of succeeded ? txn.success : txn.failure) {
       const { range, put, deleteRange, txn: nested } = operation
       if (range) this.#checkRevision(range.revision)
-      else if (put) await this.#checkPut(put)
-      else if (deleteRange) this.#deleted.add(...namesOf(spanOf(deleteRange.key, deleteRange.rangeEnd)))
+      else if (put) {
+        if (put.lease !== 0n || put.ignoreValue || put.ignoreLease) await this.#checkPut(put)
+      } else if (deleteRange) this.#deleted.add(...namesOf(spanOf(deleteRange.key, deleteRange.rangeEnd)))
       const isNested = nested && !range && !put && !deleteRange
       this.hasWrites ||= !range && (put ?? deleteRange) !== undefined
       steps.push(isNested ? await this.plan(decodeStored(TxnRequest, nested)) : operation)

@@ -8,6 +8,8 @@
  *   broker of the client reads that moment from the history later. So no replica reads for a client that it
  *   does not have, and no write waits for a read.
  */
+
+import { isPromise } from '../base/built-ins.ts'
 import {
   completeMessage,
   type DecodedMessage,
@@ -21,7 +23,6 @@ import {
   type DeleteRangeRequest,
   type PutRequest,
   RangeRequest,
-  type RequestOp,
   type ResponseOp,
   TxnResponse,
 } from './messages.ts'
@@ -44,6 +45,10 @@ export type DeferredRead = DecodedMessage<typeof DeferredRead>
 
 /** Size of the results that a response has itself. */
 const RESULT_BYTES_MAX = 64 << 10
+/**
+ * Number of neighbouring keys from which on one range deletion is cheaper for the engine than single ones.
+ */
+const RUN_KEYS_MIN = 200
 
 export interface TransactionOptions {
   readonly engine: EngineReader
@@ -61,6 +66,7 @@ export class Transaction {
   resultBytes = 0
   /** Number of the present operation. */
   #operation = -1
+  #lastHeader: { readonly revision: number } | undefined
 
   constructor(options: TransactionOptions) {
     this.options = options
@@ -72,7 +78,16 @@ export class Transaction {
       this.#operation++
       if ('steps' in step)
         responses.push({ txn: encodeMessage(TxnResponse, { header: {}, ...(await this.run(step)) }) })
-      else responses.push(await this.#operate(step))
+      else if (step.range) responses.push({ range: await this.#range(step.range) })
+      else if (step.put) {
+        // Hot path: a put waits only if it must.
+        const found = this.options.draft.get(step.put.key)
+        const previous = isPromise(found) ? await found : found
+        responses.push({ put: this.#put(step.put, previous) })
+        const resting = this.#rest(previous)
+        if (resting) await resting
+      } else if (step.deleteRange) responses.push({ deleteRange: await this.#deleteRange(step.deleteRange) })
+      else responses.push({}) // a client may send an operation without content
     }
     return { succeeded, responses }
   }
@@ -96,13 +111,6 @@ export class Transaction {
   /** Called before a key is deleted as a part of a span. */
   protected noteDeletion(_version: Version): void {}
 
-  async #operate({ range, put, deleteRange }: RequestOp): Promise<ResponseOp> {
-    if (range) return { range: await this.#range(range) }
-    if (put) return { put: await this.#put(put) }
-    // A client may send an operation without content.
-    return deleteRange ? { deleteRange: await this.#deleteRange(deleteRange) } : {}
-  }
-
   async #range(request: RangeRequest) {
     const { engine, revisions, draft } = this.options
     const { revision } = request
@@ -113,19 +121,11 @@ export class Transaction {
     return { header: this.#header, ...result }
   }
 
-  async #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest) {
+  #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest, previous: Version | undefined) {
     const { draft } = this.options
-    const { changeCount } = draft
-    const present = ignoreValue || ignoreLease ? await draft.get(key) : undefined
-    const previous = await draft.put(
-      key,
-      ignoreValue ? present!.value : value,
-      ignoreLease ? present!.lease : lease,
-    )
     const isKept = prevKv && previous && this.keeps(previous)
-    if (prevKv && previous && !isKept) this.#defer({ key }, changeCount)
-    const resting = this.#rest(previous)
-    if (resting) await resting
+    if (prevKv && previous && !isKept) this.#defer({ key }, draft.changeCount)
+    draft.put(key, ignoreValue ? previous!.value : value, ignoreLease ? previous!.lease : lease, previous)
     return { header: this.#header, prevKv: isKept ? previous : undefined }
   }
 
@@ -140,8 +140,9 @@ export class Transaction {
         if (!one) this.noteDeletion(version)
         if (prevKv && prevKvs && this.keeps(version)) prevKvs.push(version)
         else if (prevKv) prevKvs = undefined
-        draft.delete(version)
       }
+      if (writePart && versions.length >= RUN_KEYS_MIN) draft.deleteRun(versions)
+      else for (const version of versions) draft.delete(version)
       if (draft.hasPart) await writePart?.()
     }
     draft.hide(span)
@@ -165,6 +166,8 @@ export class Transaction {
   /** The revision that an operation reports: the new one as soon as something has changed. */
   get #header(): { readonly revision: number } {
     const { draft, revisions } = this.options
-    return { revision: draft.isEmpty ? revisions.revision : draft.revision }
+    const revision = draft.isEmpty ? revisions.revision : draft.revision
+    if (this.#lastHeader?.revision !== revision) this.#lastHeader = { revision }
+    return this.#lastHeader
   }
 }

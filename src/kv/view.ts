@@ -18,6 +18,7 @@ import {
   type Scan,
   type ScanOptions,
 } from '../storage/engine.ts'
+import { compareKeys } from '../storage/lsm/table/key-order.ts'
 import { KvError } from './errors.ts'
 import {
   type ChangePlace,
@@ -60,7 +61,8 @@ export interface ChunkOptions {
 }
 
 export interface View {
-  get(key: Buffer): Promise<Version | undefined>
+  /** Returns a promise only if the disk has to be read. */
+  get(key: Buffer): Version | undefined | Promise<Version | undefined>
   /** Yields the versions in a span, in the order of their keys. Each step yields at least one. */
   scan(span: Span, options?: Omit<ChunkOptions, 'keysOnly'>): AsyncIterable<readonly Version[]>
   /** Returns the number of keys in a span. May stop as soon as it has found more than `max`. */
@@ -158,10 +160,10 @@ export class LatestView implements View {
     this.#engine = engine
   }
 
-  async get(key: Buffer): Promise<Version | undefined> {
+  get(key: Buffer): Version | undefined | Promise<Version | undefined> {
     const found = this.#engine.get(latestKey(key))
-    const stored = isPromise(found) ? await found : found
-    return stored && decodeVersion(key, stored)
+    if (isPromise(found)) return found.then(stored => stored && decodeVersion(key, stored))
+    return found && decodeVersion(key, found)
   }
 
   async *scan(span: Span, options?: ChunkOptions): AsyncIterable<readonly Version[]> {
@@ -214,7 +216,7 @@ class PastView implements View {
         if (!('entry' in item)) {
           shownKey = this.#shows(item) ? item.key : undefined
           if (shownKey) found.push(item)
-        } else if (item.entry && !shownKey?.equals(item.key)) {
+        } else if (item.entry && (!shownKey || compareKeys(shownKey, item.key) !== 0)) {
           const reading = item.stored ?? this.#engine.get(item.entry)
           // The cleaner may have removed the entry of a deletion since, if the engine is no snapshot.
           const stored = isPromise(reading) ? await reading : reading

@@ -94,23 +94,23 @@ export class CallCounts {
     const clock = this.#clock
     if ('unary' in method) {
       const { unary } = method
-      return { ...method, unary: (...call) => note(count, clock, () => unary(...call)) }
+      return { ...method, unary: (...call) => note(count, clock, unary(...call)) }
     }
     if ('wait' in method) {
       const { wait } = method
-      return { ...method, wait: (...call) => note(count, clock, () => wait(...call)) }
+      return { ...method, wait: (...call) => note(count, clock, wait(...call)) }
     }
     const { stream } = method
-    return { ...method, stream: one => note(count, clock, () => stream(one)) }
+    return { ...method, stream: one => note(count, clock, stream(one)) }
   }
 }
 
-async function note<T>(count: CallCount, clock: Clock, call: () => Promise<T>): Promise<T> {
+async function note<T>(count: CallCount, clock: Clock, call: Promise<T>): Promise<T> {
   count.started++
   const began = clock.mono()
   let code = 0
   try {
-    return await call()
+    return await call
   } catch (error) {
     const failure = (error as { readonly code?: unknown }).code
     code = typeof failure === 'number' ? failure : Status.INTERNAL

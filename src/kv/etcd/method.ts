@@ -124,13 +124,14 @@ export function waiting<Request extends ProtobufFields, Response extends Protobu
 export function rpcMethodOf(method: EtcdMethod): RpcMethod {
   const { request: requestFields, response: responseFields } = method
   if ('unary' in method) {
+    const encode = (response: AnyMessage<ProtobufFields>) =>
+      response instanceof StreamedMessage
+        ? encodeStreamed(responseFields, response)
+        : encodeMessage(responseFields, response)
+    // A function that awaits would keep the decoded request in memory; see `Admission`.
     return {
-      unary: async (request, headers, caller) => {
-        const response = await method.unary(decodeMessage(requestFields, request), headers, caller)
-        return response instanceof StreamedMessage
-          ? encodeStreamed(responseFields, response)
-          : encodeMessage(responseFields, response)
-      },
+      unary: async (request, headers, caller) =>
+        method.unary(decodeMessage(requestFields, request), headers, caller).then(encode),
     }
   }
   if ('wait' in method) {
