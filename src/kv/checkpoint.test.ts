@@ -8,7 +8,7 @@ import { SeededRandom } from '../base/random.ts'
 import { encodeMessage } from '../protocol/protobuf/protobuf-message.ts'
 import { openMemoryEngine } from '../storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../storage/engine.ts'
-import { checkpointCommands } from './checkpoint.ts'
+import { CheckpointWriter } from './checkpoint.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
 import { sessionKey } from './keys.ts'
 import { TxnResponse } from './messages.ts'
@@ -255,7 +255,8 @@ test('a part of a checkpoint has only one large value', async () => {
   const values = Array.from({ length: 20 }, (_, i) => Buffer.alloc(1 << 20, i))
   await engine.write(values.map((value, i) => ({ type: 'put', key: Buffer.of(i), value })))
   const sizes: number[] = []
-  for await (const { length } of checkpointCommands(Buffer.of(1), engine, Buffer.of())) sizes.push(length)
+  const writer = new CheckpointWriter(Buffer.of(1), engine, Buffer.of())
+  while (!writer.isDone) sizes.push((await writer.next()).length)
   expect(sizes).toHaveLength(values.length + 1)
   expect(Math.max(...sizes)).toBeLessThan(1.1 * (1 << 20))
 })

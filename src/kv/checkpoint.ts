@@ -31,44 +31,55 @@ const PART_BYTES = 256 << 10
 /** Number of entries that are read at once. Each can have more than a megabyte. */
 const CHUNK = 16
 
-/** Yields the commands of a checkpoint. `state` is the state at the moment that `engine` shows. */
-export async function* checkpointCommands(
-  id: Buffer,
-  engine: EngineReader,
-  state: Buffer,
-): AsyncIterable<Buffer> {
-  let number = 0
-  let totalBytes = 0
-  for await (const entries of partsOf(engine)) {
-    const encoded = encodeMessage(Entries, { entries })
-    totalBytes += encoded.length
-    yield encodeCommand({ checkpoint: { id, number: number++, entries: encoded } })
-  }
-  yield encodeCommand({ checkpoint: { id, number, state, totalBytes } })
-}
+/**
+ * Makes the commands of a checkpoint. It is no generator, because that would keep the entries of a part while
+ * its command is being committed. They would reach the old generation of the garbage collector.
+ */
+export class CheckpointWriter {
+  readonly #id: Buffer
+  readonly #state: Buffer
+  readonly #scan: ReturnType<EngineReader['scan']>
+  /** Entries that are read, and belong to the next part. */
+  #rest: Entry[] = []
+  #number = 0
+  #totalBytes = 0
+  /** Whether `next` has returned the last command. */
+  isDone = false
 
-async function* partsOf(engine: EngineReader): AsyncIterable<readonly Entry[]> {
-  const scan = engine.scan({})
-  try {
-    let part: Entry[] = []
-    let partBytes = 0
-    for (;;) {
-      const entries = await scan.take(CHUNK)
-      for (const { key, value } of entries) {
-        if (key.equals(STATE_KEY)) continue
-        part.push({ key, value })
-        partBytes += key.length + value.length
-        if (partBytes < PART_BYTES) continue
-        yield part
-        part = []
-        partBytes = 0
-      }
-      if (entries.length > 0) continue
-      if (part.length > 0) yield part
-      return
+  /** `state` is the state at the moment that `engine` shows. The caller must close the writer. */
+  constructor(id: Buffer, engine: EngineReader, state: Buffer) {
+    this.#id = id
+    this.#state = state
+    this.#scan = engine.scan({}, { fillsCache: false })
+  }
+
+  async next(): Promise<Buffer> {
+    const entries = await this.#readPart()
+    const [id, number] = [this.#id, this.#number++]
+    this.isDone = entries.length === 0
+    if (this.isDone)
+      return encodeCommand({ checkpoint: { id, number, state: this.#state, totalBytes: this.#totalBytes } })
+    const encoded = encodeMessage(Entries, { entries })
+    this.#totalBytes += encoded.length
+    return encodeCommand({ checkpoint: { id, number, entries: encoded } })
+  }
+
+  close(): void {
+    this.#scan.close()
+  }
+
+  async #readPart(): Promise<Entry[]> {
+    const part: Entry[] = []
+    for (let bytes = 0; bytes < PART_BYTES; ) {
+      if (this.#rest.length === 0) this.#rest = [...(await this.#scan.take(CHUNK))]
+      const entry = this.#rest.shift()
+      if (!entry) break
+      const { key, value } = entry
+      if (key.equals(STATE_KEY)) continue
+      part.push(entry)
+      bytes += key.length + value.length
     }
-  } finally {
-    scan.close()
+    return part
   }
 }
 

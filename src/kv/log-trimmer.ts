@@ -8,7 +8,7 @@
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
-import { checkpointCommands } from './checkpoint.ts'
+import { CheckpointWriter } from './checkpoint.ts'
 import { encodeState, type Machine } from './machine.ts'
 import type { RegionLog } from './region-log.ts'
 
@@ -83,10 +83,15 @@ export class LogTrimmer {
     // A successor writes its own checkpoint. If the parts of both were mixed, neither could be restored.
     const { term } = log
     const end = await machine.atOnce(async (engine, state) => {
-      const commands = checkpointCommands(random.bytes(ID_BYTES), engine, encodeState(state))
-      // A commit can take long, so closing does not wait for it.
-      for await (const command of commands)
-        await Promise.race([log.append([{ origin: NOBODY, command }], term), this.#closing.promise])
+      const writer = new CheckpointWriter(random.bytes(ID_BYTES), engine, encodeState(state))
+      const append = (command: Buffer) =>
+        this.#isClosed ? undefined : log.append([{ origin: NOBODY, command }], term)
+      try {
+        // A commit can take long, so closing does not wait for it.
+        while (!writer.isDone) await Promise.race([writer.next().then(append), this.#closing.promise])
+      } finally {
+        writer.close()
+      }
       return state.appliedEnd
     })
     await log.trim(end)

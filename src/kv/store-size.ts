@@ -87,7 +87,7 @@ export class StoreSize {
   }
 
   async #sizeOf(engine: EngineReader): Promise<number> {
-    const scan = engine.scan({})
+    const scan = engine.scan({}, { fillsCache: false })
     let bytes = 0
     try {
       for (;;) {

@@ -63,6 +63,8 @@ export interface ScanOptions {
   limit?: number
   /** True if the caller does not need the values. They are then empty. */
   keysOnly?: boolean
+  /** False for a scan that reads much, and only once. An LSM tree then adds nothing to its cache. */
+  fillsCache?: boolean
 }
 
 /** The value of every entry in a scan that returns only keys. */

@@ -95,8 +95,10 @@ export class PartitionRegionLog implements RegionLog {
   async append(commands: readonly Omit<LoggedCommand, 'offset'>[], term?: number): Promise<void> {
     const timestamp = this.#options.clock.wall()
     const batch = buildBatch(commands.map(({ origin: key, command: value }) => ({ key, value, timestamp })))
-    if (term === undefined) this.#hearCommitted(await this.#askLeader(APPEND, batch))
-    else await this.#options.partition.appendOwn(batch, term)
+    // With `await`, the commands would stay in memory beside their copy.
+    return term === undefined
+      ? this.#askLeader(APPEND, batch).then(answer => void this.#hearCommitted(answer))
+      : this.#options.partition.appendOwn(batch, term).then(() => {})
   }
 
   async trim(offset: number): Promise<void> {

@@ -219,7 +219,7 @@ export class LsmEngine implements KeyValueEngine {
         deleted: ranges.isEmpty ? undefined : ranges,
       })
     }
-    runs.push(...version.runs(range))
+    runs.push(...version.runs(range, options?.fillsCache))
     const source: ScanSource = {
       runs,
       sequence,

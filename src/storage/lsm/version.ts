@@ -149,20 +149,20 @@ export class Version {
   }
 
   /** Returns the runs of the tables that overlap a range, newest first. */
-  runs({ from, to }: KeyRange): Run[] {
+  runs({ from, to }: KeyRange, keeps = true): Run[] {
     const runs: Run[] = []
     for (const table of this.levels[0]!) {
       const { description, tombstones } = table
       if (from && compareKeys(description.end, from) <= 0) continue
       if (to && compareKeys(description.from, to) >= 0) continue
-      const cursor = new TableCursor(table, { keeps: true })
+      const cursor = new TableCursor(table, { keeps })
       runs.push({ cursor, deleted: tombstones.isEmpty ? undefined : tombstones })
     }
     for (let level = 1; level < this.levels.length; level++) {
       const all = this.levels[level]!
       const tables = all.slice(from && firstEndingAfter(all, from), to && firstBeginningFrom(all, to))
       if (tables.length === 0) continue
-      runs.push({ cursor: new LevelCursor(tables, { keeps: true }), deleted: deletedRangesOf(tables) })
+      runs.push({ cursor: new LevelCursor(tables, { keeps }), deleted: deletedRangesOf(tables) })
     }
     return runs
   }
