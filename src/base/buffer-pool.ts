@@ -113,6 +113,14 @@ export function ownCopyOf(bytes: Uint8Array): Buffer {
   return copy
 }
 
+/** Size from which on a buffer of its own costs less than the memory that a slice keeps from being freed. */
+const SHARED_BYTES_MAX = 4 << 10
+
+/** Returns a copy that may live for some turns of the event loop. Only a small one shares Node's pool. */
+export function lastingCopyOf(bytes: Uint8Array): Buffer {
+  return bytes.length < SHARED_BYTES_MAX ? Buffer.from(bytes) : ownCopyOf(bytes)
+}
+
 /**
  * Frees the memory of a large buffer immediately. Otherwise unused buffers would fill the memory until the
  * next garbage collection.

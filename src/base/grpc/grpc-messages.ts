@@ -1,4 +1,5 @@
 /** Cuts the bytes of a request into the messages of gRPC, and frames those of a response. */
+import { lastingCopyOf } from '../buffer-pool.ts'
 
 /** The status codes of gRPC that the server itself uses. */
 export const Status = {
@@ -70,7 +71,7 @@ export class MessageReader {
       const length = lengthAt(bytes, at, this.#bytesMax)
       const start = at + PREFIX_BYTES
       if (start + length > bytes.length) break
-      messages.push(Buffer.from(bytes.subarray(start, start + length)))
+      messages.push(lastingCopyOf(bytes.subarray(start, start + length)))
       at = start + length
     }
     if (at > 0) this.#held = undefined

@@ -2,6 +2,7 @@
  * Writes a message in the Protocol Buffers encoding, from its end to its beginning. The length of a nested
  * message precedes it, and is known as soon as the message is written.
  */
+import { lastingCopyOf } from '../../base/buffer-pool.ts'
 
 const BYTES_MIN = 256
 const VARINT_BYTES_MAX = 10
@@ -36,7 +37,7 @@ export class ProtobufWriter {
     const written = this.#buffer.subarray(this.#start)
     if (this.#buffer.length > SPARE_BYTES_MAX) return written
     if (!spare || spare.length < this.#buffer.length) spare = this.#buffer
-    return Buffer.from(written)
+    return lastingCopyOf(written)
   }
 
   /** Writes a signed 64-bit integer. As a number, the largest one is rounded up, and must not overflow. */
