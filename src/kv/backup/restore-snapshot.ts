@@ -1,7 +1,7 @@
 /** Writes a snapshot into the store, in as many commands as it takes. */
 import type { Clock } from '../../base/clock.ts'
 import type { NewCommand } from '../command.ts'
-import { FIRST_REVISION } from '../machine.ts'
+import { FIRST_REVISION } from '../machine-state.ts'
 import { bumpRevision } from '../restore.ts'
 import type { StoredChange } from './etcd-entries.ts'
 import type { SnapshotReader } from './snapshot-reader.ts'
@@ -32,10 +32,12 @@ export async function restoreSnapshot(
   snapshot: SnapshotReader,
   { propose, replaces, bumpsBy, onProgress }: RestoreOptions,
 ): Promise<number> {
-  const { compactedRevision, leases } = snapshot
+  const { leases } = snapshot
   let after = FIRST_REVISION
   let isFirst = true
   const restore = async (changes: readonly StoredChange[], revision: number) => {
+    // No store is compacted beyond its revision, not even between two parts.
+    const compactedRevision = Math.min(snapshot.compactedRevision, revision)
     await propose({
       restore: { replaces: replaces && isFirst, after, revision, compactedRevision, changes },
     })

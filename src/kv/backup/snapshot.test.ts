@@ -9,6 +9,7 @@ import { KvError } from '../errors.ts'
 import { HistoryCleaner } from '../history-cleaner.ts'
 import { parseHistoryKey, placeOfEvent } from '../keys.ts'
 import { Machine } from '../machine.ts'
+import { checkRestore } from '../restore.ts'
 import { restoreSnapshot } from './restore-snapshot.ts'
 import { SnapshotReader, verifyChecksum } from './snapshot-reader.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
@@ -17,7 +18,9 @@ async function openStore() {
   const machine = await Machine.open(openMemoryEngine(), 'log')
   let offset = 0
   const propose = async (command: NewCommand) => {
-    const outcome = await machine.apply(decodeCommand(encodeCommand(command)), offset++)
+    const decoded = decodeCommand(encodeCommand(command))
+    if (decoded.restore) checkRestore(decoded.restore) // as a running broker does
+    const outcome = await machine.apply(decoded, offset++)
     await machine.flush()
     if (outcome.error) throw new KvError(outcome.error)
   }
