@@ -21,7 +21,8 @@ import {
 import type { Entry } from '../storage/engine.ts'
 import { type CheckpointPart, encodeCommand } from './command.ts'
 import { STATE_KEY } from './keys.ts'
-import { decodeState, type Machine } from './machine.ts'
+import type { Machine } from './machine.ts'
+import { decodeState } from './machine-state.ts'
 import type { EngineReader } from './view.ts'
 
 const Entries = { entries: repeated(message(1, { key: bytes(1), value: bytes(2) })) }

@@ -19,6 +19,8 @@ export const Status = {
   UNAUTHENTICATED: 16,
 } as const
 
+const UNTIL_UPGRADE = 'until the feature level is raised (loggerhead cluster upgrade, or --upgrade-cluster)'
+
 const errors = {
   EMPTY_KEY: [Status.INVALID_ARGUMENT, 'etcdserver: key is not provided'],
   KEY_NOT_FOUND: [Status.INVALID_ARGUMENT, 'etcdserver: key not found'],
@@ -33,11 +35,15 @@ const errors = {
   /** etcd has the first half of the text, from its library for gRPC. */
   ANSWER_TOO_LARGE: [
     Status.RESOURCE_EXHAUSTED,
-    'grpc: trying to send message larger than max: read fewer keys at once, with a limit',
+    'grpc: trying to send message larger than max: too many keys begin with this name',
+  ],
+  TOO_MANY_RESULTS: [
+    Status.RESOURCE_EXHAUSTED,
+    `grpc: trying to send message larger than max: a transaction can read and delete 32 MiB, ${UNTIL_UPGRADE}`,
   ],
   TOO_MANY_DELETIONS: [
     Status.INVALID_ARGUMENT,
-    'etcdserver: request is too large: a transaction can delete 10,000 keys besides other operations',
+    `etcdserver: request is too large: a transaction can delete 10,000 keys besides other operations, ${UNTIL_UPGRADE}`,
   ],
   TOO_MANY_COMPARISONS: [
     Status.INVALID_ARGUMENT,

@@ -17,7 +17,7 @@ import {
   latestKey,
   placeOfEvent,
 } from './keys.ts'
-import { FIRST_REVISION } from './machine.ts'
+import { FIRST_REVISION } from './machine-state.ts'
 import { EventType } from './messages.ts'
 import { chunksOf, decodeVersion, type EngineReader, type Revisions, type Version } from './view.ts'
 

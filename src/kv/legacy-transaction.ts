@@ -75,7 +75,7 @@ export class LegacyTransaction extends Transaction {
 
   #hold(bytes: number): void {
     this.#heldBytes += bytes
-    if (this.#heldBytes > HELD_BYTES_MAX) throw new KvError('ANSWER_TOO_LARGE')
+    if (this.#heldBytes > HELD_BYTES_MAX) throw new KvError('TOO_MANY_RESULTS')
   }
 }
 

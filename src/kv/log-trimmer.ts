@@ -9,7 +9,8 @@ import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import { CheckpointWriter } from './checkpoint.ts'
-import { encodeState, type Machine } from './machine.ts'
+import type { Machine } from './machine.ts'
+import { encodeState } from './machine-state.ts'
 import type { RegionLog } from './region-log.ts'
 
 export interface LogTrimmerOptions {

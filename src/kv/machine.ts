@@ -16,19 +16,11 @@
 
 import type { CorruptionError } from '../base/disk.ts'
 import { FeatureLevel } from '../cluster/feature-level.ts'
-import {
-  type DecodedMessage,
-  decodeStored,
-  encodeMessage,
-  int64,
-  message,
-  repeated,
-  string,
-} from '../protocol/protobuf/protobuf-message.ts'
+import { decodeStored, encodeMessage, int64 } from '../protocol/protobuf/protobuf-message.ts'
 import { operationBytes } from '../storage/engine/operation-sizes.ts'
 import type { KeyValueEngine, Operation } from '../storage/engine.ts'
 import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
-import { Alarm, type AlarmChange, type Command } from './command.ts'
+import type { Alarm, AlarmChange, Command } from './command.ts'
 import { Draft, type KvEvent, requireBatchSize } from './draft.ts'
 import { EngineBatch } from './engine-batch.ts'
 import { KvError, type KvErrorName } from './errors.ts'
@@ -45,6 +37,7 @@ import {
 } from './keys.ts'
 import { LEGACY_PLAN_LIMITS, LegacyTransaction } from './legacy-transaction.ts'
 import { MachineSnapshot } from './machine-snapshot.ts'
+import { decodeState, encodeState, newState, type State } from './machine-state.ts'
 import type { TxnRequest, TxnResponse } from './messages.ts'
 import { ReadTurns } from './read-turns.ts'
 import { operationsOf } from './restore.ts'
@@ -52,24 +45,6 @@ import { answerOperation, findAnswer } from './sessions.ts'
 import { type DeferredRead, Transaction } from './transaction.ts'
 import { PLAN_LIMITS, Planner, requireLease } from './transaction-plan.ts'
 import { chunksOf, type EngineReader, entriesOf, type View, viewAt } from './view.ts'
-
-/** The state that is not in the entries of keys. */
-const State = {
-  /** The log from which the state was made. */
-  incarnation: string(1),
-  /** First offset of the log that is not applied yet. */
-  appliedEnd: int64(2),
-  revision: int64(3),
-  compactedRevision: int64(4),
-  /** Size of the last checkpoint in the log. */
-  checkpointBytes: int64(5),
-  alarms: repeated(message(6, Alarm)),
-  /** Number of changes of the next command that are written already. */
-  partialChanges: int64(7),
-  /** Number of commands that have put changes of a snapshot into the store. */
-  restores: int64(8),
-}
-export type State = DecodedMessage<typeof State>
 
 const StoredLease = { ttl: int64(1) }
 
@@ -111,8 +86,6 @@ interface Effects {
   readonly operations?: readonly Operation[]
 }
 
-/** A new store has this revision, as in etcd. */
-export const FIRST_REVISION = 1
 const NO_EVENTS: readonly KvEvent[] = []
 const NO_READS: readonly DeferredRead[] = []
 /** Commands share a batch until it has this many operations, */
@@ -357,7 +330,7 @@ export class Machine {
     const written = Promise.withResolvers<void>()
     this.writing = written.promise
     try {
-      operations.push({ type: 'put', key: STATE_KEY, value: encodeMessage(State, state) })
+      operations.push({ type: 'put', key: STATE_KEY, value: encodeState(state) })
       await this.engine.write(operations)
       for (const events of changes) this.counter.note(events)
       if (state.restores !== this.#state.restores) this.counter.clear()
@@ -448,28 +421,6 @@ export class Machine {
   }
 }
 
-export function decodeState(stored: Buffer): State {
-  return decodeStored(State, stored)
-}
-
-/** Returns a state as `Machine.adopt` needs it. */
-export function encodeState(state: State): Buffer {
-  return encodeMessage(State, state)
-}
-
 function unchanged(revision: number): Applied {
   return { revision, reads: NO_READS, events: NO_EVENTS, firstChange: 0 }
-}
-
-function newState(incarnation: string): State {
-  return {
-    incarnation,
-    appliedEnd: 0,
-    revision: FIRST_REVISION,
-    compactedRevision: 0,
-    checkpointBytes: 0,
-    alarms: [],
-    partialChanges: 0,
-    restores: 0,
-  }
 }

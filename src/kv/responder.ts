@@ -21,8 +21,9 @@ import {
 import type { Entry } from '../storage/engine.ts'
 import { KvError } from './errors.ts'
 import type { Span } from './keys.ts'
-import type { Machine, Outcome, State } from './machine.ts'
+import type { Machine, Outcome } from './machine.ts'
 import type { MachineSnapshot } from './machine-snapshot.ts'
+import type { State } from './machine-state.ts'
 import {
   DeleteRangeResponse,
   PutResponse,

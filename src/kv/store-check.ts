@@ -18,7 +18,7 @@ import {
   placeOfEvent,
   STATE_KEY,
 } from './keys.ts'
-import { decodeState } from './machine.ts'
+import { decodeState } from './machine-state.ts'
 import { EventType } from './messages.ts'
 import { hashOf } from './state-hash.ts'
 import { chunksOf, decodeVersion, LatestView, viewAt } from './view.ts'
