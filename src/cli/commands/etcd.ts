@@ -10,6 +10,7 @@ import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
 import { settingsOf } from '../etcd/settings.ts'
 import { tellSystemd } from '../etcd/systemd.ts'
 import { tlsSettingsOf, unusedFilesOf } from '../etcd/tls-settings.ts'
+import { upgradeCluster } from '../etcd/upgrade.ts'
 import { UsageError } from '../failure.ts'
 import { StopSignals } from '../stop-signals.ts'
 import type { Terminal } from '../terminal.ts'
@@ -85,12 +86,20 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   const network = new MemoryNetwork(world).host('etcd')
   const served = await startServedBroker({ config, logger, ...world, network, peerNetwork: world.network })
   const places = { clients: served.store, metrics: served.http, data: config.logDirs }
+  let endUpgrade = () => {}
   void served.broker.readiness.whenReady.then(() => {
     // Scripts wait for these words of etcd.
     logger.info({ event: 'ready', ...places }, 'ready to serve client requests')
+    const { cluster } = served.broker.context
+    endUpgrade = upgradeCluster({
+      cluster,
+      clock: world.clock,
+      logger,
+      isWanted: texts['upgrade-cluster'] === 'true',
+    })
     return tellSystemd(env, logger)
   })
-  await untilStopped(served, signals, logger)
+  await untilStopped(served, signals, logger).finally(() => endUpgrade())
 }
 
 /** Returns where the log goes. Like etcd, this command logs to standard error unless it is told otherwise. */

@@ -21,7 +21,7 @@ export const FOLLOWED = {
   'auto-compaction-mode': ['periodic', 'periodic or revision'],
   'auto-compaction-retention': ['0', 'how much of the past is kept, such as 1h or 1000; 0 for everything'],
   'max-txn-ops': ['', 'the maximum number of operations in a transaction'],
-  'max-request-bytes': ['', 'the maximum size of a request'],
+  'max-request-bytes': ['', 'the maximum size of a request, up to 8388608'],
   'watch-progress-notify-interval': ['', 'how often a quiet watch reports its progress, such as 10m'],
   'listen-metrics-urls': ['', 'where health and metrics are served'],
   'host-whitelist': ['', 'more names under which HTTP is served without a login; * for all'],
@@ -37,6 +37,10 @@ export const FOLLOWED = {
   'tls-max-version': ['TLS1.3', 'TLS1.2 or TLS1.3'],
   'auth-token': ['simple', 'simple or jwt; of the options of jwt, only ttl has an effect'],
   'auth-token-ttl': ['', 'seconds until a client that has been idle must log in again'],
+  'upgrade-cluster': [
+    'false',
+    'use what a new version brings, once all members have it; there is no way back',
+  ],
   'log-level': ['info', 'debug, info, warn, error, panic or fatal'],
   'log-outputs': ['default', 'stderr (the default), stdout or both'],
   'log-format': ['json', 'json or console'],
@@ -44,7 +48,7 @@ export const FOLLOWED = {
 
 export type FollowedFlag = keyof typeof FOLLOWED
 
-const FOLLOWED_SWITCHES: ReadonlySet<string> = new Set<FollowedFlag>(['client-cert-auth'])
+const FOLLOWED_SWITCHES: ReadonlySet<string> = new Set<FollowedFlag>(['client-cert-auth', 'upgrade-cluster'])
 
 /** The flags that have a value and no effect. They tune parts of etcd that Loggerhead does not have. */
 const IGNORED = [
