@@ -187,12 +187,11 @@ export class EtcdClient {
     }
   }
 
-  converse<Request extends ProtobufFields, Response extends ProtobufFields>({
-    path,
-    request: requestFields,
-    response: responseFields,
-  }: Procedure<Request, Response>): Conversation<Request, Response> {
-    const { responses, send, end, cancel } = this.#rpc.converse(path, this.#token)
+  converse<Request extends ProtobufFields, Response extends ProtobufFields>(
+    { path, request: requestFields, response: responseFields }: Procedure<Request, Response>,
+    headers = {},
+  ): Conversation<Request, Response> {
+    const { responses, send, end, cancel } = this.#rpc.converse(path, { ...this.#token, ...headers })
     return {
       responses: decodeAll(responseFields, responses),
       send: request => send(encodeMessage(requestFields, request)),

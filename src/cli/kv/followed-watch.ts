@@ -3,8 +3,12 @@
  * endpoint after the last change that it has shown, so no change is missed or shown twice.
  */
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
-import type { WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
-import type { DecodedMessage, EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { type WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
+import {
+  completeMessage,
+  type DecodedMessage,
+  type EncodableMessage,
+} from '../../protocol/protobuf/protobuf-message.ts'
 import { type Conversation, type EtcdClient, procedures } from './etcd-client.ts'
 import type { KvSession } from './kv-session.ts'
 
@@ -12,14 +16,18 @@ export type WatchCreate = NonNullable<EncodableMessage<typeof WatchRequest>['cre
 export type WatchAnswer = DecodedMessage<typeof WatchResponse>
 
 const UNAVAILABLE = 14
+const NO_LEADER = 'etcdserver: no leader'
 
 export class FollowedWatch {
   readonly #session: KvSession
   readonly #create: WatchCreate
+  readonly #headers: Readonly<Record<string, string>>
   #startRevision: number
   #conversation: Conversation<typeof WatchRequest, typeof WatchResponse> | undefined
 
-  constructor(session: KvSession, create: WatchCreate) {
+  /** With `needsLeader`, the watch is cancelled if its member has no leader, and so would miss changes. */
+  constructor(session: KvSession, create: WatchCreate, needsLeader = false) {
+    this.#headers = needsLeader ? { hasleader: 'true' } : {}
     this.#session = session
     this.#create = create
     this.#startRevision = create.startRevision ?? 0
@@ -31,7 +39,7 @@ export class FollowedWatch {
     while (!this.#session.isClosed) {
       try {
         client ??= await this.#session.connect()
-        this.#conversation = client.converse(procedures.watch)
+        this.#conversation = client.converse(procedures.watch, this.#headers)
         this.#conversation.send({ create: { ...this.#create, startRevision: this.#startRevision } })
         for await (const answer of this.#conversation.responses) {
           this.#advance(answer)
@@ -39,6 +47,8 @@ export class FollowedWatch {
           if (answer.canceled) return
         }
       } catch (error) {
+        if (error instanceof RpcError && error.message === NO_LEADER)
+          return yield completeMessage(WatchResponse, { canceled: true, cancelReason: NO_LEADER })
         const isLost = error instanceof RpcError && error.code === UNAVAILABLE
         if (!isLost && !(error instanceof RpcUnreachableError)) throw error
       } finally {

@@ -87,7 +87,7 @@ function wishOf(
 
 /** Prints changes until the server cancels the watch. */
 async function follow(session: KvSession, { create, program }: Wish, watches: FollowedWatch[] = []) {
-  const watch = new FollowedWatch(session, create)
+  const watch = new FollowedWatch(session, create, true)
   watches.push(watch)
   for await (const answer of watch.answers()) await show(session, answer, program)
 }
