@@ -4,6 +4,9 @@
  *     /health/live    200 while the process works; 503 if only a restart can help
  *     /health/ready   200 if the broker serves clients normally; otherwise 503 with the reasons
  *     /metrics        all metrics in the text format of Prometheus; `web-login` has who may read them
+ *
+ * `/health`, `/livez` and `/readyz` are those of the key-value store, because etcd has them beside its
+ * metrics.
  */
 import type { HttpAnswer, HttpRequest } from '../base/http.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
@@ -24,15 +27,20 @@ export interface Sources {
   metrics(): Promise<string> | undefined
   /** Returns the answer to a client that may not read the metrics. */
   refuse(request: HttpRequest): Promise<HttpAnswer | undefined>
+  /** Returns the answer of the key-value store to a probe, or undefined unless the broker runs. */
+  answerAsEtcd(request: HttpRequest): Promise<HttpAnswer | undefined>
 }
 
 const PATHS = ['/health/live', '/health/ready', '/metrics'] as const
+const ETCD_PROBE = /^\/(?:health|(?:livez|readyz)(?:\/\w+)?)$/
 const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Answers one HTTP request. */
 export async function route(request: HttpRequest, sources: Sources): Promise<HttpAnswer> {
   const { method, url } = request
   const path = url.split('?', 1)[0]!
+  if (ETCD_PROBE.test(path))
+    return (await sources.answerAsEtcd(request)) ?? json(503, { status: sources.health().status })
   if (!(PATHS as readonly string[]).includes(path)) return json(404, { error: 'not found', paths: PATHS })
   if (method !== 'GET' && method !== 'HEAD') {
     return json(405, { error: `${path} supports only GET and HEAD` }, { allow: 'GET, HEAD' })

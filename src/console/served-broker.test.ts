@@ -57,6 +57,13 @@ test('serves liveness, readiness and metrics over HTTP', async () => {
   expect(readPrometheusText(await metrics.text()).get('loggerhead_connections')?.samples).toHaveLength(1)
 })
 
+test('serves the probes of etcd beside the metrics, where kubeadm asks for them', async () => {
+  const { broker } = await startLiveBroker({ httpPort: 0 })
+  const ask = async (path: string) => (await fetch(`${broker.httpAddress}${path}`)).text()
+  expect(await ask('/health?exclude=NOSPACE&serializable=true')).toBe('{"health":"true","reason":""}')
+  expect([await ask('/livez'), await ask('/readyz')]).toEqual(['ok\n', 'ok\n'])
+})
+
 test('refuses other paths and methods', async () => {
   const { broker } = await startLiveBroker({ httpPort: 0 })
   const missing = await fetch(`${broker.httpAddress}/`)

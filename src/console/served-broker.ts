@@ -98,6 +98,12 @@ class Phase implements Sources {
     return this.#broker && refuseStranger(request, this.#broker.context)
   }
 
+  async answerAsEtcd(request: HttpRequest): Promise<HttpAnswer | undefined> {
+    if (this.isStopping || this.#hasFailed) return undefined
+    const whole = { ...request, body: Buffer.alloc(0), signal: new AbortController().signal }
+    return this.#broker?.context.store.answer(whole) as Promise<HttpAnswer> | undefined
+  }
+
   #status(isReady: boolean): string {
     if (this.#hasFailed) return 'failed'
     if (this.isStopping) return 'stopping'

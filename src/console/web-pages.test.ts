@@ -75,3 +75,12 @@ test.each(['/health', '/health/ready', '/livez?verbose', '/readyz/non_learner', 
     expect(await statusOf({ host: 'a.example' }, { url: `/kv/v1/keys${url}` })).toBe(403)
   },
 )
+
+test.each(['kv.example.com:2379', 'http://kv.example.com'])(
+  'the name %s could never match, and is refused',
+  name => {
+    expect(() => loadConfig({ overrides: { 'loggerhead.http.names': name } })).toThrow(
+      'without scheme and port',
+    )
+  },
+)

@@ -39,7 +39,9 @@ export function refusePages<R extends Request, A extends WebAnswer>(
     if (!isLink && isOfOtherSite(header, host)) return refusal('requests of other web sites are refused')
     const name = normalized(host.replace(/:\d*$/, ''))
     if (!isMonitoring && !isAllowed(name, patterns) && !(await needsLogin()))
-      return refusal(`${name} is no name of this broker: use its IP address, or add the name to ${SETTING}`)
+      return refusal(
+        `${name} is no name of this broker: use its IP address, or add the name to ${SETTING} (--host-whitelist)`,
+      )
     const answered = await answer(request)
     return { ...answered, headers: { ...answered.headers, ...HEADERS } }
   }

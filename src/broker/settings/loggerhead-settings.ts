@@ -88,6 +88,10 @@ export const loggerheadSettings = {
     doc: 'Whether /metrics needs no login although authorizer.class.name is set, for scrapers without one.',
   }),
   'loggerhead.http.names': list('', {
+    pattern: {
+      test: /^(?:\*|(?:\*\.)?[\w.-]+|[\da-f:.[\]]+)$/i,
+      allowed: 'a list of host names, without scheme and port',
+    },
     doc: 'More names under which HTTP is served without a login, such as kv.example.com or *.example.com; * for all.',
   }),
   'loggerhead.http.port': int(9644, {
