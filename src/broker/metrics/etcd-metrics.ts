@@ -93,7 +93,7 @@ function registerState(metrics: Metrics, read: Read): void {
   )
   metrics.gauge(
     'etcd_mvcc_db_total_size_in_use_in_bytes',
-    'Size of its keys and values in all revisions, which the quota limits.',
+    'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
     read(({ figures }) => figures.bytes),
   )
   metrics.counter(

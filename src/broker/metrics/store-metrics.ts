@@ -24,7 +24,11 @@ export function registerStoreMetrics(metrics: Metrics, figures: () => StoreFigur
   )
   gauge('applied_offset', 'End of the part of this log that is applied.', one => one.appliedOffset)
   gauge('disk_bytes', 'Size of the files of the key-value store on this broker.', one => one.diskBytes)
-  gauge('bytes', 'Size of its keys and values in all revisions, which the quota limits.', one => one.bytes)
+  gauge(
+    'bytes',
+    'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
+    one => one.bytes,
+  )
   gauge('quota_bytes', 'The setting loggerhead.kv.quota.bytes.', one => one.quotaBytes)
   gauge(
     'out_of_space',
