@@ -1,4 +1,5 @@
 /** etcd's service `Lease`: keys that end unless their client renews them. */
+import { Lanes } from '../../base/lanes.ts'
 import type { Random } from '../../base/random.ts'
 import {
   bool,
@@ -37,10 +38,22 @@ export const LeaseLeasesResponse = { header, leases: repeated(message(2, LeaseRe
 /** A shorter time would end before a new leader could renew the lease. */
 const TTL_MIN = 2
 const TTL_MAX = 9_000_000_000
+/** Number of renewals that are under way: those of one stream, and those of all. */
+const BATCH_MAX = 256
+const RENEWALS_MAX = 16 * BATCH_MAX
 
 export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
   const { store } = node
   const { region } = store
+  const renewing = new Lanes(RENEWALS_MAX)
+  /** Renewals that are asked together share the leader's round trip to the others. */
+  const renew = async (batch: readonly { readonly id: bigint }[]) => {
+    await renewing.enter(batch.length)
+    const times = batch.map(({ id }) => region.askForLease(id, true))
+    await Promise.allSettled(times)
+    renewing.leave(batch.length)
+    return Promise.all(times)
+  }
   return {
     LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, async request => {
       const granted = await grantLease(node.store, random, request)
@@ -51,9 +64,12 @@ export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
       return { header: headerOf(node, revision) }
     }),
     LeaseKeepAlive: streaming(LeaseRequest, LeaseKeepAliveResponse, async ({ requests, send }) => {
-      for await (const { id } of requests) {
-        const { left, granted } = await region.askForLease(id, true)
-        await send({ header: headerOf(node), id, ttl: left < 0 ? 0 : granted })
+      for await (const batch of batchesOf(requests, () => region.pause())) {
+        const times = await renew(batch)
+        for (const [index, { id }] of batch.entries()) {
+          const { left, granted } = times[index]!
+          await send({ header: headerOf(node), id, ttl: left < 0 ? 0 : granted })
+        }
       }
     }),
     LeaseTimeToLive: unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, async ({ id, keys }) => {
@@ -79,6 +95,22 @@ export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
       }
       return new StreamedMessage(parts, () => snapshot.release())
     }),
+  }
+}
+
+/** Yields the requests that have arrived together. `pause` resolves in the next turn of the event loop. */
+async function* batchesOf<T>(requests: AsyncIterable<T>, pause: () => Promise<void>): AsyncIterable<T[]> {
+  const iterator = requests[Symbol.asyncIterator]()
+  for (let next = iterator.next(); !(await next).done; ) {
+    const batch: T[] = []
+    const turn = pause()
+    for (let arrived: IteratorResult<T> | undefined = await next; arrived && !arrived.done; ) {
+      batch.push(arrived.value)
+      next = iterator.next()
+      next.catch(() => {}) // it is awaited after this batch
+      arrived = (batch.length < BATCH_MAX && (await Promise.race([next, turn]).catch(() => {}))) || undefined
+    }
+    yield batch
   }
 }
 
