@@ -22,14 +22,16 @@ export const CLIENT_HOST = 'client host'
 /** Returns what a client has sent along with a call, which gRPC calls metadata. Names are in lower case. */
 export type RpcHeaders = (name: string) => string | undefined
 
-/** The room that a server keeps for a streamed response while it is measured or sent. */
-export const PART_BYTES_MAX = 2 << 20
+/**
+ * The room that a server keeps for a streamed response while it is measured or sent, besides unsent bytes.
+ */
+export const STREAMING_BYTES = 1 << 20
 
 /** A response that is made part by part, while the client reads it. */
 export interface StreamedBytes {
-  /** Resolves with the length of the response. Called once, before `parts`. It may keep a megabyte. */
-  measure(): Promise<number>
-  /** Yields the bytes. A part has up to about `PART_BYTES_MAX`, and may be empty. */
+  /** Resolves with the length. Called once, before `parts`. A response up to `keptBytesMax` may be kept. */
+  measure(keptBytesMax: number): Promise<number>
+  /** Yields the bytes. A part may be empty. Only a single large value makes it larger than a megabyte. */
   parts(): AsyncIterable<Buffer>
   /** Frees what the response holds. The server calls it in any case, and at once if the client has gone. */
   release(): void
@@ -41,7 +43,7 @@ export type RpcMessage = Buffer | StreamedBytes
 export async function bytesOf(message: RpcMessage): Promise<Buffer> {
   if (Buffer.isBuffer(message)) return message
   try {
-    const length = await message.measure()
+    const length = await message.measure(Infinity)
     const parts: Buffer[] = []
     for await (const part of message.parts()) parts.push(part)
     return Buffer.concat(parts, length)

@@ -100,8 +100,8 @@ export function viewAt(wanted: number, engine: EngineReader, revisions: Revision
 const CHUNK = 256
 /** Number of entries that are read at first, because many ranges have only a few. */
 const FIRST_CHUNK = 16
-/** Size of the values from which on a chunk has no more. */
-const CHUNK_BYTES = 1 << 20
+/** Size that a chunk should have at most. A response that waits for its client keeps one. */
+const CHUNK_BYTES = 256 << 10
 /** Reading this many bytes takes about as long as reading an entry. */
 const ENTRY_BYTES = 2 << 10
 /** A lookup takes about as long as a scan of this many entries. */
@@ -303,11 +303,12 @@ export async function* chunksOf(
 ): AsyncIterable<readonly Entry[]> {
   const scan = engine.scan(range, options)
   try {
-    for (let count = Math.min(expected, CHUNK); ; count = Math.min(2 * count, CHUNK)) {
+    for (let count = Math.min(expected, CHUNK); ; ) {
       const entries = await scan.take(count)
       if (entries.length === 0) return
       let bytes = 0
       for (const { key, value } of entries) bytes += key.length + value.length
+      count = Math.min(2 * count, CHUNK, Math.ceil((entries.length * CHUNK_BYTES) / bytes))
       yield entries
       await engine.pause?.(entries.length + Math.floor(bytes / ENTRY_BYTES))
     }

@@ -13,12 +13,12 @@ import { Queue } from '../queue.ts'
 import {
   CERTIFICATE_SUBJECT,
   CLIENT_HOST,
-  PART_BYTES_MAX,
   type RpcCaller,
   type RpcFailure,
   type RpcMessage,
   type RpcMethod,
   type RpcMethods,
+  STREAMING_BYTES,
   type StreamedBytes,
 } from '../rpc.ts'
 import {
@@ -44,6 +44,9 @@ const MESSAGE_OVERHEAD = 150
 const MESSAGE_LENGTH_MAX = 1_500
 /** Size from which a response is not copied only to get a prefix. Other calls may send the same bytes. */
 const UNCOPIED_BYTES_MIN = 4 << 10
+
+/** Size up to which a streamed response never waits for the readers of longer ones. */
+const SHORT_BYTES = 256 << 10
 
 export interface CallOptions {
   readonly stream: Http2Stream
@@ -252,18 +255,22 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   async #sendStreamed(message: StreamedBytes): Promise<void> {
     const { stream } = this.#options
     let length = 0
+    let keptBytes = 0
     await stream.withRoom('parts', async () => {
-      length = await message.measure()
+      keptBytes = stream.hasRoomForLong ? STREAMING_BYTES : SHORT_BYTES
+      length = await message.measure(keptBytes)
+      if (length > keptBytes) return
       // In the same room, because `measure` may have kept the bytes.
-      if (length <= PART_BYTES_MAX) await this.#sendParts(message, length)
+      if (length > SHORT_BYTES) stream.countAsLong()
+      await this.#sendParts(message, length, false)
     })
-    if (length <= PART_BYTES_MAX) return
+    if (length <= keptBytes) return
     requireSendable(length)
-    await stream.withRoom('long', () => this.#sendParts(message, length))
+    await stream.withRoom('long', () => this.#sendParts(message, length, true))
   }
 
   /** Sends a message. Its last bytes leave only when it is certain that no others follow. */
-  async #sendParts(message: StreamedBytes, length: number): Promise<void> {
+  async #sendParts(message: StreamedBytes, length: number, isPaced: boolean): Promise<void> {
     const { stream } = this.#options
     const gathered = [prefixOf(length)]
     let left = length
@@ -277,7 +284,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       gathered.push(part)
       left -= part.length
       if (left < 0) break
-      if (length > PART_BYTES_MAX && left > 0) {
+      if (isPaced && left > 0) {
         send()
         await stream.whenReady()
       }

@@ -122,19 +122,19 @@ describe('a streamed response', () => {
     expect([responses.released, used()]).toEqual([200, 0])
   })
 
-  test('waits while too many long ones are under way, unless it is short', async () => {
+  test.each([5, 15, 30])('that is short does not wait for slow readers of %i00 kB', async parts => {
     const responses = new Responses()
-    const { clock, connect, readAll } = serve({
-      unary: async ({ length }) => responses.of(length > 0 ? 5 : 30),
+    const { clock, connect, readAll, used } = serve({
+      unary: async ({ length }) => responses.of(length > 0 ? 2 : parts),
     })
-    const clients = Array.from({ length: 20 }, () => connect())
+    const clients = Array.from({ length: 60 }, () => connect())
     for (const client of clients) client.send(...calls(1))
-    await clock.advance(1_000)
-    await clock.advance(1_000)
-    expect(responses).toMatchObject({ measured: 20, pulled: 8 })
+    for (let i = 0; i < 5; i++) await clock.advance(1_000)
+    expect(responses.measured).toBe(60)
+    expect(used()).toBeLessThan(MEMORY_BYTES / 2)
     const polite = connect()
     polite.send(...callFrames(1, '/test/It', Buffer.from('short')))
-    expect(contentOf(await readAll([polite], 1)).length).toBe(500_005)
+    expect(contentOf(await readAll([polite], 1)).length).toBe(200_005)
   })
 
   test('does not keep a small call of the same connection waiting', async () => {

@@ -14,9 +14,12 @@ export interface Memory<T> {
   readonly uploads: T
   /** Responses that were made as a whole, and are not sent yet. */
   readonly answers: T
-  /** Streamed responses that are being measured or fit into one part, and the buffers of connections. */
+  /** Streamed responses that are being measured or are short, and the buffers of connections. */
   readonly parts: T
-  /** Responses with several parts. Each keeps its room to its end, because it keeps what it has last read. */
+  /**
+   * Longer responses. One with several parts keeps its room to its end, because it keeps what it has last
+   * read.
+   */
   readonly long: T
 }
 

@@ -6,7 +6,7 @@
  * request that has got room can be finished, whatever the others do.
  */
 import type { MemoryAccount } from '../memory-pool.ts'
-import { PART_BYTES_MAX } from '../rpc.ts'
+import { STREAMING_BYTES } from '../rpc.ts'
 import { StallWatch } from '../stall-watch.ts'
 import type { Headers } from './header-decoder.ts'
 import type { HeaderList } from './header-encoder.ts'
@@ -255,15 +255,26 @@ export class Http2Stream {
     this.#endReservation()
     this.#isStreaming = true
     await this.whenReady()
-    if (!(await account.take(PART_BYTES_MAX, this.signal))) return
+    if (!(await account.take(STREAMING_BYTES, this.signal))) return
     this.#room = account
     try {
       if (!this.#isOver) await work()
     } finally {
-      account.add(-PART_BYTES_MAX)
+      account.add(-STREAMING_BYTES)
       this.#room = undefined
       this.#isStreaming = false
     }
+  }
+
+  /** Whether a long response would not have to wait. */
+  get hasRoomForLong(): boolean {
+    const { long } = this.#connection.memory
+    return long.pool.waiting.size === 0 && long.roomBytes > 0
+  }
+
+  /** Counts what the present `work` sends as a long response, so that it is not in the way of short ones. */
+  countAsLong(): void {
+    this.#room = this.#connection.memory.long
   }
 
   /** Resolves when the client is ready for more, or no longer waits. */

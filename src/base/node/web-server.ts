@@ -10,7 +10,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock } from '../clock.ts'
 import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
-import { CLIENT_HOST, PART_BYTES_MAX } from '../rpc.ts'
+import { CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
 import { type AnswerWeb, lengthHeaderOf, refusalOf, type WebAnswer, type WritePart } from '../web.ts'
 import { NodeClock } from './node-clock.ts'
@@ -223,7 +223,7 @@ function writerOf(
     })
   return async part => {
     if (typeof part === 'string') return writeChunk(part)
-    if (!(await account.take(PART_BYTES_MAX, gone))) return
+    if (!(await account.take(2 * STREAMING_BYTES, gone))) return
     try {
       for await (const text of part) {
         const bytes = Buffer.from(text)
@@ -232,7 +232,7 @@ function writerOf(
         if (response.destroyed) return
       }
     } finally {
-      account.add(-PART_BYTES_MAX)
+      account.add(-2 * STREAMING_BYTES)
     }
   }
 }

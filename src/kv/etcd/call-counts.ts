@@ -77,8 +77,8 @@ export class CallCounts {
       this.sentBytes += response.length
       return response
     }
-    const measure = async () => {
-      const bytes = await response.measure()
+    const measure = async (keptBytesMax: number) => {
+      const bytes = await response.measure(keptBytesMax)
       this.sentBytes += bytes
       return bytes
     }

@@ -72,14 +72,18 @@ test.each([
   { parts: 5, readings: 2 },
 ])('a message of $parts parts is read $readings times, and released once', async ({ parts, readings }) => {
   const { page, counts } = pageOf(Array.from({ length: parts }, () => Buffer.alloc(PART_BYTES)))
-  expect(decodeMessage(Page, await bytesOf(encodeStreamed(Page, page))).lines).toHaveLength(parts)
+  const encoding = encodeStreamed(Page, page)
+  expect(
+    decodeMessage(Page, await bytesOf({ ...encoding, measure: () => encoding.measure(4 * PART_BYTES) }))
+      .lines,
+  ).toHaveLength(parts)
   page.release()
   expect(counts).toEqual({ readings, releases: 1 })
 })
 
 test('measuring ends when the message is released', async () => {
   const encoding = encodeStreamed(Page, pageOf([Buffer.from('a')]).page)
-  const measuring = encoding.measure()
+  const measuring = encoding.measure(0)
   encoding.release()
   await expect(measuring).rejects.toThrow('nobody waits')
 })

@@ -37,8 +37,6 @@ interface AnyStreamed {
 
 /** A part should have about this size. Only a single large element makes it larger. */
 export const PART_BYTES = 256 << 10
-/** A message up to this size stays in memory after it is measured, so it is read only once. */
-const KEPT_BYTES_MAX = 4 * PART_BYTES
 
 export class StreamedMessage<F extends ProtobufFields = ProtobufFields> {
   /** Reads the message from its beginning. A nested message must be the same object in each reading. */
@@ -84,7 +82,9 @@ export function encodeStreamed<F extends ProtobufFields>(
   message: StreamedMessage<F>,
 ): StreamedBytes {
   const lengths = new Map<AnyStreamed, number>()
+  /** A message that stays in memory after it is measured is read only once. */
   let kept: Buffer[] | undefined = []
+  let keptBytesMax = 0
   let isReleased = false
 
   async function measure(fields: ProtobufFields, one: AnyStreamed): Promise<number> {
@@ -100,7 +100,7 @@ export function encodeStreamed<F extends ProtobufFields>(
       }
       const encoded = encodePart(fields, part)
       length += encoded.length
-      if (length > KEPT_BYTES_MAX) kept = undefined
+      if (length > keptBytesMax) kept = undefined
       kept?.push(encoded)
     }
     lengths.set(one, length)
@@ -119,7 +119,10 @@ export function encodeStreamed<F extends ProtobufFields>(
   }
 
   return {
-    measure: () => measure(fields, message),
+    measure: bytesMax => {
+      keptBytesMax = bytesMax
+      return measure(fields, message)
+    },
     async *parts() {
       if (kept) yield* kept.splice(0)
       else yield* encode(fields, message)
