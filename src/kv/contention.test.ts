@@ -4,15 +4,21 @@ import { openMemoryRegion, storeOf } from '../../test/support/memory-region.ts'
 import { completeMessage } from '../protocol/protobuf/protobuf-message.ts'
 import { Contention, type TurnWanted } from './contention.ts'
 import type { Outcome } from './machine.ts'
-import { Compare, CompareTarget, PutRequest, RangeRequest, RequestOp, TxnRequest } from './messages.ts'
+import {
+  Compare,
+  CompareTarget,
+  KeyValue,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from './messages.ts'
 
 const key = Buffer.from('counter')
 const read = completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })
 const failed = Promise.resolve({
   revision: 1,
-  events: [],
   reads: [],
-  firstChange: 0,
   txn: { succeeded: false },
 })
 
@@ -40,7 +46,7 @@ async function openStore() {
     }
   }
   const compete = (clients: number) => Promise.all(Array.from({ length: clients }, increment))
-  return { store, region, clock, late: putIfLast(1, 0), compete }
+  return { store, region, clock, putIfLast, late: putIfLast(1, 0), compete }
 }
 
 test('clients that compete for a key need two attempts each, as soon as that is noticed', async () => {
@@ -125,4 +131,30 @@ test.each([
       await contention.run(txn, undefined, { propose: fail, fail, catchUp: async () => {} })
   }
   expect(asked.size).toBe(contended)
+})
+
+test('a follower releases the snapshot of a failure that its client never sees', async () => {
+  const { store, clock, putIfLast } = await openStore()
+  const contention = new Contention({ clock, isLeading: () => false, askForTurn: async () => true })
+  const change = (modRevision: number) => {
+    const kv = completeMessage(KeyValue, { key, modRevision })
+    contention.notice([{ type: 0, kv, prevKv: undefined }])
+  }
+  const run = (modRevision: number, propose: () => Promise<Outcome>) =>
+    contention.run(putIfLast(modRevision, 0), undefined, {
+      propose,
+      fail: () => failed,
+      catchUp: async () => {},
+    })
+  for (let failures = 0; failures < 5; failures++) await run(1, () => failed)
+  change(2)
+  await run(1, () => failed) // the client has the turn now
+  const { machine } = store.region
+  let proposals = 0
+  await run(2, async () => {
+    proposals++
+    change(3) // another client has been faster
+    return { ...(await failed), snapshot: machine.snapshot() }
+  })
+  expect([proposals, machine.engine.stats().openSnapshots]).toEqual([1, 0])
 })

@@ -83,8 +83,10 @@ export class Contention {
     const hasTurn = entering === 'pass'
     let outcome = await (hasTurn ? ways.propose() : this.#takeTurn(key, condition, entering, caller, ways))
     // A client that has come too late for its turn waits for another one. The failure has changed nothing.
-    if (hasTurn && outcome.txn?.succeeded === false && key.isLate(condition) && !this.#options.isLeading())
+    if (hasTurn && outcome.txn?.succeeded === false && key.isLate(condition) && !this.#options.isLeading()) {
+      outcome.snapshot?.release()
       outcome = await this.#takeTurn(key, condition, 'ask', caller, ways)
+    }
     if (outcome.txn?.succeeded) await key.whenAnswerable(caller)
     return outcome
   }
