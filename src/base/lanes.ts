@@ -54,10 +54,14 @@ export class Lanes {
 
   /** Takes lanes. Returns a promise if they are not free yet. The caller must call `leave` afterwards. */
   enter(lanes = 1): Promise<void> | undefined {
-    if (this.#waiting.length > 0 || !this.#hasRoomFor(lanes))
-      return new Promise(resolve => this.#waiting.push({ lanes, resolve }))
+    return this.tryEnter(lanes) ? undefined : new Promise(resolve => this.#waiting.push({ lanes, resolve }))
+  }
+
+  /** Takes lanes if they are free now, and returns whether they were. */
+  tryEnter(lanes = 1): boolean {
+    if (this.#waiting.length > 0 || !this.#hasRoomFor(lanes)) return false
     this.#taken += lanes
-    return undefined
+    return true
   }
 
   leave(lanes = 1): void {

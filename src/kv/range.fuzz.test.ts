@@ -101,9 +101,9 @@ test('a sort that does not fit into its memory takes several passes, and loses n
   const memory = await MemoryStore.open()
   const puts = Array.from({ length: 60 }, (_, i) => ({
     key: keyOf(i),
-    value: Buffer.alloc(random.below(400), i % 3),
+    value: Buffer.alloc(random.below(150_000), i % 3),
   }))
-  await memory.transact({ success: puts.map(put => ({ put })) })
+  for (const put of puts) await memory.store.put(put)
   const sorting = {
     sortTarget: SortTarget.VALUE,
     sortOrder: SortOrder.DESCEND,
@@ -116,7 +116,6 @@ test('a sort that does not fit into its memory takes several passes, and loses n
       { view, pause: () => undefined },
       { from: keyOf(0) },
       sorting,
-      1_500,
     ))
       keys.push(...versions.map(({ key }) => key))
   })

@@ -3,6 +3,9 @@
  *
  * A pass scans the span, and keeps the keys of the first versions in a heap. If not all wanted ones fit, the
  * next pass selects those that follow. Versions of the same rank come in the ascending order of their keys.
+ *
+ * A few sorts at a time get much memory. The others make more passes. They do not wait, because a sort keeps
+ * its memory for as long as its client reads.
  */
 import { Heap } from '../base/heap.ts'
 import type { Lanes } from '../base/lanes.ts'
@@ -14,7 +17,7 @@ export interface SortSource {
   readonly view: View
   /** Called after some work. Returns a promise if others must be served first. */
   pause(entries: number): Promise<void> | undefined
-  /** Limits the number of large sorts at the same time. */
+  /** Limits the number of sorts with much memory. Without it, no sort gets that. */
   readonly sorting?: Lanes | undefined
 }
 
@@ -26,10 +29,10 @@ export interface Sorting {
   readonly isWanted: (version: Version) => boolean
 }
 
-/** Memory for one pass. That is enough for more than 100,000 usual keys. */
-const SORT_BYTES = 16 << 20
-/** Memory that a sort may take without waiting for others. */
-const SMALL_BYTES = 256 << 10
+/** Memory for one pass. That is enough for about 4,000 usual keys, */
+const SMALL_BYTES = 512 << 10
+/** or for more than 100,000. */
+const LARGE_BYTES = 16 << 20
 const ITEM_OVERHEAD = 100
 /** Number of items that are taken from the heap before others are served. */
 const TAKEN_TOGETHER = 256
@@ -51,9 +54,8 @@ export async function* sortedVersions(
   source: SortSource,
   span: Span,
   sorting: Sorting,
-  bytesMax = SORT_BYTES,
 ): AsyncIterable<readonly Version[]> {
-  const sort = new Sort(source, span, sorting, bytesMax)
+  const sort = new Sort(source, span, sorting)
   try {
     do {
       const items = await sort.selectNext()
@@ -72,7 +74,6 @@ class Sort {
   readonly #source: SortSource
   readonly #span: Span
   readonly #sorting: Sorting
-  readonly #bytesMax: number
   /** The last item of the pass before. */
   #after: Item | undefined
   /** Number of items that are still wanted. */
@@ -81,11 +82,10 @@ class Sort {
   /** Whether this sort has its lane. */
   isLarge = false
 
-  constructor(source: SortSource, span: Span, sorting: Sorting, bytesMax: number) {
+  constructor(source: SortSource, span: Span, sorting: Sorting) {
     this.#source = source
     this.#span = span
     this.#sorting = sorting
-    this.#bytesMax = bytesMax
     this.#left = sorting.limit
   }
 
@@ -104,14 +104,11 @@ class Sort {
         if (dropped && this.#compare(item, dropped) > 0) continue
         heap.push(item)
         bytes += sizeOf(item)
-        while (heap.size > this.#left || (bytes > this.#bytesMax && heap.size > 1)) {
+        while (heap.size > this.#left || (heap.size > 1 && !this.#hasRoomFor(bytes))) {
           dropped = heap.pop()!
           bytes -= sizeOf(dropped)
         }
       }
-      if (bytes < SMALL_BYTES || this.isLarge) continue
-      await this.#source.sorting?.enter()
-      this.isLarge = true
     }
     this.#after = heap.first
     this.#left -= heap.size
@@ -120,6 +117,12 @@ class Sort {
     for (let item = heap.pop(); item; item = heap.pop())
       if (items.push(item) % TAKEN_TOGETHER === 0) await this.#source.pause(TAKEN_TOGETHER)
     return items
+  }
+
+  #hasRoomFor(bytes: number): boolean {
+    if (bytes <= SMALL_BYTES) return true
+    this.isLarge ||= this.#source.sorting?.tryEnter() ?? false
+    return this.isLarge && bytes <= LARGE_BYTES
   }
 
   #compare(a: Item, b: Item): number {
