@@ -1,21 +1,21 @@
 /**
  * Lets the requests of clients in, as far as the limits allow it.
  *
- * Commands wait for each other if their sizes together exceed the memory for requests. Responses take no
- * memory here: a large one is streamed (see `Responder`).
+ * Commands wait for each other if they need more than the memory for requests, until their responses are
+ * made. A large response takes no memory here, because it is streamed (see `Responder`).
  *
- * A command waits in its encoded form. Decoded, a transaction takes five times the memory, and lives long
- * enough to reach the old generation of the garbage collector. So no caller awaits while it holds the
- * request.
+ * A command waits in its encoded form. Decoded, a transaction can take a hundred times the memory, and would
+ * live long enough to reach the old generation of the garbage collector. So no caller awaits while it holds
+ * the request.
  *
  * Commands of the store itself do not come through here. So leases end also when clients send too much.
  */
 import { Lanes } from '../base/lanes.ts'
 import type { RpcCaller } from '../base/rpc.ts'
 import { FeatureLevel } from '../cluster/feature-level.ts'
-import { encodeCommand, type NewCommand } from './command.ts'
+import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
 import type { Contention } from './contention.ts'
-import { copiesOf, costOf } from './cost.ts'
+import { costOf, countsOf } from './cost.ts'
 import { KvError, Status } from './errors.ts'
 import type { Limits } from './limits.ts'
 import type { Outcome } from './machine.ts'
@@ -35,6 +35,11 @@ export interface AdmissionOptions {
   readonly featureLevel: () => number
 }
 
+/** Memory for a comparison or an operation while it is decoded, and while its response is made. */
+const ITEM_BYTES = 2 << 10
+/** A transaction with up to this many of them stays decoded. */
+const KEPT_ITEMS_MAX = 4
+
 /** A command that the limits allow. */
 interface Submission {
   readonly encoded: Buffer
@@ -43,6 +48,10 @@ interface Submission {
   /** Bytes of the memory for requests that it takes. */
   readonly weight: number
   readonly hasSession: boolean
+  /** Whether it is a transaction with comparisons, which may have to wait for its turn. */
+  readonly competes: boolean
+  /** Such a transaction, if it is small. */
+  readonly txn: TxnRequest | undefined
 }
 
 export class Admission {
@@ -67,27 +76,23 @@ export class Admission {
     return this.#failed
   }
 
-  /** Carries out the command of a client, which may have to wait for its turn. */
+  /** Carries out a command of a client that is no transaction. */
   async propose(command: NewCommand): Promise<Outcome> {
-    return this.#submit(this.#prepare(command), undefined)
+    return this.#submit(this.#prepare(command), undefined, async outcome => outcome)
   }
 
-  /** Carries out a transaction, which may have to wait for its turn. */
-  async transact(txn: TxnRequest, session?: Session, caller?: RpcCaller): Promise<Outcome> {
-    const { region, contention, featureLevel } = this.#options
+  /** Carries out a transaction, which may have to wait for its turn, and lets `respond` make its response. */
+  async transact<T>(
+    txn: TxnRequest,
+    { session, caller }: { readonly session?: Session | undefined; readonly caller?: RpcCaller | undefined },
+    respond: (outcome: Outcome) => Promise<T>,
+  ): Promise<T> {
     // The name is a part of an engine key.
     if (session?.user && Buffer.byteLength(session.user) > KEY_BYTES_MAX)
       throw new KvError('REQUEST_TOO_LARGE')
     const newest = FeatureLevel.LARGE_KV_TRANSACTIONS
-    const submission = this.#prepare({ txn, session, level: featureLevel() >= newest ? newest : 0 })
-    if (txn.compare.length === 0) return this.#submit(submission, caller)
-    return this.#submit(submission, caller, propose => {
-      // The first answer to a repeated write is in the log.
-      const fail = async () =>
-        (session ? undefined : await region.machine.transactUnchanged(txn)) ?? propose()
-      const catchUp = () => region.whenCurrent()
-      return contention.run(txn, caller, { propose, catchUp, fail })
-    })
+    const level = this.#options.featureLevel() >= newest ? newest : 0
+    return this.#submit(this.#prepare({ txn, session, level }, txn), caller, respond)
   }
 
   /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */
@@ -106,36 +111,56 @@ export class Admission {
     }
   }
 
-  #prepare(command: NewCommand): Submission {
+  #prepare(command: NewCommand, txn?: TxnRequest): Submission {
     const { region, limits } = this.#options
     const encoded = encodeCommand(command)
     const { max } = limits
     if (encoded.length > max.requestBytes) limits.refuse('requestBytes', 'REQUEST_TOO_LARGE')
     if (command.grant && region.leases.count >= max.leases) limits.refuse('leases', 'TOO_MANY_REQUESTS')
-    const copies = copiesOf(command)
+    const { items, copies } = countsOf(txn ?? {})
     // The quota learns of copied values only afterwards. So not too many of them must be on their way.
     const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, PLAN_LIMITS.copiedBytes) : 0
-    const weight = encoded.length + copiedBytes
-    return { encoded, cost: costOf(command), weight, hasSession: command.session !== undefined }
+    return {
+      encoded,
+      cost: costOf(command),
+      weight: encoded.length + items * ITEM_BYTES + copiedBytes,
+      hasSession: command.session !== undefined,
+      competes: txn !== undefined && txn.compare.length > 0,
+      txn: txn?.compare.length && items <= KEPT_ITEMS_MAX ? txn : undefined,
+    }
   }
 
-  /** Writes the command of a client to the log; see `Region.propose`. `run` can decide when, and whether. */
-  #submit(
-    { encoded, cost, weight, hasSession }: Submission,
+  /** Writes the command of a client to the log; see `Region.propose`. */
+  #submit<T>(
+    submission: Submission,
     caller: RpcCaller | undefined,
-    run?: (propose: () => Promise<Outcome>) => Promise<Outcome>,
-  ): Promise<Outcome> {
-    const { region, space } = this.#options
-    const propose = () => region.proposeEncoded(encoded).catch(this.#noteFailure)
+    respond: (outcome: Outcome) => Promise<T>,
+  ) {
+    const { encoded, cost, weight, hasSession, competes } = submission
+    const { space } = this.#options
     return this.run(weight, async () => {
       // The client may have sent its next write meanwhile.
       if (caller?.hasGone) throw new KvError('TIMED_OUT')
       // The machine knows whether a session repeats a write that was carried out when there was room.
       if (cost > 0) await (hasSession ? space.require(cost).catch(() => {}) : space.require(cost))
-      const outcome = await (run ? run(propose) : propose())
+      const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded))
       if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
-      return outcome
+      return respond(outcome)
     })
+  }
+
+  #compete({ encoded, hasSession, txn: kept }: Submission, caller: RpcCaller | undefined): Promise<Outcome> {
+    const { region, contention } = this.#options
+    const txn = kept ?? decodeCommand(encoded).txn!
+    const propose = () => this.#propose(encoded)
+    // The first answer to a repeated write is in the log.
+    const fail = async () =>
+      (hasSession ? undefined : await region.machine.transactUnchanged(txn)) ?? propose()
+    return contention.run(txn, caller, { propose, catchUp: () => region.whenCurrent(), fail })
+  }
+
+  #propose(encoded: Buffer): Promise<Outcome> {
+    return this.#options.region.proposeEncoded(encoded).catch(this.#noteFailure)
   }
 
   readonly #noteFailure = (error: unknown): never => {

@@ -18,7 +18,13 @@ const DEPTH_MAX = 128
 /** Throws if a transaction is invalid, whatever the store contains. */
 export function checkTxn(txn: TxnRequest, limits: Limits): void {
   const { operations } = limits.max
-  checkOperations(txn, limits, operations, { left: operations * LISTS_MAX }, 0)
+  checkOperations(
+    txn,
+    limits,
+    operations,
+    { left: operations * LISTS_MAX, comparisonsLeft: operations * LISTS_MAX },
+    0,
+  )
   // A single operation cannot change a key twice, unless it is a transaction.
   for (const list of [txn.success, txn.failure]) if (list.length > 1 || list[0]?.txn) findChanges(list)
 }
@@ -31,12 +37,13 @@ function checkOperations(
   { compare, success, failure }: TxnRequest,
   limits: Limits,
   operationsMax: number,
-  total: { left: number },
+  total: { left: number; comparisonsLeft: number },
   depth: number,
 ): void {
   const longest = Math.max(compare.length, success.length, failure.length)
   total.left -= success.length + failure.length
-  if (longest > operationsMax || total.left < 0 || depth > DEPTH_MAX)
+  total.comparisonsLeft -= compare.length
+  if (longest > operationsMax || Math.min(total.left, total.comparisonsLeft) < 0 || depth > DEPTH_MAX)
     limits.refuse('operations', 'TOO_MANY_OPERATIONS')
   compare.forEach(checkKeys)
   for (const { range, put, deleteRange, txn } of [...success, ...failure]) {

@@ -19,13 +19,24 @@ export function costOf({ txn, grant }: NewCommand): number {
   return txn ? costOfTxn(txn) : 0
 }
 
-/** Returns the number of puts in a command that may copy a value. `costOf` does not know their sizes. */
-export function copiesOf({ txn }: NewCommand): number {
-  const { success = [], failure = [] } = txn ?? {}
-  let copies = 0
-  for (const list of [success, failure])
-    for (const { put, txn } of list) copies += put?.ignoreValue ? 1 : txn ? copiesOf({ txn: nested(txn) }) : 0
-  return copies
+/** The parts of a transaction and of all nested ones. */
+export interface TxnCounts {
+  /** Comparisons and operations. */
+  readonly items: number
+  /** Puts that may copy a value. `costOf` does not know their sizes. */
+  readonly copies: number
+}
+
+export function countsOf({ compare = [], success = [], failure = [] }: Txn): TxnCounts {
+  let [items, copies] = [compare.length + success.length + failure.length, 0]
+  for (const list of [success, failure]) {
+    for (const { put, txn } of list) {
+      const inner = txn && countsOf(nested(txn))
+      items += inner?.items ?? 0
+      copies += (inner?.copies ?? 0) + (put?.ignoreValue ? 1 : 0)
+    }
+  }
+  return { items, copies }
 }
 
 /** Returns whether a command can change no key and no lease, and forgets nothing. */

@@ -72,3 +72,29 @@ test('a page for a caller in this process ends at its size, and says that there 
   expect([kvs!.length, more, one.engine.stats().openSnapshots]).toEqual([3, true, 0])
   expect((await one.store.page(allOf(), undefined, 5 << 20)).more).toBe(false)
 })
+
+test('a large sort does not wait for the clients of others', async () => {
+  const one = await MemoryStore.open()
+  await one.fill(3, { value: MEGABYTE })
+  const byValue = { ...allOf(), sortTarget: SortTarget.VALUE }
+  for (let reader = 0; reader < 3; reader++) {
+    const response = (await one.store.serveRange(byValue, undefined, call)) as StreamedMessage
+    const parts = response.parts()[Symbol.asyncIterator]()
+    await parts.next() // the header
+    await parts.next()
+  }
+  expect((await one.store.range(byValue)).kvs).toHaveLength(3)
+})
+
+test('transactions with many operations wait for each other, although they are small', async () => {
+  const one = await MemoryStore.open({ limits: { requestMemory: 1 << 20 } })
+  const success = Array.from({ length: 128 }, () => ({ range: allOf() }))
+  const append = one.log.append.bind(one.log)
+  let most = 0
+  one.log.append = commands => {
+    most = Math.max(most, one.region.pendingCount)
+    return append(commands)
+  }
+  await Promise.all(Array.from({ length: 12 }, () => one.transact({ success })))
+  expect([most, one.engine.stats().openSnapshots]).toEqual([3, 0])
+})

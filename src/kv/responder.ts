@@ -10,7 +10,10 @@ import { Lanes } from '../base/lanes.ts'
 import {
   decodeStored,
   type EncodableMessage,
+  encodeMessage,
+  message,
   type ProtobufFields,
+  repeated,
 } from '../protocol/protobuf/protobuf-message.ts'
 import {
   type AnyMessage,
@@ -34,7 +37,7 @@ import {
   TxnResponse,
 } from './messages.ts'
 import { type RangePart, readRange, responseWith, sizeOf } from './range.ts'
-import type { DeferredRead } from './transaction.ts'
+import { DeferredRead } from './transaction.ts'
 import { type EngineReader, viewAt } from './view.ts'
 
 export type Header = EncodableMessage<typeof ResponseHeader>
@@ -50,11 +53,14 @@ export type OperationResponse<Kind extends OperationKind> = AnyMessage<(typeof r
 type Read = (request: RangeRequest, changes?: number) => AsyncIterable<RangePart>
 type Parts = () => AsyncIterable<MessagePart<ProtobufFields>>
 
+/** The response to a transaction, with the reads whose results it lacks. */
+const Incomplete = { txn: message(1, TxnResponse), reads: repeated(message(2, DeferredRead)) }
+
 /** Size of the entries that are read for a response which is made at once. */
 const SMALL_BYTES = 128 << 10
 const ENTRY_OVERHEAD = 64
 const IS_LARGE = new Error('the response must be streamed')
-/** Number of large sorts at the same time. Each takes up to 16 MiB. */
+/** Number of sorts that can have 16 MiB at the same time. */
 const SORTS = 2
 
 export class Responder {
@@ -92,9 +98,12 @@ export class Responder {
 
   /** Returns the response to a transaction, and takes over the snapshot of its outcome. */
   async txn(outcome: Outcome, headerOf: HeaderOf): Promise<AnyMessage<typeof TxnResponse>> {
-    const response = { ...outcome.txn, header: headerOf(outcome.revision) }
-    if (!outcome.snapshot) return response
-    return this.#complete(TxnResponse, outcome, read => txnPartsOf(response, outcome.reads, read))
+    const { snapshot, reads, revision } = outcome
+    const txn = { ...outcome.txn, header: headerOf(revision) }
+    if (!snapshot) return txn
+    // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
+    const encoded = encodeMessage(Incomplete, { txn, reads })
+    return this.#complete(TxnResponse, outcome, completing(encoded))
   }
 
   /** Like `txn`, for the only operation of a transaction. */
@@ -177,6 +186,19 @@ function partsOf(kind: OperationKind, known: object, read: () => AsyncIterable<R
     for await (const part of read()) {
       if (kind === 'range') yield { ...part }
       else yield kind === 'put' ? { prevKv: part.kvs[0] } : { prevKvs: part.kvs }
+    }
+  }
+}
+
+/** Returns the parts of an `Incomplete` response. It is decoded when it is first read. */
+function completing(encoded: Buffer): (read: Read) => Parts {
+  return read => {
+    let parts: Parts | undefined
+    return () => {
+      if (parts) return parts()
+      const { txn, reads } = decodeStored(Incomplete, encoded)
+      parts = txnPartsOf(txn!, reads, read)
+      return parts()
     }
   }
 }

@@ -175,7 +175,7 @@ export class Store {
     const txn = { compare: [], success: [completeMessage(RequestOp, { [kind]: request })], failure: [] }
     checkTxn(txn, this.limits)
     const respond = (outcome: Outcome) => this.#responder.operation(kind, outcome, call.headerOf)
-    return this.admission.transact(txn, call.session, call.caller).then(respond)
+    return this.admission.transact(txn, call, respond)
   }
 
   /** Carries out a transaction. With a session, it is carried out once, even if it is sent again. */
@@ -187,7 +187,7 @@ export class Store {
   async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {
     checkTxn(txn, this.limits)
     const respond = (outcome: Outcome) => this.#responder.txn(outcome, call.headerOf)
-    return this.admission.transact(txn, call.session, call.caller).then(respond)
+    return this.admission.transact(txn, call, respond)
   }
 
   /** Forgets what was replaced before a revision. Returns the newest revision. */

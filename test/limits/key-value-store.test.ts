@@ -136,7 +136,7 @@ test('one call too many on a connection is refused, and the others go on', async
   client.close()
 })
 
-test('a client that does not read large responses is disconnected, and others are served', async () => {
+test('a client that does not read large responses loses them, and others are served meanwhile', async () => {
   const broker = await StoreBroker.start({ 'loggerhead.kv.connections.memory.bytes': 8_388_608 }).then(
     async store => {
       await store.put('a', 'x'.repeat(1_400_000))
@@ -150,10 +150,12 @@ test('a client that does not read large responses is disconnected, and others ar
   const request = encodeMessage(RangeRequest, { key: Buffer.from('a') })
   const read = (stream: number) => callFrames(stream, '/etcdserverpb.KV/Range', request)
   silent.send(PREFACE, ...[1, 3, 5, 7, 9, 11, 13].flatMap(read))
-  await until(() => clock.advance(2_000).then(() => silent.isClosed))
-  expect(await hitsOf(broker, 'loggerhead.kv.connections.memory.bytes')).toBeGreaterThan(0)
   polite.send(PREFACE, ...read(1))
   await until(async () => polite.receive().some(({ type }) => type === FrameType.DATA))
+  const { engine } = (await store.open()).region.machine
+  expect(engine.stats().openSnapshots).toBeGreaterThan(1)
+  await until(() => clock.advance(2_000).then(() => engine.stats().openSnapshots === 0))
+  expect(await hitsOf(broker, 'loggerhead.kv.connections.memory.bytes')).toBeGreaterThan(0)
 })
 
 test('a watch whose client does not read takes a limited amount of memory, and misses nothing', async () => {

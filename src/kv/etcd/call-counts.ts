@@ -98,14 +98,14 @@ export class CallCounts {
     }
     if ('wait' in method) {
       const { wait } = method
-      return { ...method, wait: (...call) => note(count, clock, wait(...call)) }
+      return { ...method, wait: (...call) => note(count, clock, wait(...call), call[1]) }
     }
     const { stream } = method
-    return { ...method, stream: one => note(count, clock, stream(one)) }
+    return { ...method, stream: one => note(count, clock, stream(one), one.signal) }
   }
 }
 
-async function note<T>(count: CallCount, clock: Clock, call: Promise<T>): Promise<T> {
+async function note<T>(count: CallCount, clock: Clock, call: Promise<T>, gone?: AbortSignal): Promise<T> {
   count.started++
   const began = clock.mono()
   let code = 0
@@ -113,7 +113,7 @@ async function note<T>(count: CallCount, clock: Clock, call: Promise<T>): Promis
     return await call
   } catch (error) {
     const failure = (error as { readonly code?: unknown }).code
-    code = typeof failure === 'number' ? failure : Status.INTERNAL
+    code = typeof failure === 'number' ? failure : gone?.aborted ? CODES.indexOf('Canceled') : Status.INTERNAL
     throw error
   } finally {
     count.seconds.observe((clock.mono() - began) / 1_000)

@@ -258,9 +258,10 @@ function guardUnary(
   const serve: typeof unary = async (request, headers, caller) => {
     const check = checkFor(request, headers)
     await check()
+    if (!isRead) return unary(request, headers, caller)
     const response = await unary(request, headers, caller)
     try {
-      if (isRead) await check()
+      await check()
     } catch (error) {
       if (response instanceof StreamedMessage) response.release()
       throw error
