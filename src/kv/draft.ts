@@ -146,8 +146,9 @@ export class Draft implements View {
     const place = { modRevision: this.revision, change: this.changeCount }
     if (this.changeCount++ < this.firstChange) return false
     const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
-    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
+    // The deletion comes before the previous version in the engine, which adds ascending keys fastest.
     this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
+    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
     return true
   }
 

@@ -70,8 +70,11 @@ export class BlockBuilder {
     at += copyInto(bytes, at, value, valueStart, valueEnd)
     this.#at = at
     this.#entries++
-    if (keyLength > this.#lastKey.length) this.#lastKey = Buffer.allocUnsafeSlow(keyLength * 2)
-    copyInto(this.#lastKey, 0, key, keyStart, keyEnd)
+    if (keyLength > this.#lastKey.length) {
+      this.#lastKey = Buffer.allocUnsafeSlow(keyLength * 2)
+      shared = 0
+    }
+    copyInto(this.#lastKey, shared, key, keyStart + shared, keyEnd)
     this.#lastLength = keyLength
   }
 
