@@ -36,7 +36,8 @@ export interface File {
   write(position: number, parts: readonly Uint8Array[]): Promise<void>
   /**
    * Writes synchronously, which blocks the event loop. Use this method only for small writes. Do not use it
-   * while `isSyncing` is true, because the write might then have to wait for the sync.
+   * while `isSyncing` is true, because the write might then have to wait for the sync. Never use it while
+   * `isHeld` is true.
    */
   writeNow(position: number, bytes: Uint8Array): void
   /** Makes all bytes that were written to this file so far durable (fdatasync). */
@@ -72,6 +73,8 @@ export interface Disk {
    * other files.
    */
   readonly isSyncing: boolean
+  /** Whether changes must wait for a `Guard`. `writeNow` cannot wait, so callers use `write` meanwhile. */
+  readonly isHeld?: boolean
   /** Converts a path relative to the current working directory to an absolute path. */
   absolute(path: string): string
   open(path: string, options: OpenOptions): Promise<File>

@@ -3,7 +3,7 @@
  * closing still work.
  *
  * A process that was paused may have lost its lock without knowing it. So each change first waits until the
- * guard is up to date. `writeNow` cannot wait, so meanwhile `isSyncing` tells callers to use `write`.
+ * guard is up to date. `writeNow` cannot wait, so meanwhile `isHeld` tells callers to use `write`.
  */
 import type {
   DirectoryLock,
@@ -36,7 +36,11 @@ export class GuardedDisk implements Disk {
   }
 
   get isSyncing(): boolean {
-    return this.#disk.isSyncing || (this.#areWritesGuarded && this.#guard.settle() !== undefined)
+    return this.#disk.isSyncing
+  }
+
+  get isHeld(): boolean {
+    return this.#areWritesGuarded && this.#guard.settle() !== undefined
   }
 
   absolute(path: string): string {

@@ -15,9 +15,6 @@
  * This file is long because it connects all parts of the broker.
  */
 import { BufferPool } from '../base/buffer-pool.ts'
-import type { Disk } from '../base/disk.ts'
-import { GuardedDisk } from '../base/guarded-disk.ts'
-import { LockWatch } from '../base/lock-watch.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
@@ -156,8 +153,6 @@ interface Start extends StartOptions {
   admission: Admission
   /** Undefined until they are open. */
   directories: readonly LogDirectory[] | undefined
-  /** For each log directory, the disk of its engines. It refuses changes once the lock is lost. */
-  engineDisks: Map<string, Disk>
   backups?: BackupRequests
 }
 
@@ -179,7 +174,6 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     limitHits,
     admission: new Admission({ ...options, settings: options.config, limitHits, descriptors }),
     directories: undefined,
-    engineDisks: new Map(),
     serveForwarded: refuseEarly,
     serveStore: refuseEarly,
     serveBroker: refuseEarly,
@@ -228,23 +222,19 @@ async function openStorage(start: Start) {
   const folders = await openFolders(start, stops)
   if (start.onLocked) start.storeListeners = await start.onLocked(start.admission)
   const shared = { pool, cache, producers, time }
-  const directories = await openDirectories(start, folders, shared, start.reportFailure)
+  const directories = await openDirectories(start, folders, shared, {
+    stops,
+    reportFailure: start.reportFailure,
+    onLockChecked: root => start.backups?.check(root),
+  })
   start.directories = directories
-  for (const [index, { lock }] of folders.entries()) {
-    const directory = directories[index]!
-    const onLost = (error: Error) => void (directory.isOffline || directory.environment.fail(error))
-    const watch = new LockWatch(clock, lock, onLost)
-    watch.onChecked = () => start.backups?.check(directory.root)
-    start.engineDisks.set(directory.root, new GuardedDisk(start.disk, watch))
-    stops.push(() => watch.stop())
-  }
   stops.push(() => Promise.all(directories.map(directory => directory.close())).then(() => {}))
   return { ...shared, folders, directories }
 }
 
 async function openCluster(start: Start, { folders, directories, producers, time, pool }: OpenStorage) {
   const { config, certificates, disk, clock, random, logger, stops } = start
-  const engines = new StateEngines({ ...start, roots: folders.map(({ root }) => root) })
+  const engines = new StateEngines({ ...start, directories })
   stops.push(() => engines.close())
   await engines.prepare()
   const metadata = new Metadata()

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { setTimeout } from 'node:timers/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { contentsOf } from '../../test/support/folder-contents.ts'
 import {
   createTopic,
   fetchAll,
@@ -9,8 +11,14 @@ import {
   startLiveBroker,
   temporaryFolder,
 } from '../../test/support/live-broker.ts'
-import type { RawClient } from '../../test/support/raw-client.ts'
+import { RawClient } from '../../test/support/raw-client.ts'
+import { LockedError } from '../base/disk.ts'
+import { silentLogger } from '../base/logger.ts'
+import { MemoryDisk } from '../base/memory-disk.ts'
+import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
+import { nodeWorld } from '../base/node/node-world.ts'
+import { startEmbeddedBroker } from '../embedded/embedded-broker.ts'
 import { createBroker } from '../index.ts'
 
 const STORAGE_ERROR = 56
@@ -54,4 +62,33 @@ test('a broker stops acknowledging when its folder was moved away', { tags: 'sys
   await vi.waitFor(() => expect(existsSync(join(dataDir, 't-0/00000000000000000000.log'))).toBe(true), 5_000)
   await rename(dataDir, join(parent, 'moved'))
   await refusesToProduce(client)
+})
+
+test.each([
+  ['syncs each record', {}],
+  ['does not sync', { 'loggerhead.unsynced.acks': true, 'log.flush.interval.messages': 1_000_000 }],
+])('a broker that %s changes no file after it has lost its lock in a pause', async (_, config) => {
+  let pausedMs = 0
+  const clock = new NodeClock()
+  clock.mono = () => performance.now() + pausedMs
+  const disk = new MemoryDisk()
+  const lock = disk.lock.bind(disk)
+  const renew = async () => {
+    if (pausedMs > 0) throw await setTimeout(30, new LockedError('/data', 'another process'))
+  }
+  disk.lock = async (...given) => ({ ...(await lock(...given)), renew })
+  const world = { ...nodeWorld(), clock, disk, logger: silentLogger }
+  const broker = await startEmbeddedBroker({ host: '127.0.0.1', dataDir: '/data', config }, world)
+  onTestFinished(() => broker.close())
+  const client = await RawClient.connect(broker.port, '127.0.0.1')
+  await createTopic(client, 't')
+  for (const value of ['a', 'b', 'c']) await produce(client, 't', [value])
+  const before = await contentsOf(disk, '/data')
+
+  pausedMs = 3_000
+  const answer = await produce(client, 't', ['d']).catch(() => undefined)
+  await broker.close()
+
+  expect(answer?.errorCode).not.toBe(0)
+  expect(await contentsOf(disk, '/data')).toEqual(before)
 })

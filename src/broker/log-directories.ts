@@ -1,4 +1,6 @@
 /** Opens the directories that `log.dirs` names. */
+import { GuardedDisk } from '../base/guarded-disk.ts'
+import { LockWatch } from '../base/lock-watch.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'
 import { ClusterId } from '../cluster/links/cluster-id.ts'
@@ -47,15 +49,24 @@ export function clusterIdOf(disk: World['disk'], folders: readonly DataFolder[])
   })
 }
 
+interface DirectoryHooks {
+  /** Gets the functions that end the watching of the locks. */
+  stops: (() => Promise<void> | void)[]
+  /** Called when all directories are offline. */
+  reportFailure: (error: Error) => void
+  /** Called after each regular check of a directory's lock. */
+  onLockChecked: (root: string) => void
+}
+
 /**
- * Opens the locked directories and recovers their journals. Calls `reportFailure` when all directories are
- * offline.
+ * Opens the locked directories and recovers their journals. The disk of a directory refuses all changes once
+ * its lock is lost, so a broker that was paused cannot damage the files of its successor.
  */
 export async function openDirectories(
-  { config, disk, clock, logger, host }: DirectoryOptions,
+  { config, disk: unguarded, clock, logger, host }: DirectoryOptions,
   folders: readonly DataFolder[],
   shared: Pick<LogDirectoryOptions, 'pool' | 'cache' | 'producers' | 'time'>,
-  reportFailure: (error: Error) => void,
+  { stops, reportFailure, onLockChecked }: DirectoryHooks,
 ): Promise<LogDirectory[]> {
   const journalBytes = config.value('loggerhead.journal.bytes')
   const openFilesMax = openFilesMaxOf(
@@ -70,7 +81,14 @@ export async function openDirectories(
   }
   const directories: LogDirectory[] = []
   for (const folder of folders) {
-    const { root, identity } = folder
+    const { root, identity, lock } = folder
+    const watch = new LockWatch(clock, lock, error => {
+      const directory = directories.find(one => one.root === root)
+      if (directory && !directory.isOffline) directory.environment.fail(error)
+    })
+    watch.onChecked = () => onLockChecked(root)
+    stops.push(() => watch.stop())
+    const disk = new GuardedDisk(unguarded, watch)
     const directoryId = Buffer.from(identity.directoryId, 'base64url')
     const onOffline = (error: Error) => {
       logger.error(

@@ -7,7 +7,6 @@
  * new directory has no state for the partition, and the broker rebuilds it from the log.
  */
 import { assert } from '../../base/assert.ts'
-import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Partition } from '../../cluster/partition.ts'
@@ -22,17 +21,16 @@ import {
   KV_ENGINE_FOLDER,
   openEngine,
 } from '../../storage/directory/engine-folder.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { EngineStats } from '../../storage/engine.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Config } from '../settings/load.ts'
 
-export interface StateEnginesOptions extends Pick<World, 'disk' | 'clock'> {
+export interface StateEnginesOptions extends Pick<World, 'clock'> {
   config: Config
   logger: Logger
-  /** The paths of all available log directories. */
-  roots: readonly string[]
-  /** For each log directory, the disk through which its engine is changed. */
-  engineDisks: ReadonlyMap<string, Disk>
+  /** All available log directories. */
+  directories: readonly LogDirectory[]
 }
 
 /** Manages one engine for each log directory. */
@@ -62,9 +60,8 @@ export class StateEngines {
    * logs at the same time.
    */
   async prepare(): Promise<void> {
-    const { disk, roots } = this.#options
-    for (const root of roots) {
-      if (!(await disk.exists(`${root}/${engineFolderName(this.#kind)}`))) continue
+    for (const { root } of this.#options.directories) {
+      if (!(await this.#diskOf(root).exists(`${root}/${engineFolderName(this.#kind)}`))) continue
       const engine = this.#engineIn(root)
       this.#engines.set(root, engine)
       engine.prepare()
@@ -76,14 +73,14 @@ export class StateEngines {
    * kind, or if its log directory contains none of `partitions`.
    */
   async start(partitions: readonly Partition[]): Promise<void> {
-    const { disk, roots } = this.#options
-    const owners = new Map(roots.map(root => [root, ownersIn(root, partitions)]))
+    const owners = new Map(this.#options.directories.map(({ root }) => [root, ownersIn(root, partitions)]))
     this.#owners.resolve(owners)
     for (const [root, own] of owners) {
       if (own.length === 0) {
         await this.#engines.get(root)?.close()
         this.#engines.delete(root)
       }
+      const disk = this.#diskOf(root)
       for (const name of await disk.list(root)) {
         if (!isEngineFolder(name) || name === KV_ENGINE_FOLDER) continue
         if (own.length === 0 || name !== engineFolderName(this.#kind))
@@ -136,9 +133,13 @@ export class StateEngines {
     await Promise.all(Array.from(this.#engines.values(), engine => engine.close()))
   }
 
+  #diskOf(root: string): World['disk'] {
+    return this.#options.directories.find(one => one.root === root)!.environment.disk
+  }
+
   #engineIn(root: string): StateEngine {
-    const { engineDisks, clock, logger, config } = this.#options
-    const disk = engineDisks.get(root)!
+    const { clock, logger, config } = this.#options
+    const disk = this.#diskOf(root)
     const folder = `${root}/${engineFolderName(this.#kind)}`
     const memoryBytes = config.value('loggerhead.offsets.memory.bytes')
     return new StateEngine({

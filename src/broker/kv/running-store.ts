@@ -8,7 +8,7 @@
  */
 import { isError } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { CorruptionError, type Disk } from '../../base/disk.ts'
+import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { RpcMethod, RpcMethods } from '../../base/rpc.ts'
@@ -45,8 +45,6 @@ const SYNC_MS = 60_000
 
 export interface KeyValueStoreOptions extends MemberOptions {
   topicCreation: TopicCreation
-  /** For each log directory, the disk through which its engine is changed. */
-  engineDisks: ReadonlyMap<string, Disk>
   clock: Clock
   random: Random
   logger: Logger
@@ -315,8 +313,8 @@ export class RunningStore {
 
   /** Opens the engine. If it is damaged, it is removed, and filled again from the log. */
   async #openEngine(partition: Partition): Promise<KeyValueEngine> {
-    const { config, engineDisks, clock } = this.#options
-    const disk = engineDisks.get(partition.log.root)!
+    const { config, clock } = this.#options
+    const { disk } = partition.log
     const folder = folderOf(partition)
     const kind = config.value('loggerhead.offsets.engine') as EngineKind
     const memoryBytes = config.value('loggerhead.kv.memory.bytes')
@@ -333,11 +331,11 @@ export class RunningStore {
 
   /** Removes a damaged engine. Throws if the log is damaged, too: then the engine may be all that is left. */
   async #discardEngine(partition: Partition, damage: Error): Promise<void> {
-    const { engineDisks, logger } = this.#options
+    const { logger } = this.#options
     for await (const _ of readCommitted(partition, 0)); // this verifies the checksums
     const text = 'the state of the key-value store is damaged, and is built again from its log'
     logger.warn({ event: 'kv-rebuilt', error: damage.message }, text)
-    await engineDisks.get(partition.log.root)!.removeDirectory(folderOf(partition))
+    await partition.log.disk.removeDirectory(folderOf(partition))
     this.#damage = undefined
   }
 

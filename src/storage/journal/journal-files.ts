@@ -108,6 +108,11 @@ export class JournalFiles {
     return this.#position
   }
 
+  /** Whether the journal and the logs may write synchronously. */
+  get mayWriteNow(): boolean {
+    return !this.#disk.isHeld
+  }
+
   /** Writes a frame. The next call of `syncUnsynced` makes the frame durable. */
   async writeUnsynced(at: number, frame: Uint8Array): Promise<void> {
     const { plain } = this.#current!

@@ -326,13 +326,13 @@ export class Journal {
     }
     const sources = this.#sources
     this.#sources = []
+    const mayWriteNow = sources.length <= WRITE_NOW_SOURCES_MAX && this.#files.mayWriteNow
     for (let i = 0; i < sources.length; i++) {
       const source = sources[i]!
       if (round.payloadBytes > ROUND_BYTES_MAX) {
         this.#sources = sources.slice(i).concat(this.#sources)
         break
       }
-      const mayWriteNow = sources.length <= WRITE_NOW_SOURCES_MAX
       for (const flight of source.takeFlights(mayWriteNow, this.#slabs.allocate)) {
         round.flights.push({ source, flight })
         round.payloadBytes += ENTRY_HEADER_BYTES + flight.bytes
@@ -351,7 +351,7 @@ export class Journal {
     this.counters.rounds++
     this.counters.bytes += frameBytes
     const finish = () => this.#finishRound(round, lease, frame, places, sequence)
-    if (!round.sync && frameBytes <= WRITE_NOW_BYTES) {
+    if (!round.sync && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
       try {
         this.#files.writeUnsyncedNow(position, frame)
       } catch (error) {

@@ -39,7 +39,8 @@ export class OwnWrites {
   }
 
   mayWrite(bytes: number): boolean {
-    return bytes <= BYTES_MAX && !this.#disk.isSyncing && this.#clock.mono() >= this.#busyUntil
+    const disk = this.#disk
+    return bytes <= BYTES_MAX && !disk.isSyncing && !disk.isHeld && this.#clock.mono() >= this.#busyUntil
   }
 
   run(write: () => void): void {
