@@ -289,7 +289,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
 
 function openGroups(
   start: Start,
-  { time }: OpenStorage,
+  { time, directories }: OpenStorage,
   { cluster, engines, ...others }: OpenCluster & { readiness: Readiness },
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
@@ -319,7 +319,7 @@ function openGroups(
     () => transactions.close(),
     () => hanging.close(),
   )
-  const store = new KeyValueStore({ ...start, ...others, cluster })
+  const store = new KeyValueStore({ ...start, ...others, cluster, directories })
   start.serveStore = request => store.serve(request)
   stops.push(() => store.close())
   const internalTopics = new InternalTopics({

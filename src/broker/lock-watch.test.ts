@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { contentsOf } from '../../test/support/folder-contents.ts'
 import {
   createTopic,
@@ -11,14 +11,11 @@ import {
   startLiveBroker,
   temporaryFolder,
 } from '../../test/support/live-broker.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import type { RawClient } from '../../test/support/raw-client.ts'
 import { LockedError } from '../base/disk.ts'
-import { silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
-import { nodeWorld } from '../base/node/node-world.ts'
-import { startEmbeddedBroker } from '../embedded/embedded-broker.ts'
 import { createBroker } from '../index.ts'
 
 const STORAGE_ERROR = 56
@@ -77,10 +74,7 @@ test.each([
     if (pausedMs > 0) throw await setTimeout(30, new LockedError('/data', 'another process'))
   }
   disk.lock = async (...given) => ({ ...(await lock(...given)), renew })
-  const world = { ...nodeWorld(), clock, disk, logger: silentLogger }
-  const broker = await startEmbeddedBroker({ host: '127.0.0.1', dataDir: '/data', config }, world)
-  onTestFinished(() => broker.close())
-  const client = await RawClient.connect(broker.port, '127.0.0.1')
+  const { broker, client } = await startLiveBroker({ dataDir: '/data', config }, disk, clock)
   await createTopic(client, 't')
   for (const value of ['a', 'b', 'c']) await produce(client, 't', [value])
   const before = await contentsOf(disk, '/data')

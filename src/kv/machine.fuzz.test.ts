@@ -97,7 +97,9 @@ test(`a command is refused before it is written, or can be applied (LOGGERHEAD_S
 })
 
 /** The older rules keep everything in memory, and are simple. So they are the model for the newer ones. */
-test(`large transactions have the same results at all feature levels (LOGGERHEAD_SEED=${seed})`, async () => {
+test(`large transactions have the same results at all feature levels (LOGGERHEAD_SEED=${seed})`, {
+  tags: 'system',
+}, async () => {
   const older = await MemoryStore.open({ level: FeatureLevel.LARGE_KV_TRANSACTIONS - 1 })
   const engine = openMemoryEngine()
   let newer = await MemoryStore.open({ engine })

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { afterEach } from 'vitest'
+import type { Clock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import type { MemoryDisk } from '../../src/base/memory-disk.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
@@ -33,10 +34,19 @@ afterEach(async () => {
 })
 
 /** Starts a broker. If a test passes a disk, the test can make this disk slow or make it fail. */
-export async function startLiveBroker(options: BrokerOptions = {}, disk?: MemoryDisk): Promise<LiveBroker> {
+export async function startLiveBroker(
+  options: BrokerOptions = {},
+  disk?: MemoryDisk,
+  clock?: Clock,
+): Promise<LiveBroker> {
   const local = { host: '127.0.0.1', ...options }
   const broker = disk
-    ? await startEmbeddedBroker(local, { ...nodeWorld(), disk, logger: silentLogger })
+    ? await startEmbeddedBroker(local, {
+        ...nodeWorld(),
+        ...(clock && { clock }),
+        disk,
+        logger: silentLogger,
+      })
     : await createBroker(local)
   open.push(broker)
   const connect = async (tls?: ConnectionOptions) => {

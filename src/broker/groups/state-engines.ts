@@ -24,6 +24,7 @@ import {
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { EngineStats } from '../../storage/engine.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { diskOf } from '../log-directories.ts'
 import type { Config } from '../settings/load.ts'
 
 export interface StateEnginesOptions extends Pick<World, 'clock'> {
@@ -61,7 +62,8 @@ export class StateEngines {
    */
   async prepare(): Promise<void> {
     for (const { root } of this.#options.directories) {
-      if (!(await this.#diskOf(root).exists(`${root}/${engineFolderName(this.#kind)}`))) continue
+      if (!(await diskOf(this.#options.directories, root).exists(`${root}/${engineFolderName(this.#kind)}`)))
+        continue
       const engine = this.#engineIn(root)
       this.#engines.set(root, engine)
       engine.prepare()
@@ -80,7 +82,7 @@ export class StateEngines {
         await this.#engines.get(root)?.close()
         this.#engines.delete(root)
       }
-      const disk = this.#diskOf(root)
+      const disk = diskOf(this.#options.directories, root)
       for (const name of await disk.list(root)) {
         if (!isEngineFolder(name) || name === KV_ENGINE_FOLDER) continue
         if (own.length === 0 || name !== engineFolderName(this.#kind))
@@ -133,13 +135,9 @@ export class StateEngines {
     await Promise.all(Array.from(this.#engines.values(), engine => engine.close()))
   }
 
-  #diskOf(root: string): World['disk'] {
-    return this.#options.directories.find(one => one.root === root)!.environment.disk
-  }
-
   #engineIn(root: string): StateEngine {
     const { clock, logger, config } = this.#options
-    const disk = this.#diskOf(root)
+    const disk = diskOf(this.#options.directories, root)
     const folder = `${root}/${engineFolderName(this.#kind)}`
     const memoryBytes = config.value('loggerhead.offsets.memory.bytes')
     return new StateEngine({

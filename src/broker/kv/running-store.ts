@@ -31,9 +31,11 @@ import { StoreSpace } from '../../kv/store-space.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { PasswordLogins } from '../../security/password-logins.ts'
 import { type EngineKind, KV_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
 import { readCommitted } from '../committed-records.ts'
 import type { Housekeeping } from '../housekeeping.ts'
+import { diskOf } from '../log-directories.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
@@ -45,6 +47,7 @@ const SYNC_MS = 60_000
 
 export interface KeyValueStoreOptions extends MemberOptions {
   topicCreation: TopicCreation
+  directories: readonly LogDirectory[]
   clock: Clock
   random: Random
   logger: Logger
@@ -313,8 +316,8 @@ export class RunningStore {
 
   /** Opens the engine. If it is damaged, it is removed, and filled again from the log. */
   async #openEngine(partition: Partition): Promise<KeyValueEngine> {
-    const { config, clock } = this.#options
-    const { disk } = partition.log
+    const { config, directories, clock } = this.#options
+    const disk = diskOf(directories, partition.log.root)
     const folder = folderOf(partition)
     const kind = config.value('loggerhead.offsets.engine') as EngineKind
     const memoryBytes = config.value('loggerhead.kv.memory.bytes')
@@ -331,11 +334,11 @@ export class RunningStore {
 
   /** Removes a damaged engine. Throws if the log is damaged, too: then the engine may be all that is left. */
   async #discardEngine(partition: Partition, damage: Error): Promise<void> {
-    const { logger } = this.#options
+    const { directories, logger } = this.#options
     for await (const _ of readCommitted(partition, 0)); // this verifies the checksums
     const text = 'the state of the key-value store is damaged, and is built again from its log'
     logger.warn({ event: 'kv-rebuilt', error: damage.message }, text)
-    await partition.log.disk.removeDirectory(folderOf(partition))
+    await diskOf(directories, partition.log.root).removeDirectory(folderOf(partition))
     this.#damage = undefined
   }
 

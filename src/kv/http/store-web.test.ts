@@ -304,7 +304,9 @@ test('the keys that a transaction has read count as its size, too', async () => 
   expect((await list(0)).status).toBe(200)
 })
 
-test('all transactions together keep a limited number of bytes, also if they read at the same time', async () => {
+test('all transactions together keep a limited number of bytes, also if they read at the same time', {
+  tags: 'system',
+}, async () => {
   const web = await openWeb({ transactions: 100 })
   const { ask, clock } = web
   const body = Buffer.alloc(1_500_000)

@@ -158,10 +158,6 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     return this.#environment.inflateLimits
   }
 
-  get disk(): LogEnvironment['disk'] {
-    return this.#environment.disk
-  }
-
   get root(): string {
     return this.#environment.root
   }
