@@ -17,14 +17,13 @@ test('a leader that is replaced while it ends a lease does not let its successor
   const granting = region.propose({ grant: { lease: 1n, ttl: 2 } })
   await clock.settle()
   await granting
-  // The broker leads when it looks, and hears of its successor right afterwards.
-  const replaced = () => {
+  // The broker leads when it decides, and hears of its successor when it appends.
+  const append = log.append.bind(log)
+  log.append = (commands, term) => {
     log.isLeading = false
-    return 1
+    return append(commands, term)
   }
-  await clock.advance(2_400)
-  Object.defineProperty(log, 'term', { get: replaced })
-  await clock.advance(200)
+  await clock.advance(3_000)
   expect(log.isLeading).toBe(false)
   expect(region.leases.ids).toEqual([1n])
   await region.close()
