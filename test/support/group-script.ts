@@ -121,6 +121,7 @@ export class GroupScript {
     while (this.#opened.wakeAt <= end) {
       this.#mono = Math.max(this.#opened.wakeAt, this.#mono)
       const told = this.#tell(this.#opened.tick(this.#now))
+      if (this.#opened.wakeAt <= this.#mono) throw new Error(`a deadline at ${this.#mono} was not handled`)
       lines.push(...told.map(line => `at ${this.#mono}: ${line}`))
     }
     this.#mono = end

@@ -39,6 +39,7 @@ import {
   type GroupSettings,
   NEW_MEMBER_JOIN_TIMEOUT_MS,
   PENDING_MEMBERS_PER_MEMBER,
+  REJOIN_WAIT_MS_MIN,
 } from './group-settings.ts'
 import type { GroupState } from './group-state.ts'
 import { Membership } from './membership.ts'
@@ -188,8 +189,11 @@ export class ClassicGroup {
       for (const member of [...this.#members.all()]) {
         if (member.sessionDeadline <= now.mono) this.#expireSession(member)
       }
-      if (this.#joinDeadline <= now.mono) this.#endJoin()
-      if (this.#syncDeadline <= now.mono) this.#expireSync()
+      // The end of one phase starts the other, which has no time at all if no member is left.
+      while (Math.min(this.#joinDeadline, this.#syncDeadline) <= now.mono) {
+        if (this.#joinDeadline <= now.mono) this.#endJoin()
+        else this.#expireSync()
+      }
       this.#findWakeAt()
     })
   }
@@ -503,7 +507,7 @@ export class ClassicGroup {
     }
     if (this.#members.size > 0 && !this.#members.electLeader()) {
       this.#note('no member has rejoined; waiting for another rebalance timeout')
-      this.#setJoinDeadline(this.#now.mono + this.#members.rebalanceTimeoutMs)
+      this.#setJoinDeadline(this.#now.mono + Math.max(this.#members.rebalanceTimeoutMs, REJOIN_WAIT_MS_MIN))
       return
     }
     this.#gathering = null

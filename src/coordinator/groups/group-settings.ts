@@ -45,6 +45,11 @@ export const PENDING_MEMBERS_PER_MEMBER = 2
  * After that, the member is removed, because its client may be gone. The value is Kafka's.
  */
 export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60 * 1_000
+/**
+ * Minimum time in milliseconds by which a rebalance is extended if no member has rejoined. Clients choose the
+ * rebalance timeout, and a timeout of 0 would keep the coordinator busy until the last session ends.
+ */
+export const REJOIN_WAIT_MS_MIN = 1_000
 
 export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   groupMinSessionTimeoutMs: 6_000,
