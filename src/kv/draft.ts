@@ -6,8 +6,10 @@
  * A small command can delete or replace any amount of data. So the machine takes its changes from here in
  * parts, and a draft remembers only the keys that it has put and the spans that it has deleted.
  */
+
 import { operationBytes } from '../storage/engine/operation-sizes.ts'
 import { BATCH_BYTES_MAX, type Operation } from '../storage/engine.ts'
+import { successorOf } from '../storage/lsm/table/key-order.ts'
 import { KvError } from './errors.ts'
 import { eventKey, historyKey, latestKey, latestRange, leasedKey, nameOf, type Span } from './keys.ts'
 import { mergeByKey } from './merge-by-key.ts'
@@ -129,7 +131,7 @@ export class Draft implements View {
   deleteRun(versions: readonly Version[]): void {
     const first = versions.filter(one => this.#noteDeletion(one))[0]
     if (!first) return
-    const to = Buffer.concat([versions.at(-1)!.key, Buffer.of(0)])
+    const to = successorOf(versions.at(-1)!.key)
     this.#add({ type: 'deleteRange', ...latestRange({ from: first.key, to }) })
     this.#hasRun = true
   }

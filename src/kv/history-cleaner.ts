@@ -9,8 +9,10 @@
  * Invariant: the changes of the compacted revision stay, with the versions that they have made, because a
  * watch may begin there. Only what they have replaced goes.
  */
+
 import { hasCode } from '../base/disk.ts'
 import type { Operation } from '../storage/engine.ts'
+import { successorOf } from '../storage/lsm/table/key-order.ts'
 import { firstEntries, type ListedChange, listedChangeOf, versionAt } from './history.ts'
 import {
   type ChangePlace,
@@ -98,7 +100,7 @@ export class HistoryCleaner {
         return
       }
       if (operations.length > 0) await engine.write(operations)
-      from = after(eventKey(changes.at(-1)!))
+      from = successorOf(eventKey(changes.at(-1)!))
       await this.#rest()
     }
   }
@@ -148,10 +150,5 @@ export class HistoryCleaner {
 /** Returns operations that delete some entries. Their keys are in order, and no others are between them. */
 function deletionsOf(engineKeys: readonly Buffer[]): Operation[] {
   if (engineKeys.length < RANGE_ENTRIES_MIN) return engineKeys.map(key => ({ type: 'delete', key }))
-  return [{ type: 'deleteRange', from: engineKeys[0]!, to: after(engineKeys.at(-1)!) }]
-}
-
-/** Returns the smallest key that comes after a key. */
-function after(engineKey: Buffer): Buffer {
-  return Buffer.concat([engineKey, Buffer.of(0)])
+  return [{ type: 'deleteRange', from: engineKeys[0]!, to: successorOf(engineKeys.at(-1)!) }]
 }

@@ -13,9 +13,11 @@
  * that newer versions of a key come first. In `h`, a zero byte of the key is written as 00 FF, so that the
  * versions of a key are neighbours, and keys keep their order.
  */
+
 import { prefixRange } from '../storage/engine/prefix-range.ts'
 import type { KeyRange, Operation } from '../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../storage/int64.ts'
+import { successorOf } from '../storage/lsm/table/key-order.ts'
 
 const LATEST = 0x63
 const HISTORY = 0x68
@@ -46,7 +48,7 @@ export interface Span {
 
 /** Returns the span that etcd means with `key` and `rangeEnd`. */
 export function spanOf(key: Buffer, rangeEnd: Buffer): Span {
-  if (rangeEnd.length === 0) return { from: key, to: Buffer.concat([key, Buffer.of(0)]) }
+  if (rangeEnd.length === 0) return { from: key, to: successorOf(key) }
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? { from: key } : { from: key, to: rangeEnd }
 }
 
@@ -56,7 +58,7 @@ export function isIn(key: Buffer, { from, to }: Span): boolean {
 
 /** Returns the part of a span that a scan reaches after a key. */
 export function restOf(span: Span, key: Buffer, isReverse: boolean): Span {
-  return isReverse ? { from: span.from, to: key } : { ...span, from: Buffer.concat([key, Buffer.of(0)]) }
+  return isReverse ? { from: span.from, to: key } : { ...span, from: successorOf(key) }
 }
 
 /** Returns a key as a latin1 string, for maps and comparisons. Such strings have the order of their keys. */
@@ -156,7 +158,7 @@ export function eventRange(fromRevision: number, toRevision: number): Required<K
 
 /** Returns the range of all changes that have followed one. */
 export function eventsAfter(place: ChangePlace): Required<KeyRange> {
-  return { from: Buffer.concat([eventKey(place), Buffer.of(0)]), to: Buffer.of(EVENT + 1) }
+  return { from: successorOf(eventKey(place)), to: Buffer.of(EVENT + 1) }
 }
 
 export function placeOfEvent(engineKey: Buffer): ChangePlace {

@@ -1,4 +1,5 @@
 /** Reads the entries of a store or of a snapshot, and translates them. */
+
 import { requireOptions, requireWhole } from '../base/arguments.ts'
 import { isPromise } from '../base/built-ins.ts'
 import { isSystemError } from '../base/disk.ts'
@@ -11,6 +12,7 @@ import {
   type KeyValueEngine,
   type Scan,
 } from '../storage/engine.ts'
+import { successorOf } from '../storage/lsm/table/key-order.ts'
 import type { Encoding, PrefixOf } from './encodings.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 
@@ -258,7 +260,7 @@ export function rangeOf<K>(range: Range<K>, keys: Encoding<K>): KeyRange {
 
 /** Returns the smallest key that is larger than this one. */
 function next(key: Buffer): Buffer {
-  return key.length < KEY_BYTES_MAX ? Buffer.concat([key, Buffer.of(0)]) : prefixRange(key).to
+  return key.length < KEY_BYTES_MAX ? successorOf(key) : prefixRange(key).to
 }
 
 export function bufferOf(bytes: Uint8Array): Buffer {

@@ -5,9 +5,11 @@
  * The `ETag` of a key is the revision of its last change. `If-Match` and `If-None-Match` compare it in the
  * same command that writes.
  */
+
 import type { Clock } from '../../base/clock.ts'
 import type { WebAnswer, WebRequest } from '../../base/web.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import type { ClientRights, Gate } from '../access/gate.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../etcd/call-options.ts'
 import { checkPut } from '../etcd/guard.ts'
@@ -137,7 +139,7 @@ async function list({ request, query, store, rights, transaction }: KeyRequest):
   const prefix = Buffer.from(query.get('prefix') ?? '')
   const after = query.get('after')
   const first = prefix.length === 0 ? Buffer.of(0) : prefix
-  const key = after === null ? first : Buffer.concat([Buffer.from(after), Buffer.of(0)])
+  const key = after === null ? first : successorOf(Buffer.from(after))
   const range = { key: key.compare(first) < 0 ? first : key, rangeEnd: endOfPrefix(prefix) }
   rights.requireRead(range.key, range.rangeEnd)
   const limit = numberOf(query, 'limit') || LIMIT

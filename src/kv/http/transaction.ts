@@ -6,9 +6,11 @@
  *
  * Nothing is locked. Of two transactions that change what the other has read, the later one fails.
  */
+
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import type { ClientRights } from '../access/gate.ts'
 import { KvError } from '../errors.ts'
 import { checkTransaction } from '../etcd/guard.ts'
@@ -93,7 +95,7 @@ export class Transaction {
     const { items, more } = await this.#read({ key, rangeEnd, limit: limit + written.length })
     for (const item of items) this.#expect(item.key, item.revision!)
     const last = items.at(-1)
-    const end = more && last ? Buffer.concat([last.key, Buffer.of(0)]) : rangeEnd
+    const end = more && last ? successorOf(last.key) : rangeEnd
     this.#expectNothingNew({ key, rangeEnd: end })
     const found = new Map<string, Item>(items.map(item => [item.key.toString('latin1'), item]))
     for (const { key, value } of written) {
