@@ -129,7 +129,8 @@ export class Draft implements View {
 
   /** Like `delete`, for keys that a scan has found one after another. They must be written as a part. */
   deleteRun(versions: readonly Version[]): void {
-    const first = versions.filter(one => this.#noteDeletion(one))[0]
+    let first: Version | undefined
+    for (const version of versions) if (this.#noteDeletion(version)) first ??= version
     if (!first) return
     const to = successorOf(versions.at(-1)!.key)
     this.#add({ type: 'deleteRange', ...latestRange({ from: first.key, to }) })

@@ -61,9 +61,8 @@ export class StateEngines {
    * logs at the same time.
    */
   async prepare(): Promise<void> {
-    for (const { root } of this.#options.directories) {
-      if (!(await diskOf(this.#options.directories, root).exists(`${root}/${engineFolderName(this.#kind)}`)))
-        continue
+    for (const { root, environment } of this.#options.directories) {
+      if (!(await environment.disk.exists(`${root}/${engineFolderName(this.#kind)}`))) continue
       const engine = this.#engineIn(root)
       this.#engines.set(root, engine)
       engine.prepare()

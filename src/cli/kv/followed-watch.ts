@@ -2,7 +2,9 @@
  * Watches keys for as long as the command runs. If the connection is lost, the watch continues on another
  * endpoint after the last change that it has shown, so no change is missed or shown twice.
  */
+
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
+import { KvError, Status } from '../../kv/errors.ts'
 import { type WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
 import {
   completeMessage,
@@ -15,8 +17,7 @@ import type { KvSession } from './kv-session.ts'
 export type WatchCreate = NonNullable<EncodableMessage<typeof WatchRequest>['create']>
 export type WatchAnswer = DecodedMessage<typeof WatchResponse>
 
-const UNAVAILABLE = 14
-const NO_LEADER = 'etcdserver: no leader'
+const NO_LEADER = new KvError('NO_LEADER').message
 
 export class FollowedWatch {
   readonly #session: KvSession
@@ -49,7 +50,7 @@ export class FollowedWatch {
       } catch (error) {
         if (error instanceof RpcError && error.message === NO_LEADER)
           return yield completeMessage(WatchResponse, { canceled: true, cancelReason: NO_LEADER })
-        const isLost = error instanceof RpcError && error.code === UNAVAILABLE
+        const isLost = error instanceof RpcError && error.code === Status.UNAVAILABLE
         if (!isLost && !(error instanceof RpcUnreachableError)) throw error
       } finally {
         this.#conversation?.cancel()
