@@ -1,7 +1,8 @@
 /**
  * `npm run bench`: compares Loggerhead with Apache Kafka on this machine. Each row of the result table is one
  * measurement, for which the brokers take turns (A B A B). A row is printed as soon as it is complete. A full
- * run also writes the table in docs/performance.md. The exit code is 1 if a row fails or misses its goal.
+ * run also writes the table in docs/reference/performance.md. The exit code is 1 if a row fails or misses its
+ * goal.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -25,7 +26,7 @@ const usage = `npm run bench -- [options]
   --seconds N     seconds of a run (5; with --quick 2)
   --folder DIR    the folder for the brokers' data, up to 40 GB (the system's temporary folder)
   --json FILE     also write all samples to this file
-  --write         write docs/performance.md even if some rows were not run
+  --write         write docs/reference/performance.md even if some rows were not run
   --peer-only     a second Apache Kafka in place of Loggerhead, to show how much equal brokers differ`
 
 const { values } = parseArgs({

@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { repository } from './install.ts'
 
-export const performancePage = 'docs/performance.md'
+export const performancePage = 'docs/reference/performance.md'
 
 /** Replaces the text between `<!-- NAME: begin … -->` and `<!-- NAME: end -->` in a page. */
 export async function writePart(page: string, name: string, text: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** Formats findings as text for the terminal, and as the generated part of docs/performance.md. */
+/** Formats findings as text for the terminal, and as the generated part of docs/reference/performance.md. */
 import { mustText, spread } from './figure-text.ts'
 import { type Finding, ratios, verdict } from './finding.ts'
 import type { Row } from './rows/row.ts'

@@ -19,8 +19,8 @@ import { dashboards } from './dashboards.ts'
 /** Returns the text of each generated file, by its path in the repository. */
 export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
-    ['docs/apis.md', apisPage(handlers)],
-    ['docs/configuration.md', configurationPage()],
+    ['docs/reference/apis.md', apisPage(handlers)],
+    ['docs/reference/configuration.md', configurationPage()],
     ...dashboards(),
   ])
 }
@@ -55,7 +55,7 @@ function apisPage(served: readonly Handler[]): string {
 Kafka 4.3 has ${rows.length} APIs for clients. Loggerhead supports ${forClients.filter(({ key }) => byKey.has(key)).length} of them. ApiVersions does not advertise the others, so clients
 notice at once: the Java client and Kafka's tools throw UnsupportedVersionException, kafkajs throws KafkaJSServerDoesNotSupportApiKey.
 
-A user needs the rights in this table if the cluster has [access rules](access-rules.md).
+A user needs the rights in this table if the cluster has [access rules](../guides/authorization.md).
 
 | Key | API | Kafka 4.3 | Loggerhead | Rights | Notes |
 | ---: | --- | --- | --- | --- | --- |

@@ -9,7 +9,7 @@ test('dashboards and alerts use only metrics that exist', () => {
   const text = files.map(path => readFileSync(join(folder, path), 'utf8')).join('\n')
   const used = new Set(text.match(/\b(?:kafka|loggerhead|nodejs|process)_\w+/g))
   expect(used.size).toBeGreaterThan(40)
-  const page = readFileSync(join(root, 'docs/metrics.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs/reference/metrics.md'), 'utf8')
   const known = new Set(Array.from(page.matchAll(/^\| `(\w+)` \|/gm), ([, name]) => name))
   expect([...used].filter(name => !known.has(name.replace(/_bucket$/, '')))).toEqual([])
 })

@@ -12,14 +12,14 @@ test.each([...pages])('%s is current (otherwise run: npm run docs)', (path, text
 })
 
 test('the page of APIs lists all APIs for clients', () => {
-  expect(pages.get('docs/apis.md')!.match(/^\| \d+ \|/gm)).toHaveLength(77)
+  expect(pages.get('docs/reference/apis.md')!.match(/^\| \d+ \|/gm)).toHaveLength(77)
 })
 
 test('the README names only settings and files that exist', () => {
   const readme = read('README.md')
   const links = [...readme.matchAll(/\]\((?!https?:)([^)#]+)[^)]*\)/g)].map(([, path]) => path!)
   for (const path of links) expect(() => read(path), path).not.toThrow()
-  const known = pages.get('docs/configuration.md')!
+  const known = pages.get('docs/reference/configuration.md')!
   const settings = [...readme.matchAll(/`((?:log|loggerhead|auto|num|advertised)\.[a-z.]+)`/g)].map(
     ([, name]) => name!,
   )
@@ -53,12 +53,12 @@ test('links between pages lead somewhere', () => {
 
 test.each([
   ['README.md', 'compat-tests/embedded/orders.test.ts'],
-  ['docs/embedding.md', 'compat-tests/embedded/outage.test.ts'],
-  ['docs/embedding.md', 'compat-tests/embedded/cluster.test.ts'],
-  ['docs/embedding.md', 'compat-tests/embedded/registry.test.ts'],
-  ['docs/embedding.md', 'compat-tests/embedded/node-test.ts'],
-  ['docs/embedding.md', 'compat-tests/embedded/jest-orders.ts'],
-  ['docs/store.md', 'compat-tests/embedded/store-orders.ts'],
+  ['docs/guides/embedding.md', 'compat-tests/embedded/outage.test.ts'],
+  ['docs/guides/embedding.md', 'compat-tests/embedded/cluster.test.ts'],
+  ['docs/guides/embedding.md', 'compat-tests/embedded/registry.test.ts'],
+  ['docs/guides/embedding.md', 'compat-tests/embedded/node-test.ts'],
+  ['docs/guides/embedding.md', 'compat-tests/embedded/jest-orders.ts'],
+  ['docs/guides/store.md', 'compat-tests/embedded/store-orders.ts'],
 ])('%s contains %s as it is run', (page, example) => {
   expect(read(page)).toContain(`\`\`\`ts\n${read(example)}\`\`\``)
 })
@@ -87,11 +87,11 @@ test.each([
   ['src/embedded/kv/lease.ts', 'KvLeaseOptions'],
   ['src/embedded/kv/watch.ts', 'KvWatchOptions'],
   ['src/embedded/kv/watch.ts', 'KvDeletion<Text = string>'],
-])('docs/embedding.md describes all members of %s, %s', (path, name) => {
+])('docs/guides/embedding.md describes all members of %s, %s', (path, name) => {
   const [, body] = new RegExp(`^export interface ${name} .*?{\\n(.*?)^}`, 'ms').exec(read(path))!
   const members = [...body!.matchAll(/^ {2}(?:readonly )?(\w+)\??[(:<]/gm)].map(([, member]) => member!)
   expect(members.length).toBeGreaterThan(0)
-  const page = read('docs/embedding.md')
+  const page = read('docs/guides/embedding.md')
   expect(members.filter(member => !new RegExp(`\\b${member}\\b`).test(page))).toEqual([])
 })
 

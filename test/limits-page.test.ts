@@ -1,4 +1,6 @@
-/** Compares docs/limits.md, which is written by hand, with the settings, the metrics and the tests. */
+/**
+ * Compares docs/reference/limits.md, which is written by hand, with the settings, the metrics and the tests.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../src/broker/requests/limit-hits.ts'
@@ -6,7 +8,7 @@ import { settingsTable } from '../src/broker/settings/broker-settings.ts'
 import { ErrorCode } from '../src/protocol/errors.ts'
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')
-const page = read('docs/limits.md')
+const page = read('docs/reference/limits.md')
 const [named = '', fixed = ''] = page.split('## Fixed')
 
 const codesIn = (text = '') => [...text.matchAll(/`([^`]+)`/g)].map(([, code]) => code!)
@@ -38,7 +40,7 @@ test.each(rows)('says the name and the default of the setting for $limit', ({ se
 })
 
 test.each(rows)('names existing metrics for $limit', ({ use }) => {
-  const metrics = read('docs/metrics.md')
+  const metrics = read('docs/reference/metrics.md')
   for (const name of use) expect(metrics).toContain(`| \`${name}\` |`)
 })
 

@@ -6,7 +6,7 @@ import { listFiles, root, SourceFile } from './support/source-files.ts'
 /** Coordinators log through `withEvent`, which adds the event. */
 const EVENT = /\b(?:event: |withEvent\(logger, )'([^']*)'/g
 
-const page = readFileSync(join(root, 'docs/logs.md'), 'utf8')
+const page = readFileSync(join(root, 'docs/reference/logs.md'), 'utf8')
 const rows = [...page.matchAll(/^\| `([\w-]+)` \| ([a-z, ]+) \|/gm)]
 const listed = rows.map(([, event]) => event!)
 
@@ -17,7 +17,7 @@ for (const path of listFiles('src').filter(path => path.endsWith('.ts'))) {
   for (const [, event] of text.matchAll(EVENT)) used.set(event!, [...(used.get(event!) ?? []), path])
 }
 
-test('docs/logs.md lists every event in the source, and no other', () => {
+test('docs/reference/logs.md lists every event in the source, and no other', () => {
   expect(listed.toSorted()).toEqual([...used.keys()].toSorted())
 })
 

@@ -120,10 +120,10 @@ test('reports every metric that dashboards need', async () => {
   expect(missing).toEqual([])
 })
 
-test('docs/metrics.md lists all metrics (otherwise run: npm run docs)', async () => {
+test('docs/reference/metrics.md lists all metrics (otherwise run: npm run docs)', async () => {
   const node = await scrapeNode()
   const metrics = Array.from((await scrapeBusyBroker()).values(), metric =>
     /^(loggerhead_peer|etcd|grpc)_/.test(metric.name) ? node.get(metric.name)! : metric,
   )
-  await expect(metricsPage(metrics)).toMatchFileSnapshot('../docs/metrics.md')
+  await expect(metricsPage(metrics)).toMatchFileSnapshot('../docs/reference/metrics.md')
 })

@@ -1,4 +1,4 @@
-/** Writes the results of a run to docs/performance.md and its charts. */
+/** Writes the results of a run to docs/reference/performance.md and its charts. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { performancePage, writePart } from '../document.ts'
@@ -38,6 +38,6 @@ export async function writePages(found: Found): Promise<void> {
     strategyTable(strategies),
   ]
   await writePart(performancePage, 'engines', paragraphs.map(lines => lines.join('\n')).join('\n\n'))
-  await writeFile(join(repository, 'docs/engines-throughput.svg'), throughputChart(figures))
-  await writeFile(join(repository, 'docs/engines-amplification.svg'), amplificationChart(figures))
+  await writeFile(join(repository, 'docs/reference/engines-throughput.svg'), throughputChart(figures))
+  await writeFile(join(repository, 'docs/reference/engines-amplification.svg'), amplificationChart(figures))
 }

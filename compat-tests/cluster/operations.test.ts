@@ -1,6 +1,6 @@
 /**
- * Carries out the procedures of docs/operations.md with real processes, while a client writes: a single
- * broker becomes three, and a fourth one joins and leaves.
+ * Carries out the procedures of docs/guides/operations.md with real processes, while a client writes: a
+ * single broker becomes three, and a fourth one joins and leaves.
  *
  * The other procedures of the page have tests of their own:
  *

@@ -1,7 +1,7 @@
 /**
- * Carries out the procedure "Encryption, logins and access rules" of docs/operations.md with real processes,
- * while clients write and read all the time: three brokers without any protection get TLS, logins and access
- * rules. It takes half a minute, so it runs only in the long form.
+ * Carries out the procedure "Encryption, logins and access rules" of docs/guides/operations.md with real
+ * processes, while clients write and read all the time: three brokers without any protection get TLS, logins
+ * and access rules. It takes half a minute, so it runs only in the long form.
  */
 import { readFileSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
@@ -124,7 +124,7 @@ async function startReading(
 
 /** Returns the settings of the procedure, as the page tells them to its readers. */
 async function settingsOnPage(): Promise<readonly string[]> {
-  const page = await readFile(new URL('../../docs/operations.md', import.meta.url), 'utf8')
+  const page = await readFile(new URL('../../docs/guides/operations.md', import.meta.url), 'utf8')
   const [, section = ''] = page.split('## Encryption, logins and access rules\n')
   const [steps = ''] = section.split('\n## ')
   return [...steps.matchAll(/```properties\n([^`]+)```/g)].map(([, text = '']) =>

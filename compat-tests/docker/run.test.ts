@@ -1,5 +1,5 @@
 /**
- * Tests `docker run` as docs/docker.md describes it: connections, configuration, health and restricted
+ * Tests `docker run` as docs/guides/docker.md describes it: connections, configuration, health and restricted
  * permissions.
  */
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-/** Runs the example for `node:test` from docs/embedding.md unchanged. */
+/** Runs the example for `node:test` from docs/guides/embedding.md unchanged. */
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { brokerNode } from '../support/broker.ts'

@@ -1,4 +1,4 @@
-/** Runs the example for embedded stores from docs/store.md unchanged. */
+/** Runs the example for embedded stores from docs/guides/store.md unchanged. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

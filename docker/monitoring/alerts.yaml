@@ -108,4 +108,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Clients of {{ $labels.instance }} have reached {{ $labels.limit }}.
-          description: docs/limits.md says what follows, and when to raise it.
+          description: docs/reference/limits.md says what follows, and when to raise it.

@@ -92,7 +92,9 @@ export function logTrust({ host, port }: Address, config: Config, { logger, isPr
     `${text}:`,
     `  kcat -b ${broker} -X security.protocol=${needsLogin ? 'sasl_ssl' : 'ssl'} -X ssl.ca.location=${authority} -L`,
     `  new Kafka({ brokers: ['${broker}'], ssl: { ca: readFileSync('${authority}', 'utf8') } })  // kafkajs`,
-    ...(needsLogin ? ['they also need a mechanism, a user and a password; see docs/logins.md'] : []),
+    ...(needsLogin
+      ? ['they also need a mechanism, a user and a password; see docs/guides/authentication.md']
+      : []),
   ]
   for (const line of lines) logger.info({ event: 'tls' }, line)
 }

@@ -56,7 +56,7 @@ export async function openStoreServer(
       const { port } = listeners[0]!.address
       served.push({ ...address, port })
       if (!isLoopback(address.host) && config.value('authorizer.class.name') === '') {
-        const openTo = `the key-value store on port ${port} is open to every client that can reach it, unless a login is enabled (docs/kv.md)`
+        const openTo = `the key-value store on port ${port} is open to every client that can reach it, unless a login is enabled (docs/guides/kv.md)`
         logger.info({ event: 'kv-open', host: address.host, port }, openTo)
       }
     } catch (error) {

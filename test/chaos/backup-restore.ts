@@ -1,6 +1,7 @@
 /**
  * Backs up a node under load, and builds the cluster again from the backup, with the commands of
- * `docs/backup.md`. Another node is killed when the backup begins. The clients live through the restore.
+ * `docs/guides/backup.md`. Another node is killed when the backup begins. The clients live through the
+ * restore.
  */
 import { cp, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'

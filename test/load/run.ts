@@ -2,9 +2,9 @@
  * Runs the load tests: `node test/load/run.ts [--long] [--only
  * idle,flood,readers,disk,descriptors,memory,soak]`.
  *
- * The short form takes less than two minutes. The long form produces the figures in docs/performance.md.
- * Tests that cannot run on this machine are reported as skipped. The last line of the output is `N passed, N
- * failed`.
+ * The short form takes less than two minutes. The long form produces the figures in
+ * docs/reference/performance.md. Tests that cannot run on this machine are reported as skipped. The last line
+ * of the output is `N passed, N failed`.
  */
 import { parseArgs } from 'node:util'
 import { currentBuild } from '../../scripts/current-build.mjs'

@@ -1,6 +1,6 @@
 /**
- * Builds the page docs/metrics.md from the metrics that a broker reports. A test compares the result with the
- * page, or writes the page.
+ * Builds the page docs/reference/metrics.md from the metrics that a broker reports. A test compares the
+ * result with the page, or writes the page.
  */
 import type { ReadMetric } from './prometheus-text.ts'
 
@@ -32,7 +32,7 @@ series for each partition in which it has committed an offset.`,
   },
   {
     title: 'As etcd',
-    text: `These have the names of etcd's metrics, and samples once the [key-value store](kv.md) exists. They include all that etcd's own dashboard and alerts (its mixin) read.
+    text: `These have the names of etcd's metrics, and samples once the [key-value store](../guides/kv.md) exists. They include all that etcd's own dashboard and alerts (its mixin) read.
 Labels name members by their ids in hexadecimal digits. The alerts about fragmentation and slow commits mean less here: the engine tidies up by itself, and no write waits for its commit.
 There are no metrics for parts that Loggerhead lacks: bbolt and its defragmentation, the files and transfers of Raft's snapshots, and Go's runtime.`,
     has: isEtcd,
@@ -62,14 +62,14 @@ const introduction = `<!-- Written by \`npm run docs\`; change the source instea
 # Metrics and health
 
 \`loggerhead start\` serves both over HTTP on \`http://localhost:9644\`. The settings are \`loggerhead.http.host\` and \`loggerhead.http.port\` (−1 turns it off). By
-default, only programs on the same machine can read them. With [access rules](access-rules.md), metrics need the name and password of a user with the right to describe
+default, only programs on the same machine can read them. With [access rules](../guides/authorization.md), metrics need the name and password of a user with the right to describe
 the cluster (\`curl -u NAME\`), unless you set \`loggerhead.http.metrics.public=true\`. In tests, \`createBroker({ httpPort: 0 })\` serves them on a free
 port, and \`broker.metrics()\` returns the text without HTTP.
 
 | Path | |
 | --- | --- |
 | \`/health/live\` | 200 while the process can continue, even during a long recovery; 503 when it needs a restart |
-| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](operations.md#rollouts) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too |
+| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](../guides/operations.md#rollouts) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too |
 | \`/metrics\` | all metrics in the Prometheus text format |
 
 \`\`\`yaml
@@ -78,7 +78,7 @@ scrape_configs:
     static_configs: [{ targets: ['localhost:9644'] }]
 \`\`\`
 
-There are [dashboards for Grafana and alerts](cluster.md#dashboards).
+There are [dashboards for Grafana and alerts](../guides/cluster.md#dashboards).
 
 A metric has at most \`loggerhead.metrics.series.max\` series. \`loggerhead_metrics_left_out\` shows which metrics had more. The broker continues to serve clients during a
 scrape.

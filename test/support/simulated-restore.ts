@@ -1,4 +1,4 @@
-/** Does on simulated machines what the commands in `docs/backup.md` do. */
+/** Does on simulated machines what the commands in `docs/guides/backup.md` do. */
 import type { Clock } from '../../src/base/clock.ts'
 import type { Disk } from '../../src/base/disk.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'

@@ -1,6 +1,6 @@
 /**
- * Lists all request handlers. The response of ApiVersions, `docs/apis.md` and several tests are derived from
- * this list.
+ * Lists all request handlers. The response of ApiVersions, `docs/reference/apis.md` and several tests are
+ * derived from this list.
  */
 import type { Handler } from '../requests/handler.ts'
 import { addOffsetsToTxn } from './add-offsets-to-txn.ts'

@@ -1,6 +1,6 @@
 /**
  * Registers the metrics of limits. They show how often each limit was reached. For some limits, they also
- * show the current usage. docs/limits.md lists all limits.
+ * show the current usage. docs/reference/limits.md lists all limits.
  */
 import type { Metrics } from '../../base/metrics.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'

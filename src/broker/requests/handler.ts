@@ -28,7 +28,7 @@ export interface Handler {
    * `handlers/produce.ts`).
    */
   readonly refusedBelow: number
-  /** Remarks for docs/apis.md, which say what is missing or differs from Kafka. */
+  /** Remarks for docs/reference/apis.md, which say what is missing or differs from Kafka. */
   readonly notes: string
   /**
    * Whether requests of this API may overlap on a connection. If so, the next one can start while an earlier

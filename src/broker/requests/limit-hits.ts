@@ -1,6 +1,6 @@
 /**
- * Counts how often each limit was reached, by the name of its setting. docs/limits.md describes what happens
- * if a limit is reached.
+ * Counts how often each limit was reached, by the name of its setting. docs/reference/limits.md describes
+ * what happens if a limit is reached.
  *
  * Some limits have a counter of their own in the code that enforces them, and this file only reads that
  * counter. Hits of all other limits are counted here. Every limit is reported from the start, even with a

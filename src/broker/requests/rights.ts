@@ -1,6 +1,6 @@
 /**
- * Says what a client must be allowed to do, for every API. `guard` enforces the table, and `docs/apis.md`
- * shows it. The build fails if an API that is served has no entry.
+ * Says what a client must be allowed to do, for every API. `guard` enforces the table, and
+ * `docs/reference/apis.md` shows it. The build fails if an API that is served has no entry.
  *
  * Where a response has more than an error for each refused entry, the handler itself asks for the rights
  * (`inHandler`). For example, a list of all topics lacks those that the client may not see.

@@ -1,6 +1,7 @@
 /**
  * Defines the settings of a broker. This file contains Kafka's settings that have an effect, and the table of
- * all settings. Startup, DescribeConfigs, `loggerhead config` and docs/configuration.md read this table.
+ * all settings. Startup, DescribeConfigs, `loggerhead config` and docs/reference/configuration.md read this
+ * table.
  *
  * All names and most defaults are the same as in Kafka. If a default differs, `kafka:` contains Kafka's
  * default. When a setting from `ignored-settings.ts` gets an effect, it must move here and needs a `doc`.

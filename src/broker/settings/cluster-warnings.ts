@@ -45,7 +45,7 @@ function encryptionWarnings(settings: NodeSettings, { listener }: QuorumConfig):
   if (!protocol?.endsWith('SSL')) return []
   const encrypted = listener.protocol.replace('PLAINTEXT', 'SSL')
   return [
-    `${shown(settings, setting)} demands encryption, but the brokers send each other all records on the listener ${listener.name}, which has none: set ${listener.name}:${encrypted} in listener.security.protocol.map, as docs/cluster.md shows`,
+    `${shown(settings, setting)} demands encryption, but the brokers send each other all records on the listener ${listener.name}, which has none: set ${listener.name}:${encrypted} in listener.security.protocol.map, as docs/guides/cluster.md shows`,
   ]
 }
 

@@ -322,7 +322,7 @@ test('warns if only the listener with which Kafka replicates records is encrypte
   const inside = { KAFKA_INTER_BROKER_LISTENER_NAME: 'INSIDE' }
   expect(warningsOf(inside)).toEqual([
     'inter.broker.listener.name=INSIDE (KAFKA_INTER_BROKER_LISTENER_NAME) demands encryption, but the brokers send each other all records on the listener CONTROLLER, which has none: ' +
-      'set CONTROLLER:SSL in listener.security.protocol.map, as docs/cluster.md shows',
+      'set CONTROLLER:SSL in listener.security.protocol.map, as docs/guides/cluster.md shows',
   ])
   expect(warningsOf({ KAFKA_SECURITY_INTER_BROKER_PROTOCOL: 'SASL_SSL' })).toEqual([
     expect.stringContaining('security.inter.broker.protocol=SASL_SSL'),

@@ -40,7 +40,8 @@ export interface Setting<T = unknown> {
   /** A description of the allowed values, which completes a sentence that ends in "must be". */
   readonly allowed: string
   /**
-   * One or two sentences for docs/configuration.md and DescribeConfigs. Null if the setting has no effect.
+   * One or two sentences for docs/reference/configuration.md and DescribeConfigs. Null if the setting has no
+   * effect.
    */
   readonly doc: string | null
   /** Returns the parsed value, or undefined if the text is not allowed. */

@@ -102,7 +102,7 @@ async function report(
           result.consistent
             ? `${copied}, with every record acknowledged before ${since}`
             : `${copied}, with every record that this broker of the cluster had at ${since}`,
-          'docs/backup.md shows how to restore the cluster from it',
+          'docs/guides/backup.md shows how to restore the cluster from it',
         ]
       : [
           `${copied}, with every record acknowledged before ${since}`,

@@ -125,7 +125,7 @@ function remediesOf({ controller, withoutMajority, withoutVoters, unreachable }:
   if (controller < 0)
     return [
       'There is no controller. To elect one, more than half of the brokers must run and reach each other.',
-      'Start the brokers that are stopped. If they are lost for good, see "A lost majority" in docs/operations.md',
+      'Start the brokers that are stopped. If they are lost for good, see "A lost majority" in docs/guides/operations.md',
     ]
   if (withoutMajority.length === 0) return []
   // A replica that does not vote may still have some records. Only a recovery finds that out.

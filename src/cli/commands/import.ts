@@ -21,7 +21,7 @@ interface ImportCommandOptions {
 const examples = `
 Kafka must be stopped. Topics keep their ids, partitions, settings and records, and
 groups keep their offsets. Kafka's own metadata stays in the folder, so that --undo
-can return everything to Kafka. docs/import.md describes the whole procedure.
+can return everything to Kafka. docs/guides/import.md describes the whole procedure.
 
 Examples:
   loggerhead import --config server.properties      all log.dirs in this file

@@ -63,7 +63,7 @@ export async function openClusterFolder(
   }
   if (await disk.exists(`${folder}/${META_FILE}`)) {
     throw new InputError(
-      `${folder} has the data of a single broker: start it without --nodes. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/operations.md shows`,
+      `${folder} has the data of a single broker: start it without --nodes. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
     )
   }
   const identity = {

@@ -55,7 +55,7 @@ export class ForeignFolderError extends DataFolderError {}
 export function requireSingle(root: string, brokers: number): void {
   if (brokers < 2) return
   throw new DataFolderError(
-    `${root} belongs to a cluster of ${brokers} nodes. Start it with --nodes ${brokers}, or set controller.quorum.voters as before. If it is a backup, docs/backup.md shows how to restore it.`,
+    `${root} belongs to a cluster of ${brokers} nodes. Start it with --nodes ${brokers}, or set controller.quorum.voters as before. If it is a backup, docs/guides/backup.md shows how to restore it.`,
   )
 }
 
