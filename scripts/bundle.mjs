@@ -36,7 +36,7 @@ const options = {
  */
 const brokerEntries = [
   'broker/broker.ts',
-  'console/served-broker.ts',
+  'server/served-broker.ts',
   'broker/settings/load.ts',
   'base/logger.ts',
   'base/node/node-world.ts',

@@ -26,7 +26,7 @@ test('a folder imports only from those below it', () => {
     ['cluster', 'store'],
     ['coordinator', 'kv'],
     ['broker'],
-    ['console'],
+    ['server'],
     ['embedded'],
     ['cli'],
   ]
@@ -50,14 +50,34 @@ test('a folder imports only from those below it', () => {
   expect(findings).toEqual([])
 })
 
-test('inside storage and broker too, a folder imports only from those below it', () => {
+test('inside these folders too, a folder imports only from those below it', () => {
   /**
-   * The order of the folders in `storage` and `broker`. A folder may import only the folders before it, and
-   * the files that are directly in `storage` or `broker`. The files directly in `broker` may import all its
-   * folders. The files directly in `storage` may import none of its folders.
+   * The order of the folders inside a folder. A dot stands for the files that are directly in it. Those of
+   * `broker` have no place, because some serve its folders, and others connect them.
    */
   const orders: Record<string, string[][]> = {
-    'src/storage': [['engine'], ['journal', 'wal'], ['log', 'lsm', 'btree'], ['directory']],
+    'src/storage': [['.'], ['engine'], ['journal', 'wal'], ['log', 'lsm', 'btree'], ['directory']],
+    'src/cluster': [
+      ['raft'],
+      ['links'],
+      ['replica'],
+      ['metadata'],
+      ['controller'],
+      ['membership', 'partitions'],
+      ['repair'],
+      ['leadership'],
+      ['kafka-import', '.'],
+    ],
+    'src/kv': [
+      ['.'],
+      ['mvcc'],
+      ['machine'],
+      ['region'],
+      ['server'],
+      ['access', 'backup'],
+      ['etcd'],
+      ['http'],
+    ],
     'src/broker': [
       ['settings'],
       ['requests'],
@@ -69,20 +89,18 @@ test('inside storage and broker too, a folder imports only from those below it',
   }
   const findings: string[] = []
   for (const [parent, order] of Object.entries(orders)) {
-    const rankOf = (path: string) => {
-      const [folder, rest] = path.slice(parent.length + 1).split('/')
-      return rest === undefined ? undefined : order.findIndex(folders => folders.includes(folder!))
-    }
+    const innerOf = (path: string) => path.slice(parent.length + 1).match(/^([^/]+)\//)?.[1] ?? '.'
+    const rankOf = (folder: string) => order.findIndex(folders => folders.includes(folder))
     for (const file of product.filter(({ path }) => path.startsWith(`${parent}/`))) {
-      const from = rankOf(file.path)
-      if (from === -1) findings.push(`${file.path}:1: its folder has no place in the order`)
+      const from = innerOf(file.path)
+      if (rankOf(from) < 0) {
+        if (from !== '.') findings.push(`${file.path}:1: its folder has no place in the order`)
+        continue
+      }
       for (const { path, line } of file.imports) {
-        if (!path?.startsWith(`${parent}/`)) continue
-        const to = rankOf(path)
-        const isSameFolder = dirname(path).startsWith(file.path.split('/').slice(0, 3).join('/'))
-        const isAllowed =
-          from === undefined ? parent === 'src/broker' || to === undefined : to === undefined || to < from
-        if (!isAllowed && !isSameFolder) findings.push(`${file.path}:${line}: must not import ${path}`)
+        if (!path?.startsWith(`${parent}/`) || innerOf(path) === from) continue
+        if (rankOf(innerOf(path)) >= rankOf(from))
+          findings.push(`${file.path}:${line}: must not import ${path}`)
       }
     }
   }

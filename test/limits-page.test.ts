@@ -71,26 +71,26 @@ test('fixed limits have the values of the source', () => {
     'length of a topic name': ['src/storage/log/segment-names.ts', 'TOPIC_LENGTH_MAX = 249'],
     'length of the value of a setting': ['src/broker/settings/alter.ts', 'VALUE_LENGTH_MAX = 32_767'],
     'characters in all settings of one topic or other resource': [
-      'src/cluster/controller.ts',
+      'src/cluster/controller/controller.ts',
       'CONFIGS_LENGTH_MAX = 256 << 10',
     ],
     'groups, client metrics and brokers with settings': [
-      'src/cluster/controller.ts',
+      'src/cluster/controller/controller.ts',
       'CONFIG_RESOURCES_MAX = 10_000',
     ],
-    'length of a key in the key-value store': ['src/kv/range.ts', 'KEY_BYTES_MAX = 32_000'],
+    'length of a key in the key-value store': ['src/kv/mvcc/range.ts', 'KEY_BYTES_MAX = 32_000'],
     'keys that the conditions of a transaction compare': [
-      'src/kv/transaction-plan.ts',
+      'src/kv/mvcc/transaction-plan.ts',
       'comparedKeys: 1_000_000',
     ],
     'values that a transaction copies with `ignore_value`': [
-      'src/kv/transaction-plan.ts',
+      'src/kv/mvcc/transaction-plan.ts',
       'copiedBytes: 64 << 20',
     ],
-    'depth of nested transactions': ['src/kv/check.ts', 'DEPTH_MAX = 128'],
+    'depth of nested transactions': ['src/kv/mvcc/check.ts', 'DEPTH_MAX = 128'],
     'keys and values in a list of `/kv/v1/keys`': ['src/kv/http/items.ts', 'PAGE_BYTES = 4 << 20'],
     'participants of one lock or election of the services Lock and Election': [
-      'src/kv/places.ts',
+      'src/kv/server/places.ts',
       'LIST_BYTES_MAX = 16 << 20',
     ],
     'memory for large responses of the key-value store with HTTP/1.1': [
@@ -101,8 +101,8 @@ test('fixed limits have the values of the source', () => {
       'src/base/node/web-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],
-    'changes that wait for one watch': ['src/kv/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
-    'keys of all watches on one broker': ['src/kv/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
+    'changes that wait for one watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
+    'keys of all watches on one broker': ['src/kv/server/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
     'body of an HTTP request for a stream, such as `/v3/watch`': [
       'src/kv/http/gateway.ts',
       'STREAM_BODY_BYTES_MAX = 128 << 10',
@@ -124,12 +124,12 @@ test('fixed limits have the values of the source', () => {
       'FIRST_CALL_MS = 60_000',
     ],
     'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
-    'client quotas': ['src/cluster/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
-    'access rules': ['src/cluster/acl-alteration.ts', 'ACLS_MAX = 10_000'],
-    'bytes in an access rule': ['src/cluster/acl-alteration.ts', 'ACL_BYTES_MAX = 2_000'],
-    'bytes in all access rules': ['src/cluster/acl-alteration.ts', 'ALL_BYTES_MAX = 2_000_000'],
+    'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    'access rules': ['src/cluster/controller/acl-alteration.ts', 'ACLS_MAX = 10_000'],
+    'bytes in an access rule': ['src/cluster/controller/acl-alteration.ts', 'ACL_BYTES_MAX = 2_000'],
+    'bytes in all access rules': ['src/cluster/controller/acl-alteration.ts', 'ALL_BYTES_MAX = 2_000_000'],
     'filters in a request that deletes access rules': [
-      'src/cluster/acl-alteration.ts',
+      'src/cluster/controller/acl-alteration.ts',
       'FILTERS_MAX = 1_000',
     ],
     'clients whose usage is counted, for each kind of quota': [

@@ -5,12 +5,12 @@
  * The other procedures of the page have tests of their own:
  *
  *     Move partitions yourself      moves.test.ts
- *     Replace a broker              src/cluster/founding.test.ts
- *     A lost disk                   src/cluster/founding.test.ts, src/cluster/lost-directory.test.ts
- *     A lost majority               src/cli/commands/cluster/recover.test.ts, src/cluster/growing.test.ts
+ *     Replace a broker              src/cluster/membership/founding.test.ts
+ *     A lost disk                   src/cluster/membership/founding.test.ts, src/cluster/repair/lost-directory.test.ts
+ *     A lost majority               src/cli/commands/cluster/recover.test.ts, src/cluster/membership/growing.test.ts
  *     Encryption, logins and rules  securing.test.ts
- *     Upgrading                     upgrade.test.ts, src/cluster/rolling-upgrade.test.ts
- *     Racks                         src/cluster/placement.test.ts, replicas.test.ts
+ *     Upgrading                     upgrade.test.ts, src/cluster/membership/rolling-upgrade.test.ts
+ *     Racks                         src/cluster/controller/placement.test.ts, replicas.test.ts
  *     Backup and restore            src/cli/commands/cluster/recover.test.ts
  */
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'

@@ -2,15 +2,15 @@
  * Upgrades three brokers one after another while clients write, with real processes of two builds: this one,
  * and a copy of its sources that knows one more feature level with a new metadata record.
  *
- * It takes a minute, so it runs only in the long form. `src/cluster/rolling-upgrade.test.ts` tests the same
- * in virtual time.
+ * It takes a minute, so it runs only in the long form. `src/cluster/membership/rolling-upgrade.test.ts` tests
+ * the same in virtual time.
  */
 import { cp, mkdtemp, readFile, rm, symlink, unlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../src/cluster/feature-level.ts'
+import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { UpdateFeatures } from '../../src/protocol/messages/update-features.ts'
 import { kcatRead } from '../kcat/client.ts'
@@ -23,15 +23,19 @@ const NEXT_LEVEL = NEWEST_LEVEL + 1
 
 /** The differences between this build and the next one, which writes a new record with each topic. */
 const changes: readonly (readonly [file: string, before: string, after: string])[] = [
-  ['feature-level.ts', `NEWEST_LEVEL = ${NEWEST_LEVEL}`, `NEWEST_LEVEL = ${NEXT_LEVEL}`],
+  ['metadata/feature-level.ts', `NEWEST_LEVEL = ${NEWEST_LEVEL}`, `NEWEST_LEVEL = ${NEXT_LEVEL}`],
   [
-    'metadata-records.ts',
+    'metadata/metadata-records.ts',
     '  switch (change.type) {',
     "  switch (change.type) {\n    case 'note': return { key: tagged(99, Buffer.alloc(0)), value: tagged(0, Buffer.alloc(0)) }",
   ],
-  ['metadata-records.ts', '  switch (type) {', "  switch (type) {\n    case 99: return { type: 'note' }"],
   [
-    'controller.ts',
+    'metadata/metadata-records.ts',
+    '  switch (type) {',
+    "  switch (type) {\n    case 99: return { type: 'note' }",
+  ],
+  [
+    'controller/controller.ts',
     '    return { topicId, changes }',
     `    if (this.#metadata.featureLevel >= ${NEXT_LEVEL}) changes.push({ type: 'note' })\n    return { topicId, changes }`,
   ],

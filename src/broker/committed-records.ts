@@ -1,5 +1,5 @@
 /** Reads the records of internal topics, in which the broker stores the commands of its state machines. */
-import type { Partition } from '../cluster/partition.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
 import type { LoggedEntry } from '../coordinator/coordinator-log.ts'
 import { readRecords } from '../protocol/record.ts'
 import {

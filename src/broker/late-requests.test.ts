@@ -10,7 +10,7 @@ import {
 } from '../../test/support/transaction-scenes.ts'
 import { fetchCommitted } from '../client/group-offsets.ts'
 import { GROUP_TOPIC } from '../coordinator/group-coordinator.ts'
-import { KV_TOPIC } from '../kv/region-log.ts'
+import { KV_TOPIC } from '../kv/region/region-log.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { DeleteTopics } from '../protocol/messages/delete-topics.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'

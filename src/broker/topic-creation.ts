@@ -1,7 +1,7 @@
 /** Creates topics for clients, and checks the settings that clients request for them. */
 import type { Cluster } from '../cluster/cluster.ts'
-import type { Charge, NewTopic } from '../cluster/controller.ts'
-import { ConfigResource, type TopicImage } from '../cluster/metadata.ts'
+import type { Charge, NewTopic } from '../cluster/controller/controller.ts'
+import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'

@@ -8,7 +8,7 @@ import { createRequire } from 'node:module'
 import { Command, CommanderError, Help, type Option } from 'commander'
 import { cancelLookups } from '../base/node/host-lookup.ts'
 import { explain } from './failure.ts'
-import { whenReaderGoes } from './output.ts'
+import { whenReaderGoes } from './output/output.ts'
 import { withOwnCommand } from './own-command.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
 

@@ -1,7 +1,7 @@
 /** Names what is wrong with the replicas of a partition, for the tables of `loggerhead topic`. */
 import type { PartitionView } from '../client/cluster-view.ts'
 import { isUnderReplicated } from './cluster-health.ts'
-import { type Cell, partitionsText } from './table.ts'
+import { type Cell, partitionsText } from './output/table.ts'
 
 const NO_LEADER = 'no leader'
 const UNDER_REPLICATED = 'under-replicated'

@@ -1,7 +1,7 @@
 /** Keeps a broker running until a signal or a failure ends it, and then closes it. */
 import { AssertionError } from '../base/assert.ts'
 import type { Logger } from '../base/logger.ts'
-import type { ServedBroker } from '../console/served-broker.ts'
+import type { ServedBroker } from '../server/served-broker.ts'
 import type { StopSignals } from './stop-signals.ts'
 
 export async function untilStopped(

@@ -3,8 +3,8 @@ import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
 import { SeededRandom } from '../base/random.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
-import { Controller } from './controller.ts'
-import { ConfigResource, Metadata } from './metadata.ts'
+import { Controller } from './controller/controller.ts'
+import { ConfigResource, Metadata } from './metadata/metadata.ts'
 
 const { GROUP } = ConfigResource
 const some = new Map([['share.isolation.level', 'read_committed']])

@@ -17,7 +17,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { arrayOf, bool, int32, int64, message, string, struct } from '../protocol/schema.ts'
 import type { Cluster } from './cluster.ts'
 import type { Answered } from './links/forwarding.ts'
-import type { Partition } from './partition.ts'
+import type { Partition } from './partitions/partition.ts'
 
 /**
  * The first bytes of a request. Requests of Kafka begin with the number of their API, and none is negative.

@@ -13,8 +13,8 @@ import type { PartitionLog } from '../storage/log/partition-log.ts'
 import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
 import { type AppendPauses, withinPause } from './append-pauses.ts'
 import type { Cluster } from './cluster.ts'
-import { FeatureLevel } from './feature-level.ts'
-import { nodesOf } from './metadata.ts'
+import { FeatureLevel } from './metadata/feature-level.ts'
+import { nodesOf } from './metadata/metadata.ts'
 
 export interface CutOptions {
   cluster: Cluster

@@ -19,7 +19,7 @@ import { reassignPartitions } from '../client/reassignments.ts'
 import { deleteTopics } from '../client/topics.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import { buildBatch } from '../protocol/record.ts'
-import { newPartition } from './metadata-records.ts'
+import { newPartition } from './metadata/metadata-records.ts'
 import { IGNORE_LOST, type Role, roleOf } from './readiness.ts'
 
 const ALL = [1, 2, 3]

@@ -2,7 +2,7 @@
 
 import { type Bytes, bytesOf } from '../base/arguments.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
-import { IsolationLevel, type Partition } from '../cluster/partition.ts'
+import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
 import { type BatchOptions, type BatchRecord, buildBatch, iterateRecords } from '../protocol/record.ts'
 import { batchPositions, isControl } from '../protocol/record-batch.ts'
 import type { Nodes } from './nodes.ts'

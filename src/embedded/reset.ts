@@ -1,7 +1,7 @@
 /** Returns a running broker or cluster to the state in which it was new. */
 import type { BrokerContext } from '../broker/context.ts'
-import { ConfigResource } from '../cluster/metadata.ts'
-import { KV_TOPIC } from '../kv/region-log.ts'
+import { ConfigResource } from '../cluster/metadata/metadata.ts'
+import { KV_TOPIC } from '../kv/region/region-log.ts'
 import { emptyStore } from './kv/empty-store.ts'
 import type { Nodes } from './nodes.ts'
 import { createTopicsThere, deleteTopicsThere, type NewTopic } from './topics.ts'

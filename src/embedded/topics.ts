@@ -1,6 +1,6 @@
 /** Reads, creates and deletes the topics of a broker in this process. */
 import type { BrokerContext } from '../broker/context.ts'
-import { ConfigResource, type TopicImage } from '../cluster/metadata.ts'
+import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Nodes } from './nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'

@@ -37,13 +37,13 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a broker that has lost its disk votes under its old name',
-    file: 'src/cluster/quorum.ts',
+    file: 'src/cluster/membership/quorum.ts',
     text: 'directoryId}`',
     instead: "''}`",
   },
   {
     breaks: 'consumers read records that are not committed',
-    file: 'src/cluster/partition.ts',
+    file: 'src/cluster/partitions/partition.ts',
     text: 'this.lastStableOffset : this.log.committedEnd',
     instead: 'this.lastStableOffset : this.log.endOffset',
   },
@@ -60,24 +60,24 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the voters change before a majority of the present ones has agreed',
-    file: 'src/cluster/reassignments.ts',
+    file: 'src/cluster/leadership/reassignments.ts',
     text: '    if (!replica.isReadyForNextVoters) return undefined\n',
   },
   {
     breaks: 'a replica that was removed deletes its copy before the others have everything',
-    file: 'src/cluster/reassignment.ts',
+    file: 'src/cluster/controller/reassignment.ts',
     text: 'withoutVoter(image, old, [...leaving, old])',
     instead: 'withoutVoter(image, old, leaving)',
   },
   {
     breaks: 'a replica on a new disk has the name of the one that was lost',
-    file: 'src/cluster/reassignment.ts',
+    file: 'src/cluster/controller/reassignment.ts',
     text: 'directoryId: directoryOn(nodeId), joinedVersion }',
     instead: 'directoryId: directoryOn(nodeId), joinedVersion: 0 }',
   },
   {
     breaks: 'old replicas leave before the new ones vote',
-    file: 'src/cluster/reassignment.ts',
+    file: 'src/cluster/controller/reassignment.ts',
     text: '  if (learners.length > 0) return null\n',
   },
 ]

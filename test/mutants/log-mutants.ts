@@ -25,7 +25,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a consumer above the high watermark begins again at the first record',
-    file: 'src/cluster/partition.ts',
+    file: 'src/cluster/partitions/partition.ts',
     text: 'offset > log.endOffset) throw',
     instead: 'offset > log.committedEnd) throw',
   },

@@ -4,35 +4,35 @@ import type { Mutant } from './mutant.ts'
 export const repairMutants: readonly Mutant[] = [
   {
     breaks: 'a replica that was cut keeps its vote',
-    file: 'src/cluster/lost-replicas.ts',
+    file: 'src/cluster/repair/lost-replicas.ts',
     text: ' && !directory.lossOf(log.identity)) return true',
     instead: ') return true',
   },
   {
     breaks: 'a lost replica goes on alone although others have the partition',
-    file: 'src/cluster/lost-replicas.ts',
+    file: 'src/cluster/repair/lost-replicas.ts',
     text: 'replicasOf(image).length === 1 && ',
   },
   {
     breaks: 'a copy that a recovery has passed over is deleted',
-    file: 'src/cluster/lost-replicas.ts',
+    file: 'src/cluster/repair/lost-replicas.ts',
     text: "    if (steps >= FORCED_STEP && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'\n",
   },
   {
     breaks: 'a metadata log that was cut keeps its vote',
-    file: 'src/cluster/metadata-repair.ts',
+    file: 'src/cluster/repair/metadata-repair.ts',
     text: 'holder.lossOf(METADATA_LOG) || hasLostVotes || followedTo >= log.endOffset',
     instead: 'false',
   },
   {
     breaks: 'a restored folder that has run alone is not noticed',
-    file: 'src/cluster/rollbacks.ts',
+    file: 'src/cluster/membership/rollbacks.ts',
     text: 'runs[runs.findIndex(run => run.processId === processId) + 1]!',
     instead: 'runs.at(-1)!',
   },
   {
     breaks: 'a rollback is not noticed after appends that bypass the journal',
-    file: 'src/cluster/rollbacks.ts',
+    file: 'src/cluster/membership/rollbacks.ts',
     text: 'now.direct > last.direct && now.sequence === last.sequence',
     instead: 'false',
   },

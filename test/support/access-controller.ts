@@ -1,5 +1,5 @@
-import type { AccessChange } from '../../src/cluster/access-records.ts'
-import type { Metadata } from '../../src/cluster/metadata.ts'
+import type { AccessChange } from '../../src/cluster/metadata/access-records.ts'
+import type { Metadata } from '../../src/cluster/metadata/metadata.ts'
 
 /** Returns a controller that applies changes of users, rules and tokens to the metadata at once. */
 export function accessController(metadata: Metadata) {

@@ -1,5 +1,5 @@
 /** Fills a partition of a simulated cluster, and damages its segments. */
-import type { Partition } from '../../src/cluster/partition.ts'
+import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { buildBatch } from '../../src/protocol/record.ts'

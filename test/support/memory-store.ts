@@ -1,11 +1,11 @@
 /** A key-value store in memory, with short ways to fill it, and counts of the work that its engine does. */
-import { NEWEST_LEVEL } from '../../src/cluster/feature-level.ts'
-import { encodeCommand, type NewCommand } from '../../src/kv/command.ts'
+import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import type { LimitValues } from '../../src/kv/limits.ts'
+import { encodeCommand, type NewCommand } from '../../src/kv/machine/command.ts'
+import type { Session } from '../../src/kv/machine/sessions.ts'
 import { TxnRequest } from '../../src/kv/messages.ts'
-import type { Region } from '../../src/kv/region.ts'
-import type { Session } from '../../src/kv/sessions.ts'
-import type { Store } from '../../src/kv/store.ts'
+import type { Region } from '../../src/kv/region/region.ts'
+import type { Store } from '../../src/kv/server/store.ts'
 import {
   decodeMessage,
   type EncodableMessage,

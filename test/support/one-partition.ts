@@ -1,5 +1,5 @@
 /** Opens a partition whose only replica is on this node, and serves clients. */
-import { Partition } from '../../src/cluster/partition.ts'
+import { Partition } from '../../src/cluster/partitions/partition.ts'
 import { Replica } from '../../src/cluster/replica/replica.ts'
 import type { OneLog } from './one-log.ts'
 import { PLAIN_RULES } from './partition-rules.ts'

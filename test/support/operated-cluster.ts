@@ -4,8 +4,8 @@
  */
 import { expect } from 'vitest'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
-import type { LevelRange } from '../../src/cluster/feature-level.ts'
-import { isReassigning } from '../../src/cluster/metadata.ts'
+import type { LevelRange } from '../../src/cluster/metadata/feature-level.ts'
+import { isReassigning } from '../../src/cluster/metadata/metadata.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { entriesOf } from '../simulation/replica-watch.ts'

@@ -1,4 +1,4 @@
-import type { PartitionRules } from '../../src/cluster/partition.ts'
+import type { PartitionRules } from '../../src/cluster/partitions/partition.ts'
 
 /** Rules that accept every valid batch unchanged. */
 export const PLAIN_RULES: PartitionRules = {

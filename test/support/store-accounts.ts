@@ -1,8 +1,8 @@
 /** The users of a key-value store without a cluster. Changes take effect at once. */
 import type { Clock } from '../../src/base/clock.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import type { AccessChange } from '../../src/cluster/access-records.ts'
-import { Metadata } from '../../src/cluster/metadata.ts'
+import type { AccessChange } from '../../src/cluster/metadata/access-records.ts'
+import { Metadata } from '../../src/cluster/metadata/metadata.ts'
 import { AccessCommand, decideAccess, type NewAccessCommand } from '../../src/kv/access/access-command.ts'
 import type { Accounts } from '../../src/kv/access/accounts.ts'
 import { LoginTokens } from '../../src/kv/access/login-tokens.ts'

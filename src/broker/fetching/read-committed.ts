@@ -6,7 +6,7 @@
  * are not sent at all.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { IsolationLevel, type Partition } from '../../cluster/partition.ts'
+import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'

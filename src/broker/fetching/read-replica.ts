@@ -7,8 +7,8 @@
  *
  * A follower serves only consumers of its own rack. All others come to it by mistake, and are told who leads.
  */
-import { FeatureLevel } from '../../cluster/feature-level.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { BrokerContext } from '../context.ts'
 import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
 

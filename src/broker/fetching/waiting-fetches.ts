@@ -1,6 +1,6 @@
 /** Lets a fetch request wait for new records (long polling). */
 import type { Clock } from '../../base/clock.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { Session } from '../context.ts'
 
 /**

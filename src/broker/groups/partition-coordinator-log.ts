@@ -1,5 +1,5 @@
 /** Lets a coordinator use a partition of an internal topic as its log. */
-import type { Partition } from '../../cluster/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLog, LoggedEntry, NewRecord } from '../../coordinator/coordinator-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/record.ts'

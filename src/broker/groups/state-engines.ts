@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import type { StateKind, StateOwner } from '../../coordinator/partition-state.ts'
 import { StateEngine } from '../../coordinator/state-engine.ts'

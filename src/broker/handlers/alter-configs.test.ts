@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { brief } from '../../../test/support/config-client.ts'
 import { createTopic, startLiveBroker } from '../../../test/support/live-broker.ts'
 import type { RawClient } from '../../../test/support/raw-client.ts'
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 

@@ -1,6 +1,6 @@
 /** AlterUserScramCredentials: sets and deletes the passwords of users. They can log in with them at once. */
 
-import { alterCredentials } from '../../cluster/credential-alteration.ts'
+import { alterCredentials } from '../../cluster/controller/credential-alteration.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { Operation } from '../../security/acl.ts'

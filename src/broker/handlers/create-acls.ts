@@ -1,5 +1,5 @@
 /** CreateAcls: adds access rules. A rule that exists already is no error. */
-import { createAcls as decide } from '../../cluster/acl-alteration.ts'
+import { createAcls as decide } from '../../cluster/controller/acl-alteration.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { Operation } from '../../security/acl.ts'

@@ -1,5 +1,5 @@
 /** CreatePartitions: adds empty partitions to a topic. The number of partitions can never be reduced. */
-import type { Charge } from '../../cluster/controller.ts'
+import type { Charge } from '../../cluster/controller/controller.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'

@@ -8,7 +8,7 @@
  * - v5: the response contains the topic's settings.
  * - v7: the response contains the topic's id.
  */
-import { nodesOf, type TopicImage } from '../../cluster/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
   type CreatableTopic,

@@ -1,5 +1,5 @@
 /** DeleteAcls: removes the access rules that match filters, and returns them. */
-import { deleteAcls as decide } from '../../cluster/acl-alteration.ts'
+import { deleteAcls as decide } from '../../cluster/controller/acl-alteration.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { Operation } from '../../security/acl.ts'

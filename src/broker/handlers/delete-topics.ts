@@ -5,7 +5,7 @@
  * A topic that the request names twice is not deleted, because the client has probably made a mistake.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Charge } from '../../cluster/controller.ts'
+import type { Charge } from '../../cluster/controller/controller.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { type DeletableTopicResult, DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'

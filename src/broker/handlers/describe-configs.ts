@@ -1,5 +1,5 @@
 /** DescribeConfigs: returns the settings of resources, and the source of each value. */
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
   DescribeConfigs,

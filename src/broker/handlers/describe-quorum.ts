@@ -5,8 +5,9 @@
  * voters. A node that runs alone has no controller listener, so the response contains the listener that the
  * client is connected to.
  */
-import { METADATA_TOPIC } from '../../cluster/metadata-log.ts'
-import type { MetadataReplica } from '../../cluster/quorum.ts'
+
+import type { MetadataReplica } from '../../cluster/membership/quorum.ts'
+import { METADATA_TOPIC } from '../../cluster/metadata/metadata-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import type { RequestOf } from '../../protocol/schema.ts'

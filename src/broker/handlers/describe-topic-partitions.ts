@@ -5,7 +5,7 @@
  * The cursor tells where the next page begins. This can be in the middle of a topic. If the request names no
  * topics, all topics are returned.
  */
-import { nodesOf, type TopicImage } from '../../cluster/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../../protocol/schema.ts'

@@ -10,7 +10,7 @@
  * Kafka.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { nodesOf, type TopicImage } from '../../cluster/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'

@@ -16,8 +16,8 @@
  */
 import type { Lease } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
-import { IsolationLevel, type Partition, requireIsolationLevel } from '../../cluster/partition.ts'
-import type { TopicTraffic } from '../../cluster/topic-traffic.ts'
+import { IsolationLevel, type Partition, requireIsolationLevel } from '../../cluster/partitions/partition.ts'
+import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
   Fetch,

@@ -5,8 +5,8 @@
  * Coordinators of share groups (type 2) are not supported. Such requests get INVALID_REQUEST. Clients do not
  * retry after this error, so they fail instead of waiting forever.
  */
-import { FeatureLevel } from '../../cluster/feature-level.ts'
-import type { TopicImage } from '../../cluster/metadata.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type Coordinator, FindCoordinator } from '../../protocol/messages/find-coordinator.ts'

@@ -9,7 +9,7 @@ import {
   set,
 } from '../../../test/support/config-client.ts'
 import { createTopic, produce, startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 

@@ -2,7 +2,7 @@
  * IncrementalAlterConfigs: changes single settings of resources, and returns a result for each resource. A
  * request can set or delete a setting, and append values to a list or subtract values from it.
  */
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { alterEach } from '../requests/alteration-answers.ts'
 import { handler } from '../requests/handler.ts'

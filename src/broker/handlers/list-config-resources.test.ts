@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { set } from '../../../test/support/config-client.ts'
 import { createTopic, startLiveBroker } from '../../../test/support/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'
 

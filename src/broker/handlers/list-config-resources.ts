@@ -4,7 +4,7 @@
  *
  * v0 lists only client metrics subscriptions (KIP-1142).
  */
-import { ConfigResource, type Metadata } from '../../cluster/metadata.ts'
+import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'
 import { handler } from '../requests/handler.ts'

@@ -11,7 +11,7 @@
  *
  * From v4, the request contains a leader epoch, which is checked.
  */
-import { requireIsolationLevel } from '../../cluster/partition.ts'
+import { requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   ListOffsets,

@@ -1,6 +1,7 @@
 /** ListPartitionReassignments: lists the partitions that move to other brokers. */
-import { isReassigning, nodesOf, type TopicImage } from '../../cluster/metadata.ts'
-import { differenceOf } from '../../cluster/reassignment.ts'
+
+import { differenceOf } from '../../cluster/controller/reassignment.ts'
+import { isReassigning, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { handler } from '../requests/handler.ts'
 

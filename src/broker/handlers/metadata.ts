@@ -13,7 +13,7 @@
  * - v10: the response contains topic ids.
  * - v12: the request can identify topics by id.
  */
-import { nodesOf, type TopicImage } from '../../cluster/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

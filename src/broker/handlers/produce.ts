@@ -10,8 +10,8 @@
  * Otherwise librdkafka would assume that the broker does not support compression (KAFKA-18659).
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { AppendAnswer, Partition } from '../../cluster/partition.ts'
-import { KV_TOPIC } from '../../kv/region-log.ts'
+import type { AppendAnswer, Partition } from '../../cluster/partitions/partition.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { ErrorCode, errorName, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 import { writeMetrics } from '../../../test/support/otlp-writer.ts'
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 import type { RawClient } from '../../../test/support/raw-client.ts'
-import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../cluster/feature-level.ts'
+import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { DescribeGroups } from '../../protocol/messages/describe-groups.ts'

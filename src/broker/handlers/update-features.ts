@@ -5,7 +5,7 @@
  * v1, the response also contains a result for each feature.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { LEVEL_FEATURE } from '../../cluster/feature-level.ts'
+import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode, KafkaError, shortened } from '../../protocol/errors.ts'
 import { UpdateFeatures } from '../../protocol/messages/update-features.ts'
 import type { RequestOf } from '../../protocol/schema.ts'

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Compare, CompareTarget, PutRequest, RangeRequest, RequestOp } from '../../kv/messages.ts'
-import type { Store } from '../../kv/store.ts'
+import type { Store } from '../../kv/server/store.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 
 const key = Buffer.from('counter')

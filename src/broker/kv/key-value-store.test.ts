@@ -6,9 +6,9 @@ import { pause } from '../../base/clock.ts'
 import type { RpcHeaders } from '../../base/rpc.ts'
 import { bytesOf } from '../../base/rpc.ts'
 import { CompactionRequest } from '../../kv/etcd/kv-methods.ts'
-import { eventRange } from '../../kv/keys.ts'
+import { Restore } from '../../kv/machine/restore.ts'
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '../../kv/messages.ts'
-import { Restore } from '../../kv/restore.ts'
+import { eventRange } from '../../kv/mvcc/keys.ts'
 import {
   type DecodedMessage,
   decodeMessage,

@@ -5,9 +5,9 @@
 import type { RpcLimits, RpcMethods } from '../../base/rpc.ts'
 import type { WebAnswer, WebRequest } from '../../base/web.ts'
 import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
-import { KV_TOPIC } from '../../kv/region-log.ts'
-import type { Store } from '../../kv/store.ts'
-import type { StoreFigures } from '../../kv/store-figures.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import type { Store } from '../../kv/server/store.ts'
+import type { StoreFigures } from '../../kv/server/store-figures.ts'
 import type { Config } from '../settings/load.ts'
 import type { KeyValueStoreOptions, RunningStore } from './running-store.ts'
 

@@ -1,6 +1,6 @@
 /** The settings of the log of the key-value store that no topic of a user can have. */
-import type { TopicSettings } from '../../cluster/partitions.ts'
-import { KV_TOPIC } from '../../kv/region-log.ts'
+import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
 
 /**
  * Size up to which the newest commands stay in memory. Each replica reads a command once, soon after it was

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 
 const QUESTION = 3

@@ -5,7 +5,7 @@ import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { bytesOf } from '../../base/rpc.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { Metadata } from '../../cluster/metadata.ts'
+import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import {
   bytes,

@@ -8,8 +8,8 @@ import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { FeatureLevel } from '../../cluster/feature-level.ts'
 import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import {
   AccessCommand,
   decideAccess,

@@ -1,6 +1,7 @@
 /** Reads from the settings what the key-value store may use, and how much of its history it keeps. */
-import { parseRetentionMs, type Retention } from '../../kv/auto-compaction.ts'
+
 import { type LimitName, Limits } from '../../kv/limits.ts'
+import { parseRetentionMs, type Retention } from '../../kv/region/auto-compaction.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
 import type { Config } from '../settings/load.ts'
 import { loggerheadSettings } from '../settings/loggerhead-settings.ts'

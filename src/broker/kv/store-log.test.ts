@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { RawClient } from '../../../test/support/raw-client.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
-import { KV_TOPIC } from '../../kv/region-log.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DeleteRecords } from '../../protocol/messages/delete-records.ts'

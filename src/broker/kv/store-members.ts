@@ -5,10 +5,10 @@
  */
 import { type Address, formatAddress } from '../../base/network.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Partition } from '../../cluster/partition.ts'
-import { identityOf } from '../../cluster/partitions.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import { identityOf } from '../../cluster/partitions/partitions.ts'
 import type { NodeIdentity, NodeReadiness, StoreMember, StoreNode } from '../../kv/etcd/store-node.ts'
-import type { Store } from '../../kv/store.ts'
+import type { Store } from '../../kv/server/store.ts'
 import { KV_LISTENER } from '../cluster-options.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedStore, type StoreAddress } from '../settings/store-listeners.ts'

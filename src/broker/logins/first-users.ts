@@ -2,7 +2,10 @@
  * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts ignore the
  * setting, so that a deleted user does not return.
  */
-import { alterCredentials, type CredentialAlterations } from '../../cluster/credential-alteration.ts'
+import {
+  alterCredentials,
+  type CredentialAlterations,
+} from '../../cluster/controller/credential-alteration.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import type { BrokerContext } from '../context.ts'

@@ -1,7 +1,7 @@
 /** Registers the metrics of access rules: how many there are, and how often they refused something. */
 import type { Metrics } from '../../base/metrics.ts'
-import { ACLS_MAX } from '../../cluster/acl-alteration.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { ACLS_MAX } from '../../cluster/controller/acl-alteration.ts'
 import { type Authorizer, NO_REFUSALS } from '../../security/authorizer.ts'
 
 interface AccessParts {

@@ -8,8 +8,8 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { takeCensus } from '../../cluster/leader-census.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import { takeCensus } from '../../cluster/leadership/leader-census.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import { ScrapeRate } from './scrape-rate.ts'
 
 export interface ClusterParts {

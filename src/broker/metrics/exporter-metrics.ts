@@ -11,7 +11,7 @@
  */
 import type { Metrics, Sample } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { speaksForCluster } from './cluster-metrics.ts'
 import type { ReplicaStates } from './replica-states.ts'

@@ -6,7 +6,7 @@
  * make the node unready: it may well serve the others, and no other node could serve these either.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { takeCensus } from '../../cluster/leader-census.ts'
+import { takeCensus } from '../../cluster/leadership/leader-census.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Server } from '../connections/server.ts'

@@ -5,8 +5,8 @@
  * sum over all brokers is right. A broker that runs alone answers for its offline partitions too.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Partition } from '../../cluster/partition.ts'
-import { identityOf } from '../../cluster/partitions.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 
 export class ReplicaStates {

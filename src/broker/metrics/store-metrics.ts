@@ -1,6 +1,6 @@
 /** Registers the metrics of the key-value store. They have no samples until the store is open. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { StoreFigures } from '../../kv/store-figures.ts'
+import type { StoreFigures } from '../../kv/server/store-figures.ts'
 
 export function registerStoreMetrics(metrics: Metrics, figures: () => StoreFigures | undefined): void {
   const read = (pick: (figures: StoreFigures) => number | boolean) => () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { QuotaKey } from '../../cluster/client-quota-alteration.ts'
-import { ClientQuotas } from '../../cluster/client-quotas.ts'
+import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
+import { ClientQuotas } from '../../cluster/metadata/client-quotas.ts'
 import { QuotaLimits } from './quota-limits.ts'
 
 const KEY = QuotaKey.PRODUCER_BYTE_RATE

@@ -12,13 +12,13 @@
  * updates the maps when the cluster's quotas change.
  */
 import { canonicalIp } from '../../base/ip-address.ts'
-import { QuotaKey } from '../../cluster/client-quota-alteration.ts'
+import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import {
   addressNamed,
   type ClientQuota,
   type ClientQuotas,
   QuotaEntityType,
-} from '../../cluster/client-quotas.ts'
+} from '../../cluster/metadata/client-quotas.ts'
 
 export type ClientQuotaKey = Exclude<
   (typeof QuotaKey)[keyof typeof QuotaKey],

@@ -10,9 +10,9 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
-import { QuotaKey } from '../../cluster/client-quota-alteration.ts'
-import type { ClientQuotas } from '../../cluster/client-quotas.ts'
-import type { Charge } from '../../cluster/controller.ts'
+import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
+import type { Charge } from '../../cluster/controller/controller.ts'
+import type { ClientQuotas } from '../../cluster/metadata/client-quotas.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Config } from '../settings/load.ts'
 import { QuotaAccounts } from './quota-accounts.ts'

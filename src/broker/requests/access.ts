@@ -4,7 +4,7 @@
  * A request that the broker itself sends, such as one for an internal topic, comes through no listener.
  */
 
-import { KV_TOPIC } from '../../kv/region-log.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
 import type { BrokerContext, RequestContext, Session } from '../context.ts'

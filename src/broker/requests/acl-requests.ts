@@ -1,5 +1,5 @@
 /** Contains the common parts of the handlers of CreateAcls, DescribeAcls and DeleteAcls. */
-import type { AccessChange } from '../../cluster/access-records.ts'
+import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { aclText } from '../../security/acl.ts'
 import type { AclFilter } from '../../security/acl-filter.ts'

@@ -1,5 +1,5 @@
 /** Finds the addresses of the brokers that a client can connect to. */
-import type { BrokerImage } from '../../cluster/metadata-records.ts'
+import type { BrokerImage } from '../../cluster/metadata/metadata-records.ts'
 import type { RequestContext } from '../context.ts'
 
 export interface BrokerAddress {

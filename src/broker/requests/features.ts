@@ -1,7 +1,8 @@
 /**
  * Lists the features of the cluster and their levels for ApiVersions, and checks them for UpdateFeatures.
  *
- * - `loggerhead.version` is our own feature level (`cluster/feature-level`), which a person can raise.
+ * - `loggerhead.version` is our own feature level (`cluster/metadata/feature-level`), which a person can
+ * raise.
  * - `metadata.version` says which release of Apache Kafka the cluster behaves like. Kafka's tools display it
  *   as a release. It has one level, so there is nothing to raise.
  *
@@ -11,7 +12,7 @@
  * Our level is a feature of its own, because the levels of Kafka have other meanings.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/feature-level.ts'
+import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
 
 /** The level of `metadata.version` in Kafka 4.3, where it is called 4.3-IV0. */
 const METADATA_LEVEL = 30

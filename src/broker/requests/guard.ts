@@ -5,7 +5,7 @@
  * same place of the response where Apache Kafka has it.
  */
 
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'

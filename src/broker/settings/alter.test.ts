@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Metadata } from '../../cluster/metadata.ts'
+import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { applyOperations, type Operation, requireDynamic } from './alter.ts'
 import { settingsTable } from './broker-settings.ts'
 import { isDynamic, SettingsInForce } from './in-force.ts'

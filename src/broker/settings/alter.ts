@@ -8,7 +8,7 @@
  * - The levels of loggers are an exception. They take effect immediately, and are not stored.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { ConfigResource } from '../../cluster/metadata.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Metadata } from '../../cluster/metadata.ts'
+import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { describeBroker, describeTopic } from './describe.ts'
 import { SettingsInForce } from './in-force.ts'
 import { loadConfig } from './load.ts'

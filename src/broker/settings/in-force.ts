@@ -11,8 +11,8 @@
  */
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { ConfigResource, type Metadata } from '../../cluster/metadata.ts'
-import type { TopicSettings } from '../../cluster/partitions.ts'
+import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
+import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import type { Cleaner } from '../../storage/directory/cleaner.ts'
 import type { ProducerStateOptions } from '../../storage/log/producers/producer-state.ts'
 import {

@@ -6,7 +6,7 @@
  * setting is used, or else Kafka's default. Some broker settings exist in several units (`log.retention.ms`,
  * `.minutes`, `.hours`). If several of them are set, the one with the highest precedence is used.
  */
-import type { PartitionRules } from '../../cluster/partition.ts'
+import type { PartitionRules } from '../../cluster/partitions/partition.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'

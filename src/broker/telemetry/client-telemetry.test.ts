@@ -4,7 +4,7 @@ import { type WrittenMetric, writeMetrics } from '../../../test/support/otlp-wri
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
 import { MetricRegistry } from '../../base/metrics.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { ConfigResource, Metadata } from '../../cluster/metadata.ts'
+import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
 import { Compression, compress } from '../../protocol/compression.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { registerTelemetryMetrics } from '../metrics/telemetry-metrics.ts'

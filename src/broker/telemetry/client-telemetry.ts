@@ -11,7 +11,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import type { Random } from '../../base/random.ts'
-import { ConfigResource, type Metadata } from '../../cluster/metadata.ts'
+import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
 import { Compression, decompress, type InflateLimits } from '../../protocol/compression.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import type { GetTelemetrySubscriptions } from '../../protocol/messages/get-telemetry-subscriptions.ts'

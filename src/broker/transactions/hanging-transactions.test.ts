@@ -9,7 +9,7 @@ import {
 import type { TransactionalClient } from '../../../test/support/transactional-client.ts'
 import { ElectionType } from '../../client/elections.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
-import { recoverQuorum } from '../../cluster/recover-quorum.ts'
+import { recoverQuorum } from '../../cluster/membership/recover-quorum.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'

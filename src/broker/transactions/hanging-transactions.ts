@@ -15,10 +15,10 @@
  */
 import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { FeatureLevel } from '../../cluster/feature-level.ts'
 import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
 import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import { TRANSACTION_TOPIC, type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { decode, encode } from '../../protocol/codec.ts'

@@ -10,7 +10,7 @@
  */
 import { type Clock, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Partition } from '../../cluster/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import {
   coordinatorPartition,

@@ -1,6 +1,6 @@
 /** Tells the user what a plan changes: how much is copied, and what each broker has before and after. */
 import { keyOf } from '../../client/topic-partition.ts'
-import { bytesText, pairLines, tableLines } from '../table.ts'
+import { bytesText, pairLines, tableLines } from '../output/table.ts'
 import { copiesOf, type Move } from './carry-out.ts'
 import type { PlacedPartition } from './placement.ts'
 

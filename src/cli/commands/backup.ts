@@ -8,9 +8,9 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { BackedUp } from '../../storage/directory/backup.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
 import { InputError } from '../failure.ts'
-import { Progress } from '../progress.ts'
-import { printResult } from '../results.ts'
-import { bytesText, partitionsText } from '../table.ts'
+import { Progress } from '../output/progress.ts'
+import { printResult } from '../output/results.ts'
+import { bytesText, partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 const examples = `

@@ -10,8 +10,8 @@ import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
 import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
 import { InputError } from '../failure.ts'
-import { printLines } from '../output.ts'
-import { partitionsText } from '../table.ts'
+import { printLines } from '../output/output.ts'
+import { partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 export function register(program: Command, terminal: Terminal): void {

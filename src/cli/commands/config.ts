@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { settingsTable } from '../../broker/settings/broker-settings.ts'
 import { type Config, isSecret } from '../../broker/settings/load.ts'
 import { type ConfigOptions, configFrom, withConfigOptions } from '../config-options.ts'
-import { printLines } from '../output.ts'
+import { printLines } from '../output/output.ts'
 import type { Terminal } from '../terminal.ts'
 import { registerGet, registerSet } from './config/resources.ts'
 

@@ -3,14 +3,14 @@ import type { Command } from 'commander'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { type AssignorName, assignors } from '../../client/assignors.ts'
 import type { ReaderOptions } from '../../client/reader.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../cluster-options.ts'
-import { type Consumption, consumePartitions } from '../consume-partitions.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
 import { kafkaText, UsageError } from '../failure.ts'
 import { parseCount, parseList, parseWhole } from '../numbers.ts'
-import { parseOffsetRange } from '../offset-range.ts'
 import { withOwnCommand } from '../own-command.ts'
-import { compileFormat } from '../record-format.ts'
-import type { RecordStyle } from '../record-printer.ts'
+import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
+import { parseOffsetRange } from '../records/offset-range.ts'
+import { compileFormat } from '../records/record-format.ts'
+import type { RecordStyle } from '../records/record-printer.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ConsumeOptions extends ClusterOptions {
@@ -76,7 +76,7 @@ export function register(program: Command, terminal: Terminal): void {
     const consumption = consumptionFrom(topics, options, noteUnreadable(terminal))
     return withClient(options, terminal, async client => {
       if (options.group === undefined) return consumePartitions(client, terminal, consumption)
-      const { consumeAsMember } = await import('../consume-group.ts')
+      const { consumeAsMember } = await import('../records/consume-group.ts')
       const assignor = parseBalancer(options.balancer ?? 'range')
       return consumeAsMember(client, terminal, { ...consumption, group: options.group, assignor })
     })

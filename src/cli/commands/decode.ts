@@ -1,9 +1,9 @@
 /** `loggerhead decode NAME VERSION HEX`: prints a Kafka message as JSON. */
 import type { Command } from 'commander'
+import { decodeLine, decodeMessage, parseVersion } from '../dump/message-lines.ts'
 import { UsageError } from '../failure.ts'
 import { inputLines } from '../input.ts'
-import { decodeLine, decodeMessage, parseVersion } from '../message-lines.ts'
-import { printLines } from '../output.ts'
+import { printLines } from '../output/output.ts'
 
 const examples = `
 Examples:

@@ -5,9 +5,9 @@
 import type { Command } from 'commander'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
+import { describeFile } from '../dump/file-dump.ts'
 import { InputError } from '../failure.ts'
-import { describeFile } from '../file-dump.ts'
-import { printLines } from '../output.ts'
+import { printLines } from '../output/output.ts'
 
 const examples = `
 Examples:
@@ -41,6 +41,6 @@ async function* describeFiles(files: string[], options: { records: boolean }): A
 }
 
 async function* describeEntries(disk: NodeDisk, folder: string): AsyncGenerator<string> {
-  const { describeStore } = await import('../store-dump.ts')
+  const { describeStore } = await import('../dump/store-dump.ts')
   yield* describeStore({ disk, clock: new NodeClock(), folder })
 }

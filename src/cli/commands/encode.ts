@@ -1,9 +1,9 @@
 /** `loggerhead encode NAME VERSION JSON`: prints the bytes of a Kafka message as hex. */
 import type { Command } from 'commander'
+import { encodeLine, encodeMessage, parseJson, parseVersion } from '../dump/message-lines.ts'
 import { UsageError } from '../failure.ts'
 import { inputLines } from '../input.ts'
-import { encodeLine, encodeMessage, parseJson, parseVersion } from '../message-lines.ts'
-import { printLines } from '../output.ts'
+import { printLines } from '../output/output.ts'
 
 const examples = `
 Examples:

@@ -68,7 +68,7 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
       import('../../base/pino-logger.ts'),
       import('../../base/memory/memory-network.ts'),
       import('../../base/node/node-world.ts'),
-      import('../../console/served-broker.ts'),
+      import('../../server/served-broker.ts'),
       import('../until-stopped.ts'),
     ])
   const pretty = texts['log-format'] === 'console'

@@ -1,6 +1,11 @@
 /** `loggerhead group …`: shows groups, moves their offsets, and deletes groups. */
 import type { Command } from 'commander'
-import { type ClusterOptions, clusterAction, withClient, withClusterOptions } from '../cluster-options.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../connect/cluster-options.ts'
 import type { Terminal } from '../terminal.ts'
 import { describeGroups } from './group/describe.ts'
 import { listAll, removeGroups } from './group/list.ts'

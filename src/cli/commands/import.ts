@@ -10,7 +10,7 @@ import { NodeRandom } from '../../base/node/node-random.ts'
 import type { Imported } from '../../cluster/kafka-import/kafka-import.ts'
 import { collectFile, configFrom } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
-import { printLines } from '../output.ts'
+import { printLines } from '../output/output.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ImportCommandOptions {

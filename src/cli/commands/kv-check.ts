@@ -5,10 +5,10 @@
 import { Command } from 'commander'
 import { isError } from '../../base/built-ins.ts'
 import type { World } from '../../base/world.ts'
-import type { StoreSummary } from '../../kv/store-check.ts'
+import type { StoreSummary } from '../../kv/machine/store-check.ts'
 import { InputError } from '../failure.ts'
-import { printResult } from '../results.ts'
-import { keysText } from '../table.ts'
+import { printResult } from '../output/results.ts'
+import { keysText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface CheckOptions {
@@ -64,7 +64,7 @@ async function findDamage({ disk }: World, dir: string): Promise<string[]> {
   const [{ checkDirectory }, { KV_ENGINE_FOLDER }, { KV_TOPIC }] = await Promise.all([
     import('../../storage/directory/check.ts'),
     import('../../storage/directory/engine-folder.ts'),
-    import('../../kv/region-log.ts'),
+    import('../../kv/region/region-log.ts'),
   ])
   const folders = [`${dir}/${KV_TOPIC}-0`, `${dir}/${KV_ENGINE_FOLDER}`]
   const damage: string[] = []
@@ -81,7 +81,7 @@ async function readStore(
   const [{ KV_ENGINE_FOLDER, openEngine }, { findEngine }, { checkStore }] = await Promise.all([
     import('../../storage/directory/engine-folder.ts'),
     import('../../storage/directory/engine-kind.ts'),
-    import('../../kv/store-check.ts'),
+    import('../../kv/machine/store-check.ts'),
   ])
   const folder = `${dir}/${KV_ENGINE_FOLDER}`
   const kind = (await disk.exists(folder)) ? await findEngine(disk, folder) : undefined

@@ -9,16 +9,16 @@ import { isError } from '../../base/built-ins.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'
 import type { World } from '../../base/world.ts'
 import type { SnapshotReader } from '../../kv/backup/snapshot-reader.ts'
-import type { NewCommand } from '../../kv/command.ts'
 import { KvError } from '../../kv/errors.ts'
+import type { NewCommand } from '../../kv/machine/command.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { procedures } from '../kv/etcd-client.ts'
 import { isUnimplemented, reasonOf } from '../kv/kv-failure.ts'
 import { KvSession } from '../kv/kv-session.ts'
-import { Progress } from '../progress.ts'
-import { printResult } from '../results.ts'
-import { keysText } from '../table.ts'
+import { Progress } from '../output/progress.ts'
+import { printResult } from '../output/results.ts'
+import { keysText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface RestoreOptions extends ConfigOptions {
@@ -121,7 +121,7 @@ async function fillFolder(
   const [folder] = config.logDirs
   if (await findCluster(world.disk, folder!)) throw new InputError(`${folder}: the data ${OF_CLUSTER}`)
   const { createLogger } = await import('../../base/pino-logger.ts')
-  const { startServedBroker } = await import('../../console/served-broker.ts')
+  const { startServedBroker } = await import('../../server/served-broker.ts')
   const logger = createLogger({ level: 'error', pretty: true, write: line => terminal.note(line.trimEnd()) })
   const served = await startServedBroker({ config, logger, ...world })
   try {

@@ -7,12 +7,12 @@ import {
   findQuotas,
   type Quota,
 } from '../../client/quotas.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../cluster-options.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
 import { UsageError } from '../failure.ts'
-import { printOutcomes } from '../outcomes.ts'
+import { printOutcomes } from '../output/outcomes.ts'
+import { printResult } from '../output/results.ts'
+import { tableLines } from '../output/table.ts'
 import { collect, parsePair } from '../repeated.ts'
-import { printResult } from '../results.ts'
-import { tableLines } from '../table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface GetOptions extends ClusterOptions {

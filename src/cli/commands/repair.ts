@@ -10,7 +10,7 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { Cut } from '../../storage/directory/repair.ts'
 import { UsageError } from '../failure.ts'
-import { printLines } from '../output.ts'
+import { printLines } from '../output/output.ts'
 
 const examples = `
 With --cut-at, the partition ends after the last complete batch before that position.

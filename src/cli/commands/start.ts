@@ -80,7 +80,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     : plain
   const [log, { startServedBroker }, { nodeWorld }, { requireNoCluster }] = await Promise.all([
     openLog(options, config),
-    import('../../console/served-broker.ts'),
+    import('../../server/served-broker.ts'),
     import('../../base/node/node-world.ts'),
     import('../local-cluster/cluster-folder.ts'),
   ])

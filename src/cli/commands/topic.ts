@@ -1,7 +1,7 @@
 /** `loggerhead topic …`: creates, shows, changes and deletes topics. */
 import type { Command } from 'commander'
-import { clusterAction } from '../cluster-options.ts'
 import { withChangeOptions } from '../config-changes.ts'
+import { clusterAction } from '../connect/cluster-options.ts'
 import { collect } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 import { alterTopics } from './topic/alter.ts'

@@ -5,12 +5,17 @@ import type { KafkaClient } from '../../client/kafka-client.ts'
 import { deleteUser, listUsers, setPassword } from '../../client/users.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ScramMechanism } from '../../security/credentials.ts'
-import { type ClusterOptions, clusterAction, withClient, withClusterOptions } from '../cluster-options.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../connect/cluster-options.ts'
 import { UsageError } from '../failure.ts'
 import { linesOf } from '../kv/transaction-input.ts'
-import { printOutcomes } from '../outcomes.ts'
-import { printResult } from '../results.ts'
-import { tableLines } from '../table.ts'
+import { printOutcomes } from '../output/outcomes.ts'
+import { printResult } from '../output/results.ts'
+import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface CreateOptions extends ClusterOptions {

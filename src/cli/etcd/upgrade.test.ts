@@ -4,7 +4,7 @@ import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { startBroker } from '../../broker/broker.ts'
-import { NEWEST_LEVEL, OWN_LEVELS } from '../../cluster/feature-level.ts'
+import { NEWEST_LEVEL, OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
 import { configOf } from '../../embedded/broker-options.ts'
 import { upgradeCluster } from './upgrade.ts'
 

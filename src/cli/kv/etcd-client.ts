@@ -26,6 +26,7 @@ import {
 } from '../../kv/etcd/maintenance-methods.ts'
 import { RestoreResponse } from '../../kv/etcd/restore-methods.ts'
 import { WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
+import { Restore } from '../../kv/machine/restore.ts'
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -37,7 +38,6 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../../kv/messages.ts'
-import { Restore } from '../../kv/restore.ts'
 import {
   bytes,
   type DecodedMessage,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
-import { NEWEST_LEVEL } from '../feature-level.ts'
-import { ConfigResource, Metadata } from '../metadata.ts'
+import { NEWEST_LEVEL } from '../metadata/feature-level.ts'
+import { ConfigResource, Metadata } from '../metadata/metadata.ts'
 import { type FoundPartition, type PlanInput, planImport } from './import-plan.ts'
 import { KafkaMetadata } from './kafka-metadata.ts'
 

@@ -10,9 +10,9 @@
  *   retention time of a topic, and that file was not given, the topic keeps its records.
  */
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
-import { LEVEL_FEATURE, NEWEST_LEVEL } from '../feature-level.ts'
-import { ConfigResource } from '../metadata.ts'
-import { type MetadataChange, newPartition } from '../metadata-records.ts'
+import { LEVEL_FEATURE, NEWEST_LEVEL } from '../metadata/feature-level.ts'
+import { ConfigResource } from '../metadata/metadata.ts'
+import { type MetadataChange, newPartition } from '../metadata/metadata-records.ts'
 import type { KafkaMetadata } from './kafka-metadata.ts'
 
 /** A partition folder that was found on the disk. */

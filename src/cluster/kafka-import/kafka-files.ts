@@ -26,7 +26,7 @@ import {
   parseMetaProperties,
 } from '../../storage/directory/folder-identity.ts'
 import { deletedFolderName, folderName } from '../../storage/log/segment-names.ts'
-import { METADATA_TOPIC } from '../metadata-log.ts'
+import { METADATA_TOPIC } from '../metadata/metadata-log.ts'
 
 export const METADATA_FOLDER = folderName(METADATA_TOPIC, 0)
 const ASIDE = 'apache-kafka'

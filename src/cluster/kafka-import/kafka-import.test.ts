@@ -26,7 +26,7 @@ import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { formatPartitionMetadata } from '../../storage/log/partition-metadata.ts'
 import { Cluster } from '../cluster.ts'
 import { ClusterId } from '../links/cluster-id.ts'
-import { ConfigResource, Metadata } from '../metadata.ts'
+import { ConfigResource, Metadata } from '../metadata/metadata.ts'
 import { importKafka } from './kafka-import.ts'
 import { returnToKafka } from './kafka-return.ts'
 

@@ -15,7 +15,7 @@ import {
 } from '../../protocol/internal/kafka-metadata-records.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
-import { ConfigResource } from '../metadata.ts'
+import { ConfigResource } from '../metadata/metadata.ts'
 import { KafkaMetadata, readKafkaMetadata } from './kafka-metadata.ts'
 
 const FOLDER = '__cluster_metadata-0'

@@ -30,8 +30,8 @@ import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { Acl } from '../../security/acl.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { parseSegmentName } from '../../storage/log/segment-names.ts'
-import { sortedEntity } from '../client-quotas.ts'
-import { ConfigResource, Metadata } from '../metadata.ts'
+import { sortedEntity } from '../metadata/client-quotas.ts'
+import { ConfigResource, Metadata } from '../metadata/metadata.ts'
 
 /** A topic in Kafka's metadata. */
 export interface KafkaTopic {

@@ -16,7 +16,7 @@ import {
 import type { FolderIdentity } from '../../storage/directory/folder-identity.ts'
 import { emptyJournal } from '../../storage/directory/offline-directory.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
-import { METADATA_TOPIC } from '../metadata-log.ts'
+import { METADATA_TOPIC } from '../metadata/metadata-log.ts'
 import {
   asideMetadata,
   isHalfImported,

@@ -1,5 +1,5 @@
 /** Empties the key-value store for the next test. */
-import type { Store } from '../../kv/store.ts'
+import type { Store } from '../../kv/server/store.ts'
 import type { Nodes } from '../nodes.ts'
 import { rangeOf } from './entry.ts'
 import { revokeLease } from './lease.ts'

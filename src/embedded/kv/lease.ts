@@ -3,7 +3,7 @@
 import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { KvError } from '../../kv/errors.ts'
-import type { Store } from '../../kv/store.ts'
+import type { Store } from '../../kv/server/store.ts'
 import type { StoreAccess } from './store-access.ts'
 
 export interface KvLeaseOptions {

@@ -3,8 +3,8 @@
  */
 import type { Timer } from '../../base/clock.ts'
 import { KvError, type KvErrorName } from '../../kv/errors.ts'
-import { KV_TOPIC } from '../../kv/region-log.ts'
-import type { Store } from '../../kv/store.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import type { Store } from '../../kv/server/store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { isTemporaryError, type Node, type Nodes } from '../nodes.ts'
 

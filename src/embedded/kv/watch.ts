@@ -5,9 +5,9 @@
 
 import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
 import { pause } from '../../base/clock.ts'
-import { spanOf } from '../../kv/keys.ts'
 import { EventType } from '../../kv/messages.ts'
-import type { Changes } from '../../kv/watcher.ts'
+import { spanOf } from '../../kv/mvcc/keys.ts'
+import type { Changes } from '../../kv/server/watcher.ts'
 import { type Decode, entryOf, type KvEntry, type KvKeys, rangeOf } from './entry.ts'
 import { isUnsure, type StoreAccess } from './store-access.ts'
 

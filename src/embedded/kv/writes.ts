@@ -5,8 +5,8 @@
  * writes need several. They are used again and again. A single broker needs none, because its answer cannot
  * get lost.
  */
-import type { Session } from '../../kv/sessions.ts'
-import type { Store } from '../../kv/store.ts'
+import type { Session } from '../../kv/machine/sessions.ts'
+import type { Store } from '../../kv/server/store.ts'
 import { grantLease, hasEnded } from './lease.ts'
 import type { StoreAccess } from './store-access.ts'
 

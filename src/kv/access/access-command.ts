@@ -6,8 +6,8 @@
  */
 
 import type { Random } from '../../base/random.ts'
-import type { AccessChange } from '../../cluster/access-records.ts'
-import { newDecoySecret } from '../../cluster/credential-alteration.ts'
+import { newDecoySecret } from '../../cluster/controller/credential-alteration.ts'
+import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import {
   bool,
   bytes,

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/seeds.ts'
 import { StoreAccess } from '../../security/store-access.ts'
-import { isIn, spanOf } from '../keys.ts'
+import { isIn, spanOf } from '../mvcc/keys.ts'
 import { KeyRights } from './key-rights.ts'
 
 const LETTERS = ['a', 'b', 'c', 'd', 'e']

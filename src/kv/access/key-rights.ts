@@ -4,7 +4,7 @@
  * A user may use a range if all permissions together cover it, as in etcd.
  */
 import type { StoreAccess } from '../../security/store-access.ts'
-import { type Span, spanOf } from '../keys.ts'
+import { type Span, spanOf } from '../mvcc/keys.ts'
 
 /** The role that may do everything. It need not exist as a role. */
 export const ROOT = 'root'

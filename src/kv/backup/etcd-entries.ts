@@ -8,8 +8,8 @@
 import { CorruptionError } from '../../base/disk.ts'
 import { decodeMessage, encodeMessage, id64, int64 } from '../../protocol/protobuf/protobuf-message.ts'
 import { readInt64, writeInt64 } from '../../storage/int64.ts'
-import type { ChangePlace } from '../keys.ts'
 import { KeyValue } from '../messages.ts'
+import type { ChangePlace } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 
 export const Bucket = { KEY: 'key', LEASE: 'lease', META: 'meta', CLUSTER: 'cluster' } as const

@@ -2,8 +2,8 @@
  * Reads all changes that the store still needs, in the order of the keys: the latest version of each key, and
  * everything since the compacted revision. The engine may already have some changes of the next revision.
  */
-import { historyRange, keyOfLatest, latestKey, latestRange, parseHistoryKey } from '../keys.ts'
-import { chunksOf, decodeVersion, type EngineReader, type Revisions } from '../view.ts'
+import { historyRange, keyOfLatest, latestKey, latestRange, parseHistoryKey } from '../mvcc/keys.ts'
+import { chunksOf, decodeVersion, type EngineReader, type Revisions } from '../mvcc/view.ts'
 import type { StoredChange } from './etcd-entries.ts'
 
 const ALL = { from: Buffer.alloc(0) }

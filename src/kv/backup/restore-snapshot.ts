@@ -1,8 +1,8 @@
 /** Writes a snapshot into the store, in as many commands as it takes. */
 import type { Clock } from '../../base/clock.ts'
-import type { NewCommand } from '../command.ts'
-import { FIRST_REVISION } from '../machine-state.ts'
-import { bumpRevision } from '../restore.ts'
+import type { NewCommand } from '../machine/command.ts'
+import { FIRST_REVISION } from '../machine/machine-state.ts'
+import { bumpRevision } from '../machine/restore.ts'
 import type { StoredChange } from './etcd-entries.ts'
 import type { SnapshotReader } from './snapshot-reader.ts'
 

@@ -4,7 +4,7 @@
  *
  * A store can have millions of changes. So the sort pauses often, to let the broker serve its clients.
  */
-import type { ChangePlace } from '../keys.ts'
+import type { ChangePlace } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 
 const FIRST_CAPACITY = 4_096

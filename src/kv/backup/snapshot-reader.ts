@@ -1,6 +1,6 @@
 /** Reads a snapshot of etcd: a copy of its database, which ends with a SHA-256 if `etcdctl` has saved it. */
 import { CorruptionError, type File } from '../../base/disk.ts'
-import { checkKeys } from '../range.ts'
+import { checkKeys } from '../mvcc/range.ts'
 import { BoltFile } from './bolt-reader.ts'
 import {
   Bucket,

@@ -6,8 +6,8 @@
  * each change.
  */
 import { writeInt64 } from '../../storage/int64.ts'
-import type { ChangePlace } from '../keys.ts'
-import type { EngineReader } from '../view.ts'
+import type { ChangePlace } from '../mvcc/keys.ts'
+import type { EngineReader } from '../mvcc/view.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 import type { LeafElement, Sized } from './bolt-tree.ts'
 import { type BoltLayout, type NewBucket, planBolt, sizeOfFile, writeBolt } from './bolt-writer.ts'

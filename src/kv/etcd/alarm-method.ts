@@ -1,6 +1,6 @@
 /** The method of etcd's service `Maintenance` that shows, raises and ends alarms. */
 import { int64, message, repeated, unsignedId64 } from '../../protocol/protobuf/protobuf-message.ts'
-import { AlarmType } from '../alarms.ts'
+import { AlarmType } from '../machine/alarms.ts'
 import { ResponseHeader } from '../messages.ts'
 import { unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'

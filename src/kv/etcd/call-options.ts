@@ -10,8 +10,8 @@
 import type { RpcHeaders } from '../../base/rpc.ts'
 import type { Gate } from '../access/gate.ts'
 import { KvError } from '../errors.ts'
-import type { Reading, ReadLevel } from '../reads.ts'
-import type { Session } from '../sessions.ts'
+import type { Session } from '../machine/sessions.ts'
+import type { Reading, ReadLevel } from '../region/reads.ts'
 
 const LEVELS: readonly string[] = ['log', 'index', 'lease', 'local'] satisfies ReadLevel[]
 

@@ -16,9 +16,9 @@ import {
   type RequestOp,
   TxnRequest,
 } from '../messages.ts'
-import { allOf } from '../places.ts'
-import type { Reading } from '../reads.ts'
-import type { Store } from '../store.ts'
+import type { Reading } from '../region/reads.ts'
+import { allOf } from '../server/places.ts'
+import type { Store } from '../server/store.ts'
 import type { LeaseRequest, LeaseTimeToLiveRequest } from './lease-methods.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from './method.ts'
 import { withoutStatus } from './session.ts'

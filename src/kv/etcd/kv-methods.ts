@@ -14,8 +14,8 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../messages.ts'
-import { checkStreamedRange, type RangePart } from '../range.ts'
-import type { Call } from '../store.ts'
+import { checkStreamedRange, type RangePart } from '../mvcc/range.ts'
+import type { Call } from '../server/store.ts'
 import { readingOf, sessionOf } from './call-options.ts'
 import { type EtcdMethods, serverStreaming, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'

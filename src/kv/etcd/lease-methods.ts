@@ -13,7 +13,7 @@ import {
 import { StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { KvError } from '../errors.ts'
 import { ResponseHeader } from '../messages.ts'
-import type { Store } from '../store.ts'
+import type { Store } from '../server/store.ts'
 import { type EtcdMethods, streaming, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
 

@@ -10,11 +10,11 @@ import {
   string,
   unsignedId64,
 } from '../../protocol/protobuf/protobuf-message.ts'
-import { nameOfAlarm } from '../alarms.ts'
 import { KvError } from '../errors.ts'
+import { nameOfAlarm } from '../machine/alarms.ts'
 import { ResponseHeader } from '../messages.ts'
-import { EMPTY_HASH, hashOf } from '../state-hash.ts'
-import { engineBytesOf } from '../store-size.ts'
+import { EMPTY_HASH, hashOf } from '../mvcc/state-hash.ts'
+import { engineBytesOf } from '../server/store-size.ts'
 import { alarmMethod } from './alarm-method.ts'
 import { type EtcdMethods, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'

@@ -3,8 +3,8 @@
  * snapshot can only be restored into the folder of a stopped member.
  */
 import { message } from '../../protocol/protobuf/protobuf-message.ts'
+import { checkRestore, Restore } from '../machine/restore.ts'
 import { ResponseHeader } from '../messages.ts'
-import { checkRestore, Restore } from '../restore.ts'
 import { type EtcdMethods, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
 

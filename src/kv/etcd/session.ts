@@ -6,7 +6,7 @@
  */
 import type { Random } from '../../base/random.ts'
 import { KvError, Status } from '../errors.ts'
-import type { Store } from '../store.ts'
+import type { Store } from '../server/store.ts'
 import { grantLease } from './lease-methods.ts'
 
 /** Time to live of a lease that the client leaves to the server, in seconds. */

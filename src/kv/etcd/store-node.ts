@@ -1,7 +1,7 @@
 /** The node that serves the services of etcd's API. */
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { ResponseHeader } from '../messages.ts'
-import type { Store } from '../store.ts'
+import type { Store } from '../server/store.ts'
 
 /** A broker of the cluster, as clients of etcd see it. */
 export interface StoreMember {

@@ -11,10 +11,10 @@ import {
   StreamedMessage,
   sharePart,
 } from '../../protocol/protobuf/streamed-message.ts'
-import type { KvEvent } from '../draft.ts'
-import { sizeOf } from '../history.ts'
-import { type NumberedEvent, StoredChanges } from '../stored-changes.ts'
-import type { HeldChanges } from '../watcher.ts'
+import { sizeOf } from '../machine/history.ts'
+import { type NumberedEvent, StoredChanges } from '../machine/stored-changes.ts'
+import type { KvEvent } from '../mvcc/draft.ts'
+import type { HeldChanges } from '../server/watcher.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
 import { WatchResponse } from './watch-messages.ts'
 

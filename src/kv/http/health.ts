@@ -1,8 +1,8 @@
 /** Answers `/health`, `/livez`, `/readyz` and `/version`, as etcd does. */
 import type { WebAnswer } from '../../base/web.ts'
-import { AlarmType, nameOfAlarm } from '../alarms.ts'
 import { ETCD_VERSION } from '../etcd/maintenance-methods.ts'
 import type { NodeReadiness, StoreNode } from '../etcd/store-node.ts'
+import { AlarmType, nameOfAlarm } from '../machine/alarms.ts'
 import { json, text } from './answers.ts'
 
 const NO_LEADER = 'RAFT NO LEADER'

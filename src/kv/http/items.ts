@@ -1,8 +1,8 @@
 /** Reads keys as the clients of `/kv/v1/keys` see them. */
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { RangeRequest } from '../messages.ts'
-import type { Reading } from '../reads.ts'
-import type { Store } from '../store.ts'
+import type { Reading } from '../region/reads.ts'
+import type { Store } from '../server/store.ts'
 
 export interface Item {
   readonly key: Buffer

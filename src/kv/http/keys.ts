@@ -13,7 +13,6 @@ import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import type { ClientRights, Gate } from '../access/gate.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../etcd/call-options.ts'
 import { checkPut } from '../etcd/guard.ts'
-import { spanOf } from '../keys.ts'
 import {
   Compare,
   CompareResult,
@@ -23,7 +22,8 @@ import {
   RangeRequest,
   RequestOp,
 } from '../messages.ts'
-import type { Store } from '../store.ts'
+import { spanOf } from '../mvcc/keys.ts'
+import type { Store } from '../server/store.ts'
 import { json, RequestError } from './answers.ts'
 import { callerOf } from './caller.ts'
 import { endOfPrefix, type Item, readItems } from './items.ts'

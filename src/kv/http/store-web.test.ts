@@ -4,8 +4,8 @@ import { seed } from '../../../test/support/seeds.ts'
 import { begin, openWeb } from '../../../test/support/store-web.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { id64, string } from '../../protocol/protobuf/protobuf-message.ts'
-import { AlarmType } from '../alarms.ts'
 import { streaming } from '../etcd/method.ts'
+import { AlarmType } from '../machine/alarms.ts'
 
 test('health, version and unknown paths do not start the store', async () => {
   const { ask, countOpened } = await openWeb()

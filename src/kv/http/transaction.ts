@@ -14,7 +14,7 @@ import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import type { ClientRights } from '../access/gate.ts'
 import { KvError } from '../errors.ts'
 import { checkTransaction } from '../etcd/guard.ts'
-import { isIn, spanOf } from '../keys.ts'
+import type { Session } from '../machine/sessions.ts'
 import {
   Compare,
   CompareResult,
@@ -24,8 +24,8 @@ import {
   type RangeRequest,
   RequestOp,
 } from '../messages.ts'
-import type { Session } from '../sessions.ts'
-import type { Store } from '../store.ts'
+import { isIn, spanOf } from '../mvcc/keys.ts'
+import type { Store } from '../server/store.ts'
 import { type Item, type Items, readItems } from './items.ts'
 
 interface Range {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { begin, openWeb, type Web } from '../../../test/support/store-web.ts'
 import { KvError } from '../errors.ts'
-import { bumpRevision } from '../restore.ts'
+import { bumpRevision } from '../machine/restore.ts'
 
 describe('a commit that is sent again', () => {
   async function write(web: Web, headers: Record<string, string> = {}) {

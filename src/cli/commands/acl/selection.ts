@@ -10,7 +10,7 @@ import {
   ResourceType,
 } from '../../../security/acl.ts'
 import type { AclFilter } from '../../../security/acl-filter.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { UsageError } from '../../failure.ts'
 
 export interface AclOptions extends ClusterOptions {

@@ -5,21 +5,21 @@
 import type { Disk } from '../../../base/disk.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import type { Random } from '../../../base/random.ts'
-import { METADATA_TOPIC } from '../../../cluster/metadata-log.ts'
 import {
   followRecovery,
   formatRecoveryPoint,
   parseRecoveryPoint,
   type QuorumState,
   recoverQuorum,
-} from '../../../cluster/recover-quorum.ts'
+} from '../../../cluster/membership/recover-quorum.ts'
+import { METADATA_TOPIC } from '../../../cluster/metadata/metadata-log.ts'
 import { isLiveCopy } from '../../../storage/directory/copied-directory.ts'
 import { lockFolders, requireIdentity } from '../../../storage/directory/data-folder.ts'
 import type { OfflineDirectory } from '../../../storage/directory/offline-directory.ts'
 import { isConfirmed } from '../../confirm.ts'
 import { InputError } from '../../failure.ts'
-import { printResult } from '../../results.ts'
-import { pairLines } from '../../table.ts'
+import { printResult } from '../../output/results.ts'
+import { pairLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
 interface FolderOptions {

@@ -5,7 +5,7 @@ import { silentLogger } from '../../../base/logger.ts'
 import { MemoryDisk } from '../../../base/memory-disk.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import { startBroker } from '../../../broker/broker.ts'
-import { NEWEST_LEVEL } from '../../../cluster/feature-level.ts'
+import { NEWEST_LEVEL } from '../../../cluster/metadata/feature-level.ts'
 import { configOf } from '../../../embedded/broker-options.ts'
 
 /** Starts a broker whose data folder is that of an older build. */

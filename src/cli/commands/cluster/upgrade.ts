@@ -2,10 +2,10 @@
 import type { Command } from 'commander'
 import { raiseFeature, readFeature } from '../../../client/features.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { LEVEL_FEATURE, levelNotes } from '../../../cluster/feature-level.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../cluster-options.ts'
+import { LEVEL_FEATURE, levelNotes } from '../../../cluster/metadata/feature-level.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { printResult } from '../../results.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { printResult } from '../../output/results.ts'
 import type { Terminal } from '../../terminal.ts'
 
 interface UpgradeOptions extends ClusterOptions {

@@ -7,12 +7,12 @@ import {
   type ResourceName,
   ResourceType,
 } from '../../../client/configs.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../cluster-options.ts'
 import { type ChangeOptions, changesFrom, withChangeOptions } from '../../config-changes.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
 import { InputError, UsageError } from '../../failure.ts'
-import { printOutcomes } from '../../outcomes.ts'
-import { printResult } from '../../results.ts'
-import { tableLines } from '../../table.ts'
+import { printOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 

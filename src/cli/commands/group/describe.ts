@@ -5,10 +5,10 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../../client/offsets.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { requireGroup } from '../../group-names.ts'
-import { printResult } from '../../results.ts'
-import { pairLines, tableLines } from '../../table.ts'
+import { printResult } from '../../output/results.ts'
+import { pairLines, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
 interface PartitionLag extends TopicPartition {

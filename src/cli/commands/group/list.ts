@@ -1,10 +1,10 @@
 /** `loggerhead group list` lists groups, and `loggerhead group delete` deletes them. */
 import { deleteGroup, listGroups } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
-import { type NamedOutcome, printOutcomes } from '../../outcomes.ts'
-import { printResult } from '../../results.ts'
-import { tableLines } from '../../table.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { type NamedOutcome, printOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
 export async function listAll(

@@ -1,9 +1,9 @@
 /** `loggerhead topic alter`: changes the settings of topics. */
 import { alterConfigs } from '../../../client/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
 import { type ChangeOptions, changesFrom } from '../../config-changes.ts'
-import { type NamedOutcome, printOutcomes } from '../../outcomes.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { type NamedOutcome, printOutcomes } from '../../output/outcomes.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 

@@ -1,9 +1,9 @@
 /** `loggerhead topic create`: creates topics, and waits until they have leaders. */
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { createTopics, settle } from '../../../client/topics.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { parseCount } from '../../numbers.ts'
-import { printOutcomes } from '../../outcomes.ts'
+import { printOutcomes } from '../../output/outcomes.ts'
 import { parsePair } from '../../repeated.ts'
 import { printWarnings, twoReplicasWarning } from '../../replica-warnings.ts'
 import type { Terminal } from '../../terminal.ts'

@@ -6,10 +6,10 @@ import { type KeyEstimate, type TopicContents, topicContents } from '../../../cl
 import { findOffsets, Place } from '../../../client/offsets.ts'
 import { keyOf } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, pairLines, tableLines } from '../../output/table.ts'
 import { troubleOf, withTroubles } from '../../partition-trouble.ts'
-import { printResult } from '../../results.ts'
-import { bytesText, pairLines, tableLines } from '../../table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 

@@ -1,10 +1,10 @@
 /** `loggerhead topic list`: lists topics. */
 import type { TopicView } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { ClusterOptions } from '../../cluster-options.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { printResult } from '../../output/results.ts'
+import { tableLines } from '../../output/table.ts'
 import { topicTrouble, withTroubles } from '../../partition-trouble.ts'
-import { printResult } from '../../results.ts'
-import { tableLines } from '../../table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { listTopics, requireTopics } from '../../topic-names.ts'
 

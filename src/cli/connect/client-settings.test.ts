@@ -1,0 +1,133 @@
+import { X509Certificate } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { certificatePath, certificateText } from '../../../test/support/certificates.ts'
+import { runCommand } from '../../../test/support/command-line.ts'
+import { temporaryFolder } from '../../../test/support/live-broker.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
+import { loginFrom } from './client-login.ts'
+import { ClientSettings, type SecurityOptions } from './client-settings.ts'
+import { tlsFrom } from './client-tls.ts'
+
+const clock = new NodeClock()
+const scram = 'org.apache.kafka.common.security.scram.ScramLoginModule'
+
+async function fileWith(text: string, name = 'client.properties'): Promise<string> {
+  const path = join(await temporaryFolder(), name)
+  writeFileSync(path, text)
+  return path
+}
+
+async function read(options: SecurityOptions, env: Record<string, string> = {}) {
+  const settings = await ClientSettings.load(options, env)
+  return { login: loginFrom(settings, clock), tls: await tlsFrom(settings) }
+}
+
+test('without options, connections are plain', async () => {
+  expect(await read({})).toEqual({ login: undefined, tls: undefined })
+  expect(await read({}, { LOGGERHEAD_PASSWORD: 'for another cluster' })).toMatchObject({ login: undefined })
+})
+
+test("reads the client.properties of Kafka's tools", async () => {
+  const commandConfig = await fileWith(`
+    security.protocol=SASL_SSL
+    sasl.mechanism=SCRAM-SHA-512
+    sasl.jaas.config=${scram} required \\
+      username="alice" \\
+      password="a \\\\"b\\\\" = c;" ;
+    ssl.truststore.type=PEM
+    ssl.truststore.location=${certificatePath('authority.pem')}
+    ssl.endpoint.identification.algorithm=`)
+  const { login, tls } = await read({ commandConfig })
+  const password = 'a "b" = c;'
+  expect(login).toEqual({ mechanism: 'SCRAM-SHA-512', user: 'alice', password, isToken: false })
+  expect(tls?.checksName).toBe(false)
+  expect(tls?.context()).toMatchObject({ authorities: certificateText('authority.pem') })
+})
+
+test('reads a delegation token, and the names that kcat uses', async () => {
+  const token = `sasl.jaas.config=${scram} required username="id" password="hmac" tokenauth="true";`
+  expect((await read({ property: [token] })).login).toMatchObject({ user: 'id', isToken: true })
+  const property = [
+    'sasl.mechanisms=PLAIN',
+    'sasl.username=bob',
+    'sasl.password=x',
+    'security.protocol=sasl_ssl',
+  ]
+  const { login, tls } = await read({ property })
+  expect(login).toEqual({ mechanism: 'PLAIN', user: 'bob', password: 'x', isToken: false })
+  expect(tls?.checksName).toBe(true)
+})
+
+test('a certificate can be in a file of its own, in a key store or in the settings', async () => {
+  const pem = certificateText('alice.pem')
+  const keyStore = `ssl.keystore.location=${certificatePath('server.p12')}`
+  const found = await Promise.all([
+    read({ tlsCert: certificatePath('alice.pem') }),
+    read({ tlsCert: certificatePath('alice.pem'), tlsKey: certificatePath('alice.pem') }),
+    read({ property: [`ssl.certificate.pem=${pem}`, `ssl.key.pem=${pem}`] }),
+    read({ property: [keyStore, 'ssl.keystore.password=secret'] }),
+    read({
+      property: [`ssl.keystore.location=${certificatePath('several.jks')}`, 'ssl.key.password=alice-key'],
+    }),
+  ])
+  const subjects = found.map(({ tls }) => new X509Certificate(tls!.context().certificate!).subject)
+  expect(subjects.map(subject => /CN=(.*)/.exec(subject)?.[1])).toEqual([
+    'alice',
+    'alice',
+    'alice',
+    'localhost',
+    'alice',
+  ])
+  await expect(read({ property: [keyStore] })).rejects.toThrow('server.p12 (-X): ')
+})
+
+test('a user from the command line does not get the password of another one in the file', async () => {
+  const commandConfig = await fileWith('sasl.username=alice\nsasl.password=hers\nsecurity.protocol=SASL_SSL')
+  await expect(read({ commandConfig, user: 'bob' })).rejects.toThrow('the password of bob is missing')
+  const { login, tls } = await read({ commandConfig, user: 'bob' }, { LOGGERHEAD_PASSWORD: 'his' })
+  expect(login).toEqual({ mechanism: 'SCRAM-SHA-256', user: 'bob', password: 'his', isToken: false })
+  expect(tls).toBeDefined()
+})
+
+test('a token comes from the environment, or from a file that is read for each login', async () => {
+  const given = await read({}, { LOGGERHEAD_TOKEN: 'abc' })
+  expect(given.login).toMatchObject({ mechanism: 'OAUTHBEARER' })
+  const path = await fileWith('first\n', 'token')
+  const property = ['sasl.mechanism=OAUTHBEARER', `sasl.oauthbearer.token.endpoint.url=file://${path}`]
+  const { login } = await read({ property })
+  if (login?.mechanism !== 'OAUTHBEARER') throw new Error('another mechanism')
+  expect(await login.token()).toBe('first')
+  writeFileSync(path, 'second')
+  expect(await login.token()).toBe('second')
+})
+
+test('a user for development gets a token without a signature', async () => {
+  const module = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule'
+  const { login } = await read({
+    property: [`sasl.jaas.config=${module} required unsecuredLoginStringClaim_sub="carol";`],
+  })
+  if (login?.mechanism !== 'OAUTHBEARER') throw new Error('another mechanism')
+  const [header, claims, signature] = (await login.token()).split('.')
+  expect(JSON.parse(String(Buffer.from(header!, 'base64url')))).toEqual({ alg: 'none' })
+  expect(JSON.parse(String(Buffer.from(claims!, 'base64url')))).toMatchObject({ sub: 'carol' })
+  expect(signature).toBe('')
+})
+
+test.each([
+  [['-X', 'security.protocol=TLS'], 'security.protocol=TLS (-X): must be PLAINTEXT, SSL,'],
+  [['-X', 'sasl.mechanism=GSSAPI'], 'sasl.mechanism=GSSAPI (-X): must be PLAIN, SCRAM-SHA-256,'],
+  [['-X', 'sasl.mechanism=PLAIN'], 'the login has no user: name one with --user'],
+  [['-X', 'sasl.mechanism=OAUTHBEARER'], 'the token is missing: set LOGGERHEAD_TOKEN'],
+  [['-X', 'sasl.jaas.config=secret'], 'sasl.jaas.config (-X): must be like MODULE required'],
+  [['-X', 'secret'], '-X: must be name=value'],
+  [['-X', 'ssl.enabled.protocols=SSLv3'], 'must contain TLSv1.2 or TLSv1.3'],
+  [['--command-config', '/none'], '--command-config: /none cannot be read (ENOENT)'],
+  [['--tls-ca', '/none'], '--tls-ca: /none cannot be read (ENOENT)'],
+])('%j is refused with advice, and without a secret', async (args, text) => {
+  const { code, notes } = await runCommand(['topic', 'list', ...args])
+  expect(code).toBe(2)
+  expect(notes.join('\n')).toContain(text)
+  expect(notes.join('\n')).not.toContain('secret')
+})

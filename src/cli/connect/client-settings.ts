@@ -1,0 +1,179 @@
+/**
+ * Collects the settings with which a command connects to brokers. They have the names of Kafka's own clients,
+ * or those of librdkafka, which kcat uses. They come from these sources, and later ones take precedence:
+ *
+ * 1. the file of `--command-config` or LOGGERHEAD_COMMAND_CONFIG, which has the format of client.properties
+ * 2. `-X name=value`
+ * 3. options such as `--user` and `--tls-ca`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
+ *    LOGGERHEAD_TOKEN
+ */
+import { readWhole } from '../../base/disk.ts'
+import { NodeDisk } from '../../base/node/node-disk.ts'
+import { PropertiesError, parseProperties } from '../../broker/settings/properties-file.ts'
+import { UsageError } from '../failure.ts'
+import { parseJaas } from './jaas.ts'
+
+/** The values of the options for encryption and logins. */
+export interface SecurityOptions {
+  commandConfig?: string
+  property?: readonly string[]
+  user?: string
+  tls?: boolean
+  tlsCa?: string
+  tlsCert?: string
+  tlsKey?: string
+}
+
+/** A setting, and its source as it appears in messages: `client.properties:3` or `--user`. */
+export interface ClientSetting {
+  readonly text: string
+  readonly origin: string
+}
+
+type Entry = readonly [name: string, text: string | undefined, origin: string]
+
+/** Other names of the same settings. Most are those of librdkafka. */
+const otherNames: Readonly<Record<string, string>> = {
+  'metadata.broker.list': 'bootstrap.servers',
+  'sasl.mechanisms': 'sasl.mechanism',
+  'ssl.ca.location': 'ssl.truststore.location',
+  'ssl.ca.pem': 'ssl.truststore.certificates',
+  'ssl.certificate.pem': 'ssl.keystore.certificate.chain',
+  'ssl.key.pem': 'ssl.keystore.key',
+}
+
+const CREDENTIALS = ['sasl.username', 'sasl.password', 'sasl.tokenauth', 'sasl.token', 'sasl.unsecured.user']
+const TRUST = ['ssl.truststore.location', 'ssl.truststore.certificates', 'ssl.truststore.password']
+const CERTIFICATE = [
+  'ssl.keystore.location',
+  'ssl.keystore.password',
+  'ssl.keystore.certificate.chain',
+  'ssl.keystore.key',
+  'ssl.certificate.location',
+  'ssl.key.location',
+  'ssl.key.password',
+]
+/** If a source has one of the first settings, those of earlier sources in the same group no longer count. */
+const groups: readonly (readonly [leaders: readonly string[], members: readonly string[]])[] = [
+  [['sasl.username', 'sasl.token', 'sasl.unsecured.user'], CREDENTIALS],
+  [['ssl.truststore.location', 'ssl.truststore.certificates'], TRUST],
+  [['ssl.keystore.location', 'ssl.keystore.certificate.chain', 'ssl.certificate.location'], CERTIFICATE],
+]
+
+/** Settings that only a client with a login has. A password alone may belong to another cluster. */
+const LOGIN = ['sasl.username', 'sasl.token', 'sasl.login.module', 'sasl.mechanism'] as const
+
+export class ClientSettings {
+  readonly #settings = new Map<string, ClientSetting>()
+  /** Demands of the options, which count more than `security.protocol`. */
+  readonly #wanted: { readonly tls: boolean; readonly login: boolean }
+
+  private constructor({ tls, tlsCa, tlsCert, user }: SecurityOptions, hasVariable: boolean) {
+    const hasTls = tls === true || tlsCa !== undefined || tlsCert !== undefined
+    this.#wanted = { tls: hasTls, login: user !== undefined || hasVariable }
+  }
+
+  static async load(options: SecurityOptions, env: Readonly<Record<string, string | undefined>>) {
+    const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
+    const { commandConfig, property = [], user, tlsCa, tlsCert, tlsKey } = options
+    if (commandConfig !== undefined) settings.#add(await readSettings(commandConfig, '--command-config'))
+    else if (env.LOGGERHEAD_COMMAND_CONFIG)
+      settings.#add(await readSettings(env.LOGGERHEAD_COMMAND_CONFIG, 'LOGGERHEAD_COMMAND_CONFIG'))
+    settings.#add(property.map(entryOf))
+    settings.#checkProtocol()
+    settings.#add([
+      user === undefined
+        ? ['sasl.username', env.LOGGERHEAD_USER || undefined, 'LOGGERHEAD_USER']
+        : ['sasl.username', user, '--user'],
+      ['sasl.password', env.LOGGERHEAD_PASSWORD || undefined, 'LOGGERHEAD_PASSWORD'],
+      ['sasl.token', user === undefined ? env.LOGGERHEAD_TOKEN || undefined : undefined, 'LOGGERHEAD_TOKEN'],
+      ['ssl.truststore.location', tlsCa, '--tls-ca'],
+      ['ssl.certificate.location', tlsCert, '--tls-cert'],
+      ['ssl.key.location', tlsKey, '--tls-key'],
+    ])
+    return settings
+  }
+
+  get(name: string): ClientSetting | undefined {
+    return this.#settings.get(name)
+  }
+
+  text(name: string): string | undefined {
+    return this.#settings.get(name)?.text
+  }
+
+  get usesTls(): boolean {
+    const protocol = this.text('security.protocol')
+    if (this.#wanted.tls) return true
+    return protocol === undefined
+      ? [...this.#settings.keys()].some(name => name.startsWith('ssl.'))
+      : /SSL$/i.test(protocol)
+  }
+
+  get usesLogin(): boolean {
+    const protocol = this.text('security.protocol')
+    if (this.#wanted.login) return true
+    return protocol === undefined ? LOGIN.some(name => this.#settings.has(name)) : /^SASL_/i.test(protocol)
+  }
+
+  #checkProtocol(): void {
+    const { text, origin } = this.get('security.protocol') ?? {}
+    if (text === undefined || /^(?:SASL_)?(?:PLAINTEXT|SSL)$/i.test(text)) return
+    throw new UsageError(
+      `security.protocol=${text} (${origin}): must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL`,
+    )
+  }
+
+  /** Adds the settings of one source. */
+  #add(entries: readonly Entry[]): void {
+    const given = new Map<string, ClientSetting>()
+    for (const [name, text, origin] of entries.flatMap(withJaasOptions))
+      if (text !== undefined) given.set(otherNames[name] ?? name, { text, origin })
+    for (const [leaders, members] of groups)
+      if (leaders.some(name => given.has(name))) for (const name of members) this.#settings.delete(name)
+    for (const [name, setting] of given) this.#settings.set(name, setting)
+  }
+}
+
+async function readSettings(path: string, option: string): Promise<Entry[]> {
+  const text = String(await readFileOf({ text: path, origin: option }))
+  try {
+    return parseProperties(text).map(({ name, text, line }) => [name, text, `${path}:${line}`])
+  } catch (error) {
+    if (error instanceof PropertiesError) throw new UsageError(`${path}: ${error.message}`)
+    throw error
+  }
+}
+
+/** Reads a file that a setting names. */
+export async function readFileOf({ text: path, origin }: ClientSetting): Promise<Buffer> {
+  try {
+    return await readWhole(new NodeDisk(), path)
+  } catch (error) {
+    throw new UsageError(`${origin}: ${path} cannot be read (${(error as NodeJS.ErrnoException).code})`)
+  }
+}
+
+function entryOf(pair: string): Entry {
+  const split = pair.indexOf('=')
+  if (split < 1) throw new UsageError('-X: must be name=value, such as security.protocol=SSL')
+  return [pair.slice(0, split).trim(), pair.slice(split + 1), '-X']
+}
+
+/** Returns the setting. If it is `sasl.jaas.config`, also returns the settings that it contains. */
+function withJaasOptions(entry: Entry): readonly Entry[] {
+  const [name, text, origin] = entry
+  if (name !== 'sasl.jaas.config' || text === undefined) return [entry]
+  const { module, options } = parseJaas(text)
+  if (module === undefined)
+    throw new UsageError(
+      `sasl.jaas.config (${origin}): must be like MODULE required username="…" password="…";`,
+    )
+  return [
+    ['sasl.login.module', module, origin],
+    ['sasl.username', options.get('username'), origin],
+    ['sasl.password', options.get('password'), origin],
+    ['sasl.tokenauth', options.get('tokenauth'), origin],
+    ['sasl.unsecured.user', options.get('unsecuredLoginStringClaim_sub'), origin],
+  ]
+}

@@ -1,0 +1,93 @@
+/** Determines from the settings of a client which certificates it shows and trusts. */
+import type { TlsClient, TlsVersion } from '../../base/tls.ts'
+import {
+  type Identity,
+  parseIdentity,
+  readAuthorities,
+  readIdentity,
+} from '../../security/key-store/key-store.ts'
+import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
+import { UsageError } from '../failure.ts'
+import { type ClientSetting, type ClientSettings, readFileOf } from './client-settings.ts'
+
+const VERSIONS: readonly TlsVersion[] = ['TLSv1.2', 'TLSv1.3']
+
+/** Returns undefined if connections are not encrypted. */
+export async function tlsFrom(settings: ClientSettings): Promise<TlsClient | undefined> {
+  if (!settings.usesTls) return undefined
+  const context = {
+    ...(await certificateFrom(settings)),
+    authorities: await authoritiesFrom(settings),
+    versions: versionsFrom(settings.get('ssl.enabled.protocols')),
+    ciphers: settings.text('ssl.cipher.suites')?.replaceAll(/\s*,\s*/g, ':'),
+  }
+  const algorithm = settings.text('ssl.endpoint.identification.algorithm') ?? 'https'
+  return {
+    context: () => context,
+    checksName: algorithm.toLowerCase() === 'https',
+    acceptsAnyCertificate: settings.text('enable.ssl.certificate.verification') === 'false',
+  }
+}
+
+/** Certificates or a key, which are in a file or in the setting itself. */
+interface Store {
+  readonly bytes: Buffer
+  readonly origin: string
+}
+
+async function authoritiesFrom(settings: ClientSettings): Promise<string | undefined> {
+  const store =
+    inlineStore(settings, 'ssl.truststore.certificates') ??
+    (await fileStore(settings, 'ssl.truststore.location'))
+  const password = settings.text('ssl.truststore.password') ?? null
+  return store && understood(store, () => readAuthorities(store.bytes, password))
+}
+
+async function certificateFrom(settings: ClientSettings): Promise<Partial<Identity>> {
+  const keyPassword = settings.text('ssl.key.password') ?? null
+  const certificate =
+    inlineStore(settings, 'ssl.keystore.certificate.chain') ??
+    (await fileStore(settings, 'ssl.certificate.location'))
+  if (certificate) {
+    const key =
+      inlineStore(settings, 'ssl.keystore.key') ??
+      (await fileStore(settings, 'ssl.key.location')) ??
+      certificate
+    return understood(certificate, () =>
+      parseIdentity(String(key.bytes), String(certificate.bytes), keyPassword),
+    )
+  }
+  const store = await fileStore(settings, 'ssl.keystore.location')
+  const password = settings.text('ssl.keystore.password') ?? null
+  return store ? understood(store, () => readIdentity(store.bytes, password, keyPassword)) : {}
+}
+
+function inlineStore(settings: ClientSettings, name: string): Store | undefined {
+  const setting = settings.get(name)
+  return setting && { bytes: Buffer.from(setting.text), origin: `${name} (${setting.origin})` }
+}
+
+async function fileStore(settings: ClientSettings, name: string): Promise<Store | undefined> {
+  const setting = settings.get(name)
+  if (!setting) return undefined
+  return { bytes: await readFileOf(setting), origin: `${setting.text} (${setting.origin})` }
+}
+
+/** Returns the result of `read`. If it does not understand its input, says where that comes from. */
+function understood<T>({ origin }: Store, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof KeyStoreError) throw new UsageError(`${origin}: ${error.message}`)
+    throw error
+  }
+}
+
+function versionsFrom(setting: ClientSetting | undefined) {
+  if (!setting) return { oldest: VERSIONS[0]!, newest: VERSIONS[1]! }
+  const names = setting.text.split(',').map(name => name.trim())
+  const known = VERSIONS.filter(name => names.includes(name))
+  if (known.length > 0) return { oldest: known[0]!, newest: known.at(-1)! }
+  const { text, origin } = setting
+  throw new UsageError(`ssl.enabled.protocols=${text} (${origin}): must contain ${VERSIONS.join(' or ')}`)
+}

@@ -1,0 +1,104 @@
+/**
+ * The options of every command that talks to a cluster, and the client that is created from them.
+ *
+ * The broker addresses come from `--brokers`. If this option is missing, they come from the environment
+ * variable LOGGERHEAD_BROKERS. If this variable is not set either, they come from the file of
+ * `--command-config`, or the address is `localhost:9092`.
+ */
+import { type Command, Option } from 'commander'
+import type { Address } from '../../base/network.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
+import { NodeNetwork } from '../../base/node/node-network.ts'
+import { NodeRandom } from '../../base/node/node-random.ts'
+import { parseAddress } from '../../client/address.ts'
+import { KafkaClient } from '../../client/kafka-client.ts'
+import { UsageError } from '../failure.ts'
+import { parseCount } from '../numbers.ts'
+import { collect } from '../repeated.ts'
+import type { Terminal } from '../terminal.ts'
+import { loginFrom } from './client-login.ts'
+import { ClientSettings, type SecurityOptions } from './client-settings.ts'
+import { tlsFrom } from './client-tls.ts'
+
+/** The values of the cluster options, as typed. */
+export interface ClusterOptions extends SecurityOptions {
+  brokers?: string
+  timeout?: string
+  json?: boolean
+}
+
+const BROKERS = 'localhost:9092'
+
+const securityOptions: readonly (readonly [flags: string, description: string])[] = [
+  ['--user <name>', 'log in; the password comes from LOGGERHEAD_PASSWORD'],
+  ['--tls', 'encrypt connections, and trust the authorities of the operating system'],
+  ['--tls-ca <file>', 'encrypt connections, and trust the authorities in this file'],
+  ['--tls-cert <file>', 'show this certificate to the broker'],
+  ['--tls-key <file>', 'the private key of the certificate, if it is in a file of its own'],
+  ['--command-config <file>', "read the client.properties of Kafka's own tools"],
+]
+
+export function withClusterOptions(command: Command): Command {
+  command
+    .option(
+      '-b, --brokers <list>',
+      `host:port, separated by commas (default: LOGGERHEAD_BROKERS or ${BROKERS})`,
+    )
+    .option('--timeout <seconds>', 'how long to wait for responses and to retry', '10')
+    .option('--json', 'print JSON')
+  const property = new Option('-X, --property <name=value>', 'one setting of such a file; may be repeated')
+  const options = securityOptions.map(([flags, description]) => new Option(flags, description))
+  for (const option of [...options, property.argParser(collect).default([])])
+    command.addOption(option.helpGroup('Encryption and login:'))
+  return command
+}
+
+/** Creates a client and calls `use` with it. Closes the client after `use` has finished or failed. */
+export async function withClient<T>(
+  options: ClusterOptions,
+  terminal: Terminal,
+  use: (client: KafkaClient) => Promise<T>,
+): Promise<T> {
+  const clock = new NodeClock({ keepsAlive: true })
+  const settings = await ClientSettings.load(options, terminal.env)
+  const client = new KafkaClient({
+    bootstrap: addressesFrom(options, terminal, settings),
+    world: { clock, network: new NodeNetwork(), random: new NodeRandom() },
+    tls: await tlsFrom(settings),
+    login: loginFrom(settings, clock),
+    timeoutMs: parseCount(options.timeout ?? '10', '--timeout') * 1000,
+  })
+  try {
+    return await use(client)
+  } finally {
+    await client.close()
+  }
+}
+
+/**
+ * Adds the cluster options to a command that takes one argument or one list of arguments. When the user runs
+ * the command, `act` is called with a client and the arguments.
+ */
+export function clusterAction<Argument, Options extends ClusterOptions>(
+  terminal: Terminal,
+  command: Command,
+  act: (client: KafkaClient, terminal: Terminal, argument: Argument, options: Options) => Promise<void>,
+): void {
+  withClusterOptions(command).action((argument: Argument, options: Options) =>
+    withClient(options, terminal, client => act(client, terminal, argument, options)),
+  )
+}
+
+function addressesFrom({ brokers }: ClusterOptions, { env }: Terminal, settings: ClientSettings): Address[] {
+  const { text, origin } =
+    brokers !== undefined
+      ? { text: brokers, origin: '--brokers' }
+      : env.LOGGERHEAD_BROKERS
+        ? { text: env.LOGGERHEAD_BROKERS, origin: 'LOGGERHEAD_BROKERS' }
+        : (settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' })
+  return text.split(',').map(part => {
+    const address = parseAddress(part)
+    if (!address) throw new UsageError(`${origin} ${text}: must be host:port, or several separated by commas`)
+    return address
+  })
+}

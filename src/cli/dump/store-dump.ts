@@ -1,0 +1,19 @@
+/** Prints the entries of an embedded store, one in each line, for `loggerhead dump`. Does not change it. */
+import type { Clock } from '../../base/clock.ts'
+import type { Disk } from '../../base/disk.ts'
+import { bytes } from '../../store/encodings.ts'
+import { openStoreIn } from '../../store/open.ts'
+import { shown } from './log-dump.ts'
+
+export async function* describeStore(place: {
+  disk: Disk
+  clock: Clock
+  folder: string
+}): AsyncGenerator<string> {
+  const store = await openStoreIn(place, { keys: bytes, values: bytes }, { readOnly: true })
+  try {
+    for await (const [key, value] of store.entries()) yield `${shown(key)}: ${shown(value)}`
+  } finally {
+    await store.close()
+  }
+}

@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest'
+import { closeNames, suggestion } from '../../base/close-names.ts'
+import { bytesText, pairLines, tableLines, withoutColours } from './table.ts'
+
+test('fits columns to their contents, aligns numbers to the right, and shows missing values as a dash', () => {
+  const rows = [
+    ['greetings', 3, null],
+    ['t', 12, 7],
+  ]
+  expect(tableLines(['NAME', 'PARTITIONS', 'LAG'], rows)).toEqual([
+    'NAME       PARTITIONS  LAG',
+    'greetings           3    -',
+    't                  12    7',
+  ])
+  expect(tableLines(['NAME', 'LAG'], [])).toEqual(['NAME  LAG'])
+})
+
+test('aligns the values of pairs', () => {
+  expect(
+    pairLines([
+      ['A', 1],
+      ['LONG', ''],
+    ]),
+  ).toEqual(['A     1', 'LONG  -'])
+})
+
+test('shows sizes with a unit', () => {
+  expect([0, 1023, 1536, 5 << 20, 3 * 2 ** 40].map(bytesText)).toEqual([
+    '0 B',
+    '1023 B',
+    '1.5 KiB',
+    '5.0 MiB',
+    '3.0 TiB',
+  ])
+})
+
+test('suggests names that are a few typing errors away, or that begin with what was typed', () => {
+  const names = ['greetings', 'orders', 'orders-dead', 'meetings', 'x']
+  expect(closeNames('greetins', names)).toEqual(['greetings'])
+  expect(closeNames('oredrs', names)).toEqual(['orders'])
+  expect(closeNames('order', names)).toEqual(['orders', 'orders-dead'])
+  expect(closeNames('payments', names)).toEqual([])
+  expect(suggestion('Orders', names)).toBe(', did you mean orders?')
+  expect(suggestion('zzz', names)).toBe('')
+})
+
+test('escapes control characters', () => {
+  expect(tableLines(['GROUP'], [['a\x1b[2Jb\nc\x9b']])).toEqual(['GROUP', 'a\\x1b[2Jb\\x0ac\\x9b'])
+  expect(pairLines([['name', '\x1b']])).toEqual(['name  \\x1b'])
+})
+
+test('an alert is red, and does not change the widths', () => {
+  const lines = tableLines(
+    ['NODE', 'STATE', 'RACK'],
+    [
+      [1, 'up', 'a'],
+      [2, { alert: 'away' }, 'b'],
+    ],
+  )
+  expect(lines).toEqual(['NODE  STATE  RACK', '   1  up     a', '   2  \x1b[31maway\x1b[39m   b'])
+  expect(lines.map(withoutColours)[2]).toBe('   2  away   b')
+  expect(pairLines([['A', { alert: 'no\x1b[31m' }]])).toEqual(['A  \x1b[31mno\\x1b[31m\x1b[39m'])
+})

@@ -1,0 +1,38 @@
+/**
+ * Converts a record to a JSON object. Bytes that are not valid UTF-8 are converted to base64, under another
+ * name such as `valueBase64`. Nothing is lost, and programs can distinguish base64 from text.
+ */
+import type { HeaderInput } from '../../protocol/record-writer.ts'
+import { bytesOf, type ShownRecord } from './record-format.ts'
+
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+/**
+ * Returns the JSON object for a record. If `metaOnly` is true, the object has the size of the value instead
+ * of the value.
+ */
+export function recordJson(record: ShownRecord, { metaOnly = false } = {}): Record<string, unknown> {
+  const { topic, partition, offset, timestamp, key, value, headers } = record
+  return {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    ...named('key', key),
+    ...(metaOnly ? { valueBytes: value?.length ?? null } : named('value', value)),
+    headers: headers.map(headerJson),
+  }
+}
+
+function headerJson({ key, value }: HeaderInput): Record<string, unknown> {
+  return { ...named('key', bytesOf(key)), ...named('value', value === null ? null : bytesOf(value)) }
+}
+
+function named(name: string, bytes: Buffer | null): Record<string, string | null> {
+  if (bytes === null) return { [name]: null }
+  try {
+    return { [name]: decoder.decode(bytes) }
+  } catch {
+    return { [`${name}Base64`]: bytes.toString('base64') }
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Prints the records of batches, up to a limit. Each batch is printed with one write, which waits for a slow
+ * reader. If the results go to a file, the terminal shows the number of printed records.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { FetchedRecord } from '../../client/fetched-records.ts'
+import type { ReadBatch } from '../../client/reader.ts'
+import { Progress } from '../output/progress.ts'
+import { recordsText } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+import { bytesOf, type RecordFormat } from './record-format.ts'
+import { recordJson } from './record-json.ts'
+
+/** The output for each record: JSON, or text according to a format. */
+export type RecordStyle =
+  | { readonly json: true; readonly metaOnly: boolean }
+  | { readonly json: false; readonly format: RecordFormat }
+
+/** Prints up to `limit` records, either as JSON or as text. */
+export class RecordPrinter {
+  readonly #terminal: Terminal
+  readonly #style: RecordStyle
+  readonly #limit: number
+  readonly #progress: Progress
+  #count = 0
+
+  constructor(terminal: Terminal, clock: Clock, { style, limit }: { style: RecordStyle; limit: number }) {
+    this.#terminal = terminal
+    this.#style = style
+    this.#limit = limit
+    this.#progress = new Progress(terminal, clock)
+  }
+
+  get isDone(): boolean {
+    return this.#count >= this.#limit
+  }
+
+  /**
+   * Prints a batch, and returns the offset to commit. If the limit is reached within the batch, this is the
+   * offset after the last printed record. Otherwise it is the offset after the batch.
+   */
+  async print(batch: ReadBatch): Promise<number> {
+    const records = batch.records.slice(0, this.#limit - this.#count)
+    const lines = records.map(record => this.#line(batch, record))
+    if (lines.length > 0) await this.#terminal.write(Buffer.concat(lines))
+    if (!this.#terminal.showsResults) this.#progress.show(() => recordsText(this.#count))
+    const last = records.at(-1)
+    return last && records.length < batch.records.length ? last.offset + 1 : batch.nextOffset
+  }
+
+  end(): void {
+    this.#progress.end()
+  }
+
+  #line(batch: ReadBatch, record: FetchedRecord): Buffer {
+    this.#count++
+    const { topic, partition, logStartOffset, lastStableOffset, highWatermark } = batch
+    const shown = { ...record, topic, partition, logStartOffset, lastStableOffset, highWatermark }
+    if (!this.#style.json) return this.#style.format(shown, this.#count)
+    return bytesOf(`${JSON.stringify(recordJson(shown, { metaOnly: this.#style.metaOnly }))}\n`)
+  }
+}

@@ -1,0 +1,119 @@
+import { expect, test } from 'vitest'
+import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import type { AclFilter } from '../../security/acl-filter.ts'
+import { Acls } from '../../security/acls.ts'
+import { ACLS_MAX, createAcls, deleteAcls } from './acl-alteration.ts'
+
+function rule(differences: Partial<Acl> = {}): Acl {
+  return {
+    resourceType: ResourceType.TOPIC,
+    resourceName: 'orders',
+    patternType: PatternType.LITERAL,
+    principal: 'User:ann',
+    host: '*',
+    operation: Operation.READ,
+    permission: Permission.ALLOW,
+    ...differences,
+  }
+}
+
+const everything: AclFilter = {
+  resourceType: ResourceType.ANY,
+  resourceName: null,
+  patternType: PatternType.ANY,
+  principal: null,
+  host: null,
+  operation: Operation.ANY,
+  permission: Permission.ANY,
+}
+
+function aclsWith(...rules: readonly Acl[]): Acls {
+  const acls = new Acls()
+  for (const one of rules) acls.replay(one, false)
+  return acls
+}
+
+test('adds new rules once, and refuses wrong ones alone', () => {
+  const wanted = [rule(), rule({ host: '::1' }), rule({ host: '::1' }), rule({ principal: 'ann' })]
+  const { changes, result } = createAcls(aclsWith(rule()), wanted)
+  expect(changes).toEqual([{ type: 'acl', acl: rule({ host: '::1' }), isRemoved: false }])
+  expect(result.map(error => error?.error)).toEqual([undefined, undefined, undefined, 'INVALID_REQUEST'])
+})
+
+test.each<[differences: Partial<Acl>, text: string]>([
+  [{ resourceType: ResourceType.CLUSTER }, 'The only valid name for the CLUSTER resource is kafka-cluster'],
+  [{ resourceName: '' }, 'Invalid empty resource name'],
+  [{ resourceType: ResourceType.ANY }, 'Invalid resourceType ANY'],
+  [{ patternType: PatternType.MATCH }, 'Invalid patternType MATCH'],
+  [{ operation: 99 }, 'Invalid operation UNKNOWN'],
+  [{ permission: Permission.ANY }, 'Invalid permissionType ANY'],
+  [{ resourceName: 'x'.repeat(2_000) }, 'an access rule can have at most 2000 bytes'],
+])('refuses a rule with %j', (differences, text) => {
+  expect(createAcls(aclsWith(), [rule(differences)])).toMatchObject({
+    changes: [],
+    result: [{ message: text }],
+  })
+})
+
+test('refuses rules above the limit, but not those that exist', () => {
+  const acls = aclsWith(
+    ...Array.from({ length: ACLS_MAX - 1 }, (_, index) => rule({ resourceName: `t${index}` })),
+  )
+  const { changes, result } = createAcls(acls, [rule(), rule({ host: '::1' }), rule({ resourceName: 't0' })])
+  expect(changes).toHaveLength(1)
+  expect(result.map(error => error?.error)).toEqual([undefined, 'POLICY_VIOLATION', undefined])
+})
+
+test('refuses rules that would make the batch of their removal too large', () => {
+  const long = Array.from({ length: 1_100 }, (_, index) =>
+    rule({ resourceName: `${index}`.padEnd(1_900, 'x') }),
+  )
+  const { changes, result } = createAcls(aclsWith(...long.slice(0, 500)), long.slice(100))
+  expect(changes).toHaveLength(547)
+  expect(result.at(-1)?.message).toBe('all access rules can have at most 2000000 bytes')
+})
+
+test('refuses a request whose rules can never fit, without looking at them one by one', () => {
+  const text = 'a request can add at most 10000 access rules with 2000000 bytes'
+  const long = Array.from({ length: 1_100 }, () => rule({ resourceName: 'x'.repeat(1_900) }))
+  expect(() => createAcls(aclsWith(), long)).toThrow(text)
+  expect(() => createAcls(aclsWith(), Array(ACLS_MAX + 1).fill(rule()))).toThrow(text)
+})
+
+test('removes the rules that filters select, and names each of them once', () => {
+  const read = rule()
+  const write = rule({ operation: Operation.WRITE })
+  const prefix = rule({ resourceName: 'ord', patternType: PatternType.PREFIXED })
+  const all = rule({ resourceName: '*' })
+  const filters: AclFilter[] = [
+    { ...everything, operation: Operation.WRITE },
+    { ...everything, resourceName: 'orders', patternType: PatternType.MATCH },
+    everything,
+    { ...everything, permission: 9 },
+  ]
+  const { changes, result } = deleteAcls(
+    aclsWith(read, write, prefix, all, rule({ resourceName: 'x' })),
+    filters,
+  )
+  expect(result.map(({ acls }) => acls)).toEqual([
+    [write],
+    [read, prefix, all],
+    [rule({ resourceName: 'x' })],
+    [],
+  ])
+  expect(result[3]?.error?.message).toBe('Unknown entryFilter.')
+  expect(changes).toHaveLength(5)
+})
+
+test('refuses a request with too many filters', () => {
+  const filters = Array.from({ length: 1_001 }, () => everything)
+  expect(() => deleteAcls(aclsWith(), filters)).toThrow('a request can have at most 1000 filters')
+})
+
+test('refuses a request that would compare filters with rules more than a million times', () => {
+  const acls = aclsWith(...Array.from({ length: 2_000 }, (_, index) => rule({ resourceName: `t${index}` })))
+  const named = Array.from({ length: 1_000 }, (_, index) => ({ ...everything, resourceName: `t${index}` }))
+  expect(deleteAcls(acls, named).changes).toHaveLength(1_000)
+  const nameless = named.map(filter => ({ ...filter, resourceName: null }))
+  expect(() => deleteAcls(acls, nameless)).toThrow('send fewer in one request')
+})

@@ -1,0 +1,142 @@
+/**
+ * Decides which access rules a CreateAcls or DeleteAcls request adds and removes, without side effects.
+ *
+ * Error codes and texts are Kafka's.
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import {
+  type Acl,
+  CLUSTER_NAME,
+  nameOf,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType,
+} from '../../security/acl.ts'
+import { type AclFilter, matchesAcl } from '../../security/acl-filter.ts'
+import { type Acls, aclBytes, aclKey } from '../../security/acls.ts'
+import type { AccessChange } from '../metadata/access-records.ts'
+
+type AclChange = Extract<AccessChange, { type: 'acl' }>
+
+/** Maximum number of access rules. */
+export const ACLS_MAX = 10_000
+/** Maximum size of the name, the principal and the address of a rule together. */
+const ACL_BYTES_MAX = 2_000
+/** Maximum size of all rules. One request can remove them all, and its records are one batch. */
+const ALL_BYTES_MAX = 2_000_000
+/** Maximum number of filters in one request. */
+const FILTERS_MAX = 1_000
+/** Maximum number of times that one request may compare a filter with a rule. */
+const COMPARISONS_MAX = 1_000_000
+
+/**
+ * Returns the metadata changes, and the error for each rule, if there is one. Throws if the request alone has
+ * more rules than there can be. The other brokers would take the controller for lost while it compares them.
+ */
+export function createAcls(
+  acls: Acls,
+  wanted: readonly Acl[],
+): { changes: AclChange[]; result: (KafkaError | undefined)[] } {
+  const wantedBytes = wanted.reduce((bytes, acl) => bytes + aclBytes(acl), 0)
+  if (wanted.length > ACLS_MAX || wantedBytes > ALL_BYTES_MAX)
+    throw new KafkaError(
+      'POLICY_VIOLATION',
+      `a request can add at most ${ACLS_MAX} access rules with ${ALL_BYTES_MAX} bytes`,
+    )
+  const added = new Map<string, Acl>()
+  let bytes = acls.bytes
+  const result = wanted.map(acl => {
+    const error = findProblem(acl)
+    const key = aclKey(acl)
+    if (error || acls.has(key) || added.has(key)) return error
+    if (acls.count + added.size >= ACLS_MAX)
+      return new KafkaError(
+        'POLICY_VIOLATION',
+        `there are ${ACLS_MAX} access rules already, which is the limit`,
+      )
+    if (bytes + aclBytes(acl) > ALL_BYTES_MAX)
+      return new KafkaError('POLICY_VIOLATION', `all access rules can have at most ${ALL_BYTES_MAX} bytes`)
+    bytes += aclBytes(acl)
+    added.set(key, acl)
+    return undefined
+  })
+  const changes = Array.from(added.values(), acl => ({ type: 'acl' as const, acl, isRemoved: false }))
+  return { changes, result }
+}
+
+export interface DeletedAcls {
+  readonly error?: KafkaError
+  /** The rules that the filter has selected, without those that an earlier filter selected. */
+  readonly acls: readonly Acl[]
+}
+
+/** Returns the metadata changes, and for each filter the rules that it removes. */
+export function deleteAcls(
+  acls: Acls,
+  filters: readonly AclFilter[],
+): { changes: AclChange[]; result: DeletedAcls[] } {
+  if (filters.length > FILTERS_MAX)
+    throw new KafkaError('INVALID_REQUEST', `a request can have at most ${FILTERS_MAX} filters`)
+  const { all } = acls
+  const byName = Map.groupBy(all, ({ resourceName }) => resourceName)
+  const byPrincipal = Map.groupBy(all, ({ principal }) => principal)
+  /** Returns the rules that a filter might select. */
+  const candidatesFor = ({ resourceName, patternType, principal }: AclFilter): readonly Acl[] => {
+    if (resourceName !== null && patternType !== PatternType.MATCH) return byName.get(resourceName) ?? []
+    return principal === null ? all : (byPrincipal.get(principal) ?? [])
+  }
+  const left = new Set(all)
+  const changes: AclChange[] = []
+  let comparisons = 0
+  const result = filters.map(filter => {
+    const error = findFilterProblem(filter)
+    if (error) return { error, acls: [] }
+    const candidates = candidatesFor(filter)
+    comparisons += candidates.length
+    if (comparisons > COMPARISONS_MAX)
+      throw new KafkaError('INVALID_REQUEST', 'the filters select too many rules: send fewer in one request')
+    const selected = candidates.filter(acl => left.has(acl) && matchesAcl(filter, acl))
+    for (const acl of selected) {
+      left.delete(acl)
+      changes.push({ type: 'acl', acl, isRemoved: true })
+    }
+    return { acls: selected }
+  })
+  return { changes, result }
+}
+
+/** Returns the error for a rule that cannot be added. */
+function findProblem(acl: Acl): KafkaError | undefined {
+  const { resourceType, resourceName, patternType, principal, operation, permission } = acl
+  if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME)
+    return refusal(`The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`)
+  if (resourceName === '') return refusal('Invalid empty resource name')
+  const codes = [
+    ['resourceType', nameOf(ResourceType, resourceType)],
+    ['patternType', nameOf(PatternType, patternType)],
+    ['operation', nameOf(Operation, operation)],
+    ['permissionType', nameOf(Permission, permission)],
+  ] as const
+  const general = codes.find(([, name]) => ['UNKNOWN', 'ANY', 'MATCH'].includes(name))
+  if (general) return refusal(`Invalid ${general.join(' ')}`)
+  if (!principal.includes(':'))
+    return refusal(
+      `Could not parse principal from \`${principal}\` (no colon is present separating the principal type from the principal name)`,
+    )
+  if (aclBytes(acl) > ACL_BYTES_MAX) return refusal(`an access rule can have at most ${ACL_BYTES_MAX} bytes`)
+  return undefined
+}
+
+/** Returns the error for a filter with codes that do not exist. */
+function findFilterProblem(filter: AclFilter): KafkaError | undefined {
+  const { resourceType, patternType, operation, permission } = filter
+  const pattern = [nameOf(ResourceType, resourceType), nameOf(PatternType, patternType)]
+  if (pattern.includes('UNKNOWN')) return refusal('Unknown patternFilter.')
+  const entry = [nameOf(Operation, operation), nameOf(Permission, permission)]
+  return entry.includes('UNKNOWN') ? refusal('Unknown entryFilter.') : undefined
+}
+
+function refusal(text: string): KafkaError {
+  return new KafkaError('INVALID_REQUEST', text)
+}

@@ -1,0 +1,360 @@
+/**
+ * Decides all changes to the cluster's metadata, without side effects.
+ *
+ * Each method reads the current metadata. It returns the changes to append to the metadata log, or throws the
+ * error for the client. A change takes effect when it is replayed.
+ */
+import { jumpFrom } from '../../base/counter-jump.ts'
+import type { Random } from '../../base/random.ts'
+import { KafkaError, LimitError } from '../../protocol/errors.ts'
+import { newUuid } from '../../protocol/uuid.ts'
+import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
+import { type PlaceableBroker, placeReplicas, requireKnownNodes } from './placement.ts'
+
+/** Maximum number of resources with settings, for each type of resource except topics. */
+const CONFIG_RESOURCES_MAX = 10_000
+/** Maximum length of all settings of one resource, in characters. They are stored as one record. */
+const CONFIGS_LENGTH_MAX = 256 << 10
+/**
+ * Number of producer ids that are reserved at a time. If the broker crashes, the unused ids of the last block
+ * are lost, but no id is used twice.
+ */
+export const PRODUCER_ID_BLOCK = 1_000
+const PRODUCER_IDS_PER_SECOND = 100_000
+
+export interface NewTopic {
+  name: string
+  /** Number of partitions. −1 means the broker's default. */
+  partitions: number
+  /** Number of replicas for each partition. −1 means the broker's default. */
+  replicationFactor: number
+  /** Node ids of the replicas, for each partition. If this is empty, the controller chooses the nodes. */
+  assignments: Iterable<readonly [partitionIndex: number, nodes: readonly number[]]>
+  /**
+   * Returns the topic's settings, or throws if they are invalid. Called after the topic's name was checked,
+   * as in Kafka.
+   */
+  configs: () => ReadonlyMap<string, string>
+}
+
+/** The replica of a partition on one node. */
+export interface ReplicaPlace {
+  readonly nodeId: number
+  readonly topicId: string
+  readonly partitionIndex: number
+}
+
+export interface ControllerSettings {
+  nodeId: number
+  defaultPartitions: number
+  defaultReplicationFactor: number
+  topicsMax: number
+  partitionsMax: number
+}
+
+/** The brokers that can get new replicas. At least one can be reached: this one. */
+export interface Placement {
+  readonly brokers: readonly PlaceableBroker[]
+  /** Chooses the log directory for the next replica on a broker, and returns the directory's id. */
+  directoryOn(nodeId: number): string
+}
+
+/**
+ * Charges the client's quota for partitions that are about to be created or deleted. Throws if the client
+ * exceeds its quota.
+ */
+export type Charge = (partitions: number) => void
+
+const RESERVED_NAMES = ['__cluster_metadata']
+
+/** Checks requests against the metadata and the limits, and returns the resulting metadata changes. */
+export class Controller {
+  readonly #metadata: Metadata
+  readonly #settings: ControllerSettings
+  readonly #random: Random
+  readonly #ignoresCase: () => boolean
+
+  /**
+   * `ignoresCase` returns whether a disk of this node treats names that differ only in case as the same name.
+   */
+  constructor(
+    metadata: Metadata,
+    settings: ControllerSettings,
+    random: Random,
+    ignoresCase: () => boolean = () => false,
+  ) {
+    this.#ignoresCase = ignoresCase
+    this.#metadata = metadata
+    this.#settings = settings
+    this.#random = random
+  }
+
+  /**
+   * Returns one change for the topic with its partitions, and another for its settings if it has any. Both
+   * changes must be appended together.
+   */
+  createTopic(topic: NewTopic, place: Placement): { topicId: string; changes: MetadataChange[] } {
+    const { name } = topic
+    this.#requireFreeName(name)
+    const configs = topic.configs()
+    const assignments = this.#assign(topic, place)
+    const { topicsMax } = this.#settings
+    if (this.#metadata.topicCount >= topicsMax) {
+      const text = `there are ${topicsMax} topics already, which is the limit (loggerhead.topics.max)`
+      throw new LimitError('loggerhead.topics.max', 'POLICY_VIOLATION', text)
+    }
+    this.#requireRoom(assignments.length)
+    const topicId = newUuid(this.#random)
+    const changes: MetadataChange[] = [
+      { type: 'topic', topicId, value: { name } },
+      ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place)),
+    ]
+    if (configs.size > 0) {
+      changes.push({
+        type: 'config',
+        resourceType: ConfigResource.TOPIC,
+        resourceName: name,
+        value: configs,
+      })
+    }
+    return { topicId, changes }
+  }
+
+  deleteTopic({ topicId, name, partitions }: TopicImage): MetadataChange[] {
+    return [
+      { type: 'topic', topicId, value: null },
+      // Without these, compaction would keep the records of the partitions forever.
+      ...partitions.map((_, index) => ({ type: 'partition' as const, topicId, index, value: null })),
+      { type: 'config', resourceType: ConfigResource.TOPIC, resourceName: name, value: null },
+    ]
+  }
+
+  createPartitions(
+    topic: TopicImage,
+    count: number,
+    assignments: readonly (readonly number[])[] | null,
+    place: Placement,
+  ): MetadataChange[] {
+    const present = topic.partitions.length
+    if (count < present) {
+      throw new KafkaError(
+        'INVALID_PARTITIONS',
+        `The topic ${topic.name} currently has ${present} partition(s); ${count} would not be an increase.`,
+      )
+    }
+    if (count === present) {
+      throw new KafkaError('INVALID_PARTITIONS', `Topic already has ${present} partition(s).`)
+    }
+    const added = count - present
+    if (assignments && assignments.length !== added) {
+      throw new KafkaError(
+        'INVALID_REPLICA_ASSIGNMENT',
+        `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
+      )
+    }
+    this.#requireRoom(added)
+    const factor = goalOf(topic.partitions[0]!).length
+    const nodes = assignments ?? this.#placeAutomatically(added, factor, place)
+    for (const replicas of nodes) {
+      requireKnownNodes(replicas, place)
+      requireSameFactor(replicas, factor)
+    }
+    return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place))
+  }
+
+  /**
+   * Returns the change that moves the replica of a node to another log directory. `from` is its present
+   * directory, if it is known.
+   */
+  moveReplica(
+    { nodeId, topicId, partitionIndex }: ReplicaPlace,
+    to: string,
+    from?: string,
+  ): MetadataChange[] {
+    const image = this.#metadata.findTopicById(topicId)?.partitions[partitionIndex]
+    // If `node.id` has changed, the replica still has the old one. Its directory shows that it is here.
+    const isHere = (one: ReplicaImage) => one.nodeId === nodeId || one.directoryId === from
+    if (!image?.voters.some(isHere)) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
+    // It stays the same replica, so the version of the voters does not change.
+    const voters = image.voters.map(one => (isHere(one) ? { ...one, directoryId: to } : one))
+    return [{ type: 'partition', topicId, index: partitionIndex, value: { ...image, voters } }]
+  }
+
+  /** Replaces all settings of a resource. An empty map removes them. */
+  alterConfigs(
+    resourceType: number,
+    resourceName: string,
+    configs: ReadonlyMap<string, string>,
+  ): MetadataChange[] {
+    let length = 0
+    for (const [name, value] of configs) length += name.length + value.length
+    if (length > CONFIGS_LENGTH_MAX) {
+      throw new KafkaError(
+        'POLICY_VIOLATION',
+        `the settings of one resource may have ${CONFIGS_LENGTH_MAX} characters in all`,
+      )
+    }
+    const isNew = this.#metadata.configsOf(resourceType, resourceName).size === 0
+    if (configs.size === 0) {
+      return isNew ? [] : [{ type: 'config', resourceType, resourceName, value: null }]
+    }
+    // Settings of topics need no limit here, because the number of topics is limited. For other types,
+    // clients can store settings of resources that do not exist, so the number of resources with settings is
+    // limited.
+    if (isNew && resourceType !== ConfigResource.TOPIC) this.#requireRoomForConfigs(resourceType)
+    return [{ type: 'config', resourceType, resourceName, value: configs }]
+  }
+
+  /**
+   * Reserves the next block of producer ids: `[first, first + PRODUCER_ID_BLOCK)`. All ids are higher than
+   * `highestUsed`.
+   */
+  allocateProducerIds(highestUsed: number): { first: number; changes: MetadataChange[] } {
+    const first = Math.max(this.#metadata.nextProducerId, highestUsed + 1)
+    return { first, changes: [{ type: 'producerIds', nextProducerId: first + PRODUCER_ID_BLOCK }] }
+  }
+
+  /** Skips the producer ids that lost records of the metadata may have reserved. */
+  skipProducerIds(wallMs: number): MetadataChange[] {
+    const nextProducerId = jumpFrom(this.#metadata.nextProducerId, wallMs, PRODUCER_IDS_PER_SECOND)
+    return [{ type: 'producerIds', nextProducerId }]
+  }
+
+  #requireFreeName(name: string): void {
+    const fault = findTopicNameFault(name)
+    if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
+    if (RESERVED_NAMES.includes(name)) {
+      throw new KafkaError('INVALID_TOPIC_EXCEPTION', `${name} is the broker's own log`)
+    }
+    if (this.#metadata.findTopic(name)) {
+      throw new KafkaError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
+    }
+    const like = this.#metadata.findTopicLike(name)
+    if (like) {
+      throw new KafkaError(
+        'INVALID_TOPIC_EXCEPTION',
+        `Topic '${name}' collides with existing topic: ${like.name}`,
+      )
+    }
+    if (this.#ignoresCase()) this.#requireNoTwin(name)
+  }
+
+  /** Throws if another topic's name differs only in case, because both topics would use the same folders. */
+  #requireNoTwin(name: string): void {
+    const folded = name.toLowerCase()
+    for (const other of [...RESERVED_NAMES, ...Array.from(this.#metadata.topics, topic => topic.name)]) {
+      if (other.toLowerCase() !== folded) continue
+      throw new KafkaError(
+        'INVALID_TOPIC_EXCEPTION',
+        `Topic '${name}' collides with existing topic: ${other}. The disk of this broker ignores case.`,
+      )
+    }
+  }
+
+  #assign(topic: NewTopic, place: Placement): (readonly number[])[] {
+    const { defaultPartitions, defaultReplicationFactor } = this.#settings
+    const assignments = [...topic.assignments]
+    if (assignments.length > 0) return this.#checkAssignments(topic, assignments, place)
+    const count = topic.partitions === -1 ? defaultPartitions : topic.partitions
+    if (count < 1)
+      throw new KafkaError(
+        'INVALID_PARTITIONS',
+        'Number of partitions was set to an invalid non-positive value.',
+      )
+    const factor = topic.replicationFactor === -1 ? defaultReplicationFactor : topic.replicationFactor
+    if (factor < 1) {
+      throw new KafkaError(
+        'INVALID_REPLICATION_FACTOR',
+        'Replication factor must be larger than 0, or -1 to use the default value.',
+      )
+    }
+    // The limit is checked first. Otherwise, a request for too many partitions could create a very long list.
+    if (factor <= place.brokers.length) this.#requireRoom(count)
+    return this.#placeAutomatically(count, factor, place)
+  }
+
+  #placeAutomatically(count: number, factor: number, { brokers }: Placement): number[][] {
+    if (factor <= brokers.length) return placeReplicas(brokers, count, factor, this.#random)
+    throw new KafkaError(
+      'INVALID_REPLICATION_FACTOR',
+      `Unable to replicate the partition ${factor} time(s): The target replication factor of ${factor} cannot be reached because only ${brokers.length} broker(s) are registered.`,
+    )
+  }
+
+  #checkAssignments(
+    { partitions, replicationFactor }: NewTopic,
+    assignments: readonly (readonly [number, readonly number[]])[],
+    place: Placement,
+  ): (readonly number[])[] {
+    if (replicationFactor !== -1) {
+      throw new KafkaError(
+        'INVALID_REQUEST',
+        'A manual partition assignment was specified, but replication factor was not set to -1.',
+      )
+    }
+    if (partitions !== -1) {
+      throw new KafkaError(
+        'INVALID_REQUEST',
+        'A manual partition assignment was specified, but numPartitions was not set to -1.',
+      )
+    }
+    const byPartition = new Map<number, readonly number[]>()
+    for (const [partitionIndex, nodes] of assignments) {
+      if (byPartition.has(partitionIndex)) {
+        throw new KafkaError(
+          'INVALID_REPLICA_ASSIGNMENT',
+          `Found multiple manual partition assignments for partition ${partitionIndex}`,
+        )
+      }
+      requireKnownNodes(nodes, place)
+      requireSameFactor(nodes, assignments[0]![1].length)
+      byPartition.set(partitionIndex, nodes)
+    }
+    return assignments.map((_, index) => {
+      const nodes = byPartition.get(index)
+      if (nodes) return nodes
+      throw new KafkaError(
+        'INVALID_REPLICA_ASSIGNMENT',
+        'partitions should be a consecutive 0-based integer sequence',
+      )
+    })
+  }
+
+  #requireRoom(partitions: number): void {
+    const { partitionsMax } = this.#settings
+    if (this.#metadata.partitionCount + partitions <= partitionsMax) return
+    const text = `a broker holds at most ${partitionsMax} partitions (loggerhead.partitions.max)`
+    throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
+  }
+
+  #requireRoomForConfigs(resourceType: number): void {
+    let count = 0
+    for (const _ of this.#metadata.resourcesOf(resourceType)) count++
+    if (count < CONFIG_RESOURCES_MAX) return
+    throw new KafkaError(
+      'POLICY_VIOLATION',
+      `${CONFIG_RESOURCES_MAX} resources of this kind have settings already, which is the limit`,
+    )
+  }
+}
+
+/** Throws if a partition would have another number of replicas than the others. Kafka refuses this too. */
+function requireSameFactor({ length }: readonly number[], factor: number): void {
+  if (length === factor) return
+  throw new KafkaError(
+    'INVALID_REPLICA_ASSIGNMENT',
+    `The manual partition assignment includes a partition with ${length} replica(s), but this is not consistent with previous partitions, which have ${factor} replica(s).`,
+  )
+}
+
+function addPartition(
+  topicId: string,
+  index: number,
+  nodes: readonly number[],
+  place: Placement,
+): MetadataChange {
+  const replicas = nodes.map(nodeId => ({ nodeId, directoryId: place.directoryOn(nodeId) }))
+  return { type: 'partition', topicId, index, value: newPartition(replicas) }
+}

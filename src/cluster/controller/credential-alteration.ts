@@ -1,0 +1,127 @@
+/**
+ * Decides which passwords an AlterUserScramCredentials request changes, without side effects. Error codes and
+ * texts are Kafka's.
+ */
+import type { Random } from '../../base/random.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import {
+  type Credentials,
+  credentialFrom,
+  DECOY_SECRET,
+  SCRAM_ITERATIONS,
+  ScramMechanism,
+} from '../../security/credentials.ts'
+import type { AccessChange } from '../metadata/access-records.ts'
+
+/** Maximum number of users with passwords. */
+const USERS_MAX = 10_000
+/** Maximum length of a name, and of a salt in bytes. */
+const LENGTH_MAX = 255
+const SECRET_BYTES = 32
+
+export interface CredentialDeletion {
+  readonly name: string
+  readonly mechanism: number
+}
+
+/** A new password, which the client has salted and hashed. */
+export interface CredentialUpsertion extends CredentialDeletion {
+  readonly iterations: number
+  readonly salt: Buffer
+  readonly saltedPassword: Buffer
+}
+
+export interface CredentialAlterations {
+  readonly deletions: readonly CredentialDeletion[]
+  readonly upsertions: readonly CredentialUpsertion[]
+}
+
+export interface AlteredCredential {
+  readonly user: string
+  readonly error: KafkaError | null
+}
+
+/**
+ * Returns the metadata changes, and one result for each user. As in Kafka, a request can change only one
+ * password of a user.
+ */
+export function alterCredentials(
+  credentials: Credentials,
+  { deletions, upsertions }: CredentialAlterations,
+  random: Random,
+): { changes: AccessChange[]; result: AlteredCredential[] } {
+  const decided = new Map<string, AccessChange | KafkaError>()
+  let count = credentials.count
+  const decide = (user: string, change: () => AccessChange) => {
+    const earlier = decided.get(user)
+    if (earlier instanceof KafkaError) return
+    decided.set(user, earlier ? twice() : outcomeOf(change))
+  }
+  for (const { name: user, mechanism } of deletions) {
+    decide(user, () => {
+      checkNames(user, mechanism)
+      if (!credentials.credentialsOf(user)?.has(mechanism))
+        throw new KafkaError('RESOURCE_NOT_FOUND', 'Attempt to delete a user credential that does not exist')
+      return { type: 'scramCredential', user, mechanism, value: null }
+    })
+  }
+  for (const upsertion of upsertions) {
+    const { name: user, mechanism } = upsertion
+    decide(user, () => {
+      checkNames(user, mechanism)
+      checkPassword(upsertion)
+      if (!credentials.credentialsOf(user) && ++count > USERS_MAX)
+        throw new KafkaError('POLICY_VIOLATION', `there are ${USERS_MAX} users already, which is the limit`)
+      return { type: 'scramCredential', user, mechanism, value: credentialFrom(mechanism, upsertion) }
+    })
+  }
+  const result = Array.from(decided, ([user, one]) => ({
+    user,
+    error: one instanceof KafkaError ? one : null,
+  }))
+  const changes = [...decided.values()].flatMap(one => (one instanceof KafkaError ? [] : [one]))
+  // A new user with the same name must not get the roles of a deleted one.
+  for (const { name } of deletions)
+    if (credentials.credentialsOf(name)?.size === 1 && !(decided.get(name) instanceof KafkaError))
+      changes.push({ type: 'storeUser', name, value: null })
+  if (changes.length > 0 && !credentials.hasBeenUsed) changes.unshift(newDecoySecret(random))
+  return { changes, result }
+}
+
+function outcomeOf(change: () => AccessChange): AccessChange | KafkaError {
+  try {
+    return change()
+  } catch (error) {
+    if (error instanceof KafkaError) return error
+    throw error
+  }
+}
+
+function twice(): KafkaError {
+  const text = 'A user credential cannot be altered twice in the same request'
+  return new KafkaError('DUPLICATE_RESOURCE', text)
+}
+
+function checkNames(user: string, mechanism: number): void {
+  if (user === '') throw new KafkaError('UNACCEPTABLE_CREDENTIAL', 'Username must not be empty')
+  if (!Object.values<number>(ScramMechanism).includes(mechanism))
+    throw new KafkaError('UNSUPPORTED_SASL_MECHANISM', 'Unknown SCRAM mechanism')
+}
+
+function checkPassword({ name, iterations, salt, saltedPassword }: CredentialUpsertion): void {
+  const refuse = (text: string) => {
+    throw new KafkaError('UNACCEPTABLE_CREDENTIAL', text)
+  }
+  if (iterations < SCRAM_ITERATIONS.min) refuse('Too few iterations')
+  if (iterations > SCRAM_ITERATIONS.max) refuse('Too many iterations')
+  if (name.length > LENGTH_MAX) refuse(`Username must have at most ${LENGTH_MAX} characters`)
+  if (salt.length === 0 || salt.length > LENGTH_MAX) refuse(`The salt must have 1 to ${LENGTH_MAX} bytes`)
+  if (saltedPassword.length === 0) refuse('The password must not be empty')
+}
+
+/** Returns the change that makes the secret of the decoys. The first password of a cluster needs it. */
+export function newDecoySecret(random: Random): AccessChange {
+  const none = Buffer.alloc(0)
+  const value = { salt: none, storedKey: random.bytes(SECRET_BYTES), serverKey: none, iterations: 0 }
+  return { type: 'scramCredential', ...DECOY_SECRET, value }
+}

@@ -1,0 +1,196 @@
+/**
+ * Changes which brokers have which partitions, and which of them vote on the metadata.
+ *
+ * The `ReplicaController` decides, `Reassignments` and `MetadataVoters` carry out what takes time, and
+ * `follow` adapts the replicas of this broker. A broker without others has nothing to change.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Placement } from '../controller/controller.ts'
+import { groupKey } from '../links/peer-frame.ts'
+import { MetadataVoters } from '../membership/metadata-voters.ts'
+import type { Quorum } from '../membership/quorum.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import type { Metadata, TopicImage } from '../metadata/metadata.ts'
+import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
+import { identityOf, type Partitions } from '../partitions/partitions.ts'
+import { findBestCopy } from '../repair/best-copy.ts'
+import type { Replica } from '../replica/replica.ts'
+import type { FirstLeaders } from './first-leaders.ts'
+import { Reassignments } from './reassignments.ts'
+import { type Move, ReplicaController } from './replica-controller.ts'
+
+/** Appends the changes that `decide` returns to the metadata log. */
+type Change = <T>(decide: () => { changes: readonly MetadataChange[]; result: T }) => Promise<T>
+
+export interface AssignmentsOptions {
+  nodeId: number
+  metadata: Metadata
+  partitions: Partitions
+  /** Undefined if this broker is alone. */
+  quorum: Quorum | undefined
+  firstLeaders: FirstLeaders
+  /** Returns whether all brokers need the partitions of a topic. */
+  isEverywhere?: ((topic: string) => boolean) | undefined
+  clock: Clock
+  logger: Logger
+  /** Returns the brokers that can get replicas. */
+  placement: () => Placement
+  /** Resolves when all brokers know the change. */
+  change: Change
+  /** Resolves when this broker knows the change. */
+  changeInBackground: Change
+}
+
+export class Assignments {
+  readonly #options: AssignmentsOptions
+  readonly #controller: ReplicaController
+  readonly #reassignments: Reassignments | undefined
+  #voters: MetadataVoters | undefined
+  /** Number of partitions that this broker, as the controller, has let go on without a majority. */
+  recoveredCount = 0
+
+  constructor(options: AssignmentsOptions) {
+    this.#options = options
+    const { quorum, metadata, placement, isEverywhere = () => false } = options
+    this.#controller = new ReplicaController(metadata, isEverywhere)
+    this.#reassignments =
+      quorum &&
+      new Reassignments({
+        ...options,
+        quorum,
+        advance: (leaderId, ready) =>
+          this.#changeInBackground(() => this.#controller.advance(leaderId, ready, placement())),
+      })
+    if (quorum) quorum.onVotersReady = (nodeId, frame) => this.#reassignments!.receive(nodeId, frame)
+  }
+
+  /** Number of partitions that this broker leads, and that are moving to other brokers. */
+  get movingCount(): number {
+    return this.#reassignments?.ledCount ?? 0
+  }
+
+  /** Continues the moves that were in progress when this broker started. */
+  start(): void {
+    for (const topic of this.#options.metadata.topics)
+      for (const index of topic.partitions.keys()) this.#reassignments?.note(topic, index)
+  }
+
+  /** Begins to keep the voters on the metadata up to date. `replica` is this broker's own one. */
+  join(replica: Replica): void {
+    const quorum = this.#options.quorum!
+    const change = (decide: () => readonly MetadataChange[]) => this.#changeInBackground(decide)
+    this.#voters?.close()
+    this.#voters = new MetadataVoters({ ...this.#options, replica, quorum, change })
+    this.#voters.replayed()
+  }
+
+  close(): void {
+    this.#reassignments?.close()
+    this.#voters?.close()
+  }
+
+  /**
+   * Begins to move partitions to other brokers, and returns the error for each one that cannot move. Resolves
+   * when the moves are recorded. They go on in the background.
+   */
+  reassign(moves: readonly Move[], allowsOtherFactor: boolean): Promise<unknown[]> {
+    return this.#options.change(() => {
+      const place = { ...this.#options.placement(), allowsOtherFactor }
+      const changes: MetadataChange[] = []
+      const result = moves.map(move => {
+        try {
+          changes.push(...this.#controller.reassign(move, place))
+          return undefined
+        } catch (error) {
+          return error
+        }
+      })
+      return { changes, result }
+    })
+  }
+
+  /**
+   * Lets the best copy of a partition go on alone, after a majority was lost for good. Records that only the
+   * others have are gone. With `mayBeEmpty`, a partition without any copy begins again. Resolves when the
+   * partition has a leader, or after some time. Has no effect on a partition whose majority can be reached.
+   */
+  async recover(topic: TopicImage, index: number, mayBeEmpty = false): Promise<void> {
+    const { change, quorum, firstLeaders, isEverywhere, placement } = this.#options
+    const isAlive = (nodeId: number) => this.#isAlive(nodeId)
+    const best = await this.#findBest(topic, index)
+    const isForced = await change(() => {
+      const changes = this.#controller.recover(topic, index, {
+        best,
+        mayBeEmpty,
+        isAlive,
+        place: placement(),
+      })
+      return { changes, result: changes.length > 0 }
+    })
+    if (isForced) this.recoveredCount++
+    const key = groupKey(identityOf(topic, index))
+    if (quorum && !quorum.replicas.leaders.has(key)) await firstLeaders.wait(topic.topicId, new Set([key]))
+    // The brokers that were left out may be running again, with empty folders.
+    if (isForced && isEverywhere?.(topic.name)) await this.followBrokers()
+  }
+
+  async #findBest(topic: TopicImage, index: number): Promise<ReplicaImage | undefined> {
+    const { quorum, metadata } = this.#options
+    const isAlive = (nodeId: number) => this.#isAlive(nodeId)
+    const left = this.#controller.votersLeft(topic, index, isAlive)
+    // Brokers of earlier builds cannot be asked, but a single voter needs no comparison.
+    if (!quorum || (metadata.featureLevel < FeatureLevel.SELF_REPAIR && left.length === 1)) return left[0]
+    if (left.length * 2 > topic.partitions[index]!.voters.length) return left[0]
+    metadata.requireLevel(FeatureLevel.SELF_REPAIR)
+    return findBestCopy(topic, index, isAlive, (nodeId, request) => quorum.askForCopy(nodeId, request))
+  }
+
+  /** Begins the moves that follow from a change of the brokers: some are new or gone, or have lost a disk. */
+  async followBrokers(): Promise<void> {
+    await this.#changeInBackground(() => this.#controller.replaceLost())
+    await this.#changeInBackground(() => this.#controller.spread(this.#options.placement()))
+  }
+
+  /** Removes a broker that is gone for good from the voters on the metadata. */
+  async removeVoter(nodeId: number, directoryId: string): Promise<void> {
+    if (!this.#voters) throw new KafkaError('VOTER_NOT_FOUND', 'this broker is alone')
+    await this.#voters.remove(nodeId, directoryId)
+  }
+
+  /** Forgets a broker that is gone for good. It must have no replicas any more. */
+  async unregister(nodeId: number): Promise<void> {
+    const { change, quorum } = this.#options
+    await change(() => {
+      const changes = this.#controller.unregister(nodeId, id => this.#isAlive(id))
+      return { changes, result: undefined }
+    })
+    const isVoter = quorum?.metadataReplicas.some(one => one.nodeId === nodeId && one.isVoter)
+    if (isVoter) await this.#voters?.remove(nodeId)
+    await this.followBrokers()
+  }
+
+  /** Adapts the replicas of this broker to changes of the metadata. Returns the work that takes time. */
+  follow(changes: readonly MetadataChange[]): Promise<void>[] {
+    const { metadata, partitions } = this.#options
+    this.#voters?.replayed()
+    // Moves that needed a higher level can begin now. Only the controller can do that.
+    if (changes.some(({ type }) => type === 'featureLevel')) this.followBrokers().catch(() => {})
+    return changes.flatMap(change => {
+      const topic = change.type === 'partition' ? metadata.findTopicById(change.topicId) : undefined
+      if (change.type !== 'partition' || !topic?.partitions[change.index]) return []
+      this.#reassignments?.note(topic, change.index)
+      return partitions.follow(topic, change.index) ?? []
+    })
+  }
+
+  #isAlive(nodeId: number): boolean {
+    const { quorum, nodeId: own } = this.#options
+    return quorum ? quorum.isAlive(nodeId) : nodeId === own
+  }
+
+  #changeInBackground(decide: () => readonly MetadataChange[]): Promise<void> {
+    return this.#options.changeInBackground(() => ({ changes: decide(), result: undefined }))
+  }
+}

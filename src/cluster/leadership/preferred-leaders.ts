@@ -1,0 +1,88 @@
+/**
+ * Lets partitions return to their preferred leader, which is the broker of their first replica.
+ *
+ * While a broker is away, others lead its partitions. Without a return, they would keep this load after the
+ * broker is back. Partitions return when a client asks for it, and at regular intervals.
+ */
+import { type Clock, pause, type Timer } from '../../base/clock.ts'
+import type { Claim } from '../links/leaders.ts'
+import { type Metadata, nodesOf } from '../metadata/metadata.ts'
+import type { Replicas } from '../replica/replicas.ts'
+
+export interface PreferredLeadersOptions {
+  nodeId: number
+  metadata: Metadata
+  replicas: Replicas
+  clock: Clock
+}
+
+/** Number of partitions that return at the same time. Clients have to find the new leader of each. */
+const BATCH = 100
+/** Maximum time to wait until the partitions of a batch have returned, plus four round trips. */
+const BATCH_MS = 2_000
+const STEP_MS = 5
+
+export class PreferredLeaders {
+  readonly #options: PreferredLeadersOptions
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(options: PreferredLeadersOptions) {
+    this.#options = options
+  }
+
+  /** Returns what this broker leads in place of others at regular intervals. */
+  start(intervalMs: number): void {
+    const { clock, replicas, nodeId } = this.#options
+    const check = async () => {
+      await this.restore(replicas.leaders.ledBy(nodeId))
+      if (!this.#isClosed) this.start(intervalMs)
+    }
+    this.#timer = clock.after(intervalMs, () => void check(), 'preferred-leaders')
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  /**
+   * Lets the preferred leaders of some partitions take over, as far as they are in sync. Resolves when all of
+   * them lead, or after some time.
+   */
+  async restore(claims: readonly Claim[]): Promise<void> {
+    const due = claims
+      .map(claim => ({ claim, preferred: this.#preferredOf(claim) }))
+      .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
+    for (let at = 0; at < due.length && !this.#isClosed; at += BATCH) {
+      const batch = due.slice(at, at + BATCH)
+      for (const [preferred, some] of Map.groupBy(batch, one => one.preferred)) {
+        const wanted = some.map(({ claim }) => claim)
+        this.#options.replicas.handOvers.ask(wanted, preferred)
+      }
+      await this.#whenLed(batch)
+    }
+  }
+
+  async #whenLed(batch: readonly { claim: Claim; preferred: number }[]): Promise<void> {
+    const { clock, replicas } = this.#options
+    const deadline = clock.mono() + BATCH_MS + 4 * replicas.roundTripMs
+    const isLed = ({ claim, preferred }: (typeof batch)[number]) =>
+      replicas.leaders.find(claim.group)?.nodeId === preferred
+    while (!batch.every(isLed) && clock.mono() < deadline && !this.#isClosed)
+      await pause(clock, STEP_MS, 'await-preferred-leader')
+  }
+
+  /**
+   * Returns the id of the broker that is preferred. Returns −1 for the metadata log, for deleted topics, and
+   * if the replica of that broker waits to be replaced.
+   */
+  #preferredOf({ group }: Claim): number {
+    const { metadata } = this.#options
+    const topicId = group.topicId.toString('base64url')
+    const image = metadata.findTopicById(topicId)?.partitions[group.partition]
+    const nodeId = image && nodesOf(image)[0]
+    const voter = image?.voters.find(one => one.nodeId === nodeId)
+    return voter && !metadata.isDamaged(voter, topicId, group.partition) ? voter.nodeId : -1
+  }
+}

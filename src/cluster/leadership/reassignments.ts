@@ -1,0 +1,128 @@
+/**
+ * Carries out reassignments, together with the leaders of the partitions.
+ *
+ *     the leader sees that the learners have caught up     ─► VOTERS_READY ─► the controller records the
+ *     all brokers replay the record, the leader sees more  ◄─                 next step
+ *
+ * Each broker watches the partitions that it leads itself. A report can be lost or come late: it names a
+ * version of the voters, has no effect if that is no longer the newest, and is repeated.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import { decodeFrom } from '../../protocol/codec.ts'
+import type { DecodedOf } from '../../protocol/schema.ts'
+import { mustHandOver } from '../controller/reassignment.ts'
+import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
+import { VotersReady } from '../links/peer-messages.ts'
+import type { Quorum } from '../membership/quorum.ts'
+import { isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import { identityOf, type Partitions } from '../partitions/partitions.ts'
+
+/** A partition whose voters may change, according to its leader. */
+export type ReadyPartition = DecodedOf<typeof VotersReady>['partitions'][number]
+
+export interface ReassignmentsOptions {
+  nodeId: number
+  metadata: Metadata
+  partitions: Partitions
+  quorum: Quorum
+  clock: Clock
+  /** Records the next steps. Called on the controller. */
+  advance: (leaderId: number, ready: readonly ReadyPartition[]) => Promise<void>
+}
+
+const INTERVAL_MS = 100
+
+export class Reassignments {
+  readonly #options: ReassignmentsOptions
+  /** The partitions whose replicas are being replaced, by topic id. */
+  readonly #open = new Map<string, Set<number>>()
+  #timer: Timer | undefined
+  #isAdvancing = false
+  #isClosed = false
+
+  constructor(options: ReassignmentsOptions) {
+    this.#options = options
+  }
+
+  /** Number of partitions that this broker leads, and that are moving. */
+  get ledCount(): number {
+    let count = 0
+    for (const [topicId, open] of this.#open)
+      for (const index of open)
+        if (this.#options.partitions.findById(topicId, index)?.replica.isServing) count++
+    return count
+  }
+
+  /** Notes that the metadata of a partition has changed. */
+  note({ topicId, partitions }: TopicImage, index: number): void {
+    const open = this.#open.get(topicId) ?? new Set()
+    if (isReassigning(partitions[index]!)) open.add(index)
+    else open.delete(index)
+    if (open.size > 0) this.#open.set(topicId, open)
+    else this.#open.delete(topicId)
+    this.#checkLater()
+  }
+
+  /** Takes in what another broker says of the partitions that it leads. */
+  receive(nodeId: number, { reader }: Frame): void {
+    void this.#advance(nodeId, decodeFrom(reader, VotersReady, 0).partitions)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #checkLater(): void {
+    if (this.#timer || this.#isClosed || this.#open.size === 0) return
+    this.#timer = this.#options.clock.after(INTERVAL_MS, () => this.#check(), 'reassignments')
+  }
+
+  #check(): void {
+    this.#timer = undefined
+    const { nodeId, quorum } = this.#options
+    const ready = [...this.#open].flatMap(([topicId, open]) => {
+      const topic = this.#options.metadata.findTopicById(topicId)
+      if (topic) return [...open].flatMap(index => this.#findReady(topic, index) ?? [])
+      this.#open.delete(topicId)
+      return []
+    })
+    const { controllerId } = quorum
+    if (ready.length > 0) {
+      if (controllerId === nodeId) void this.#advance(nodeId, ready)
+      else
+        quorum.send(controllerId, encodeMessage(FrameKind.VOTERS_READY, VotersReady, { partitions: ready }))
+    }
+    this.#checkLater()
+  }
+
+  /** Returns a partition if this broker leads it, and its voters may change. */
+  #findReady(topic: TopicImage, index: number): ReadyPartition | undefined {
+    const { partitions, nodeId, clock, quorum } = this.#options
+    const image = topic.partitions[index]!
+    const replica = partitions.findById(topic.topicId, index)?.replica
+    if (!replica?.isServing || replica.voters.version !== image.votersVersion) return undefined
+    if (mustHandOver(image, nodeId)) {
+      const successor = image.wanted.find(id => replica.inSync.includes(id))
+      const claim = quorum.replicas.leaders.find(identityOf(topic, index))
+      if (successor !== undefined && claim) quorum.replicas.handOvers.ask([claim], successor)
+      return undefined
+    }
+    if (!replica.isReadyForNextVoters) return undefined
+    const caughtUp = replica.followers?.caughtUp(clock.mono()) ?? []
+    const { topicId, votersVersion } = { ...topic, ...image }
+    return { topicId, partition: index, votersVersion, caughtUp }
+  }
+
+  async #advance(leaderId: number, ready: readonly ReadyPartition[]): Promise<void> {
+    if (this.#isAdvancing) return // the leaders repeat what is dropped
+    this.#isAdvancing = true
+    try {
+      await this.#options.advance(leaderId, ready)
+    } catch {
+      // This broker is not the controller any more. The leaders tell the next one.
+    } finally {
+      this.#isAdvancing = false
+    }
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Decides which brokers have which partitions, after a partition was created. Pure.
+ *
+ * Like `Controller`, each method returns the changes to append to the metadata log, or throws the error for
+ * the client.
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Placement } from '../controller/controller.ts'
+import { requireKnownNodes } from '../controller/placement.ts'
+import { abandonLost, nextStep, reassign, replaceLost } from '../controller/reassignment.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import { goalOf, isReassigning, type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
+import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
+import { FORCED_STEP } from '../raft/voters.ts'
+import type { ReadyPartition } from './reassignments.ts'
+
+/** A request to move a partition to other brokers, or to cancel that if `nodes` is null. */
+export interface Move {
+  readonly topic: string
+  readonly partitionIndex: number
+  readonly nodes: readonly number[] | null
+}
+
+type IsAlive = (nodeId: number) => boolean
+
+/** The facts on which a forced recovery depends. */
+interface Recovery {
+  readonly best: ReplicaImage | undefined
+  readonly mayBeEmpty: boolean
+  readonly isAlive: IsAlive
+  readonly place: Placement
+}
+
+export class ReplicaController {
+  readonly #metadata: Metadata
+  readonly #isEverywhere: (topic: string) => boolean
+
+  /** `isEverywhere` returns whether all brokers have the partitions of a topic. */
+  constructor(metadata: Metadata, isEverywhere: (topic: string) => boolean) {
+    this.#metadata = metadata
+    this.#isEverywhere = isEverywhere
+  }
+
+  /**
+   * Returns the change that begins to move a partition. If `nodes` is null, the partition returns to the
+   * brokers that had it before.
+   */
+  reassign(
+    { topic: name, partitionIndex, nodes }: Move,
+    { allowsOtherFactor, ...place }: Placement & { readonly allowsOtherFactor: boolean },
+  ): MetadataChange[] {
+    const topic = this.#metadata.findTopic(name)
+    if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `Unable to find a topic named ${name}.`)
+    const image = topic.partitions[partitionIndex]
+    if (!image)
+      throw new KafkaError(
+        'UNKNOWN_TOPIC_OR_PARTITION',
+        `Unable to find partition ${name}:${partitionIndex}.`,
+      )
+    if (nodes === null && !isReassigning(image)) throw new KafkaError('NO_REASSIGNMENT_IN_PROGRESS')
+    const wanted = nodes ?? image.previous
+    if (nodes) requireKnownNodes(nodes, place)
+    if (this.#isEverywhere(name) && wanted.length < this.#metadata.brokers.size)
+      throw new KafkaError('INVALID_REPLICA_ASSIGNMENT', `All brokers need a replica of ${name}.`)
+    const factor = (isReassigning(image) ? image.previous : nodesOf(image)).length
+    if (!allowsOtherFactor && wanted.length !== factor)
+      throw new KafkaError(
+        'INVALID_REPLICATION_FACTOR',
+        `The replication factor is changed from ${factor} to ${wanted.length}`,
+      )
+    const isPresent = wanted.join() === goalOf(image).join()
+    if (isPresent) return []
+    this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
+    const value = reassign(image, wanted, nodeId => place.directoryOn(nodeId))
+    return [{ type: 'partition', topicId: topic.topicId, index: partitionIndex, value }]
+  }
+
+  /** Returns the next steps of reassignments. `ready` is what the leader of the partitions says of them. */
+  advance(leaderId: number, ready: readonly ReadyPartition[], place: Placement): MetadataChange[] {
+    return ready.flatMap(({ topicId, partition: index, votersVersion, caughtUp }) => {
+      const image = this.#metadata.findTopicById(topicId)?.partitions[index]
+      // The report is repeated until its leader has heard of the next version.
+      if (image?.votersVersion !== votersVersion) return []
+      const value = nextStep(image, {
+        leaderId,
+        caughtUp,
+        isLost: replica => this.#metadata.isLost(replica, topicId, index),
+        isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
+        directoryOn: nodeId => place.directoryOn(nodeId),
+      })
+      return value ? { type: 'partition' as const, topicId, index, value } : []
+    })
+  }
+
+  /**
+   * Begins to replace the replicas that are lost or damaged. A partition without another replica stays
+   * as it is: nobody has its records.
+   */
+  replaceLost(): MetadataChange[] {
+    if (this.#metadata.featureLevel < FeatureLevel.VOTER_CHANGES) return []
+    return [...this.#metadata.topics].flatMap(({ topicId, partitions }) =>
+      partitions.flatMap((image, index) => {
+        const isDue = !isReassigning(image) && image.voters.length > 1
+        const isHurt = (one: ReplicaImage) =>
+          this.#metadata.isLost(one, topicId, index) || this.#metadata.isDamaged(one, topicId, index)
+        if (!isDue || !image.voters.some(isHurt)) return []
+        return { type: 'partition' as const, topicId, index, value: replaceLost(image) }
+      }),
+    )
+  }
+
+  /** Begins to move the topics that all brokers have to new brokers, and from those that are gone. */
+  spread({ directoryOn }: Placement): MetadataChange[] {
+    if (this.#metadata.featureLevel < FeatureLevel.VOTER_CHANGES) return []
+    const brokers = [...this.#metadata.brokers.keys()]
+    return [...this.#metadata.topics].flatMap(({ name, topicId, partitions }) => {
+      if (!this.#isEverywhere(name)) return []
+      return partitions.flatMap((image, index) => {
+        const goal = goalOf(image)
+        const wanted = [
+          ...goal.filter(id => brokers.includes(id)),
+          ...brokers.filter(id => !goal.includes(id)),
+        ]
+        if (wanted.join() === goal.join()) return []
+        return { type: 'partition' as const, topicId, index, value: reassign(image, wanted, directoryOn) }
+      })
+    })
+  }
+
+  /** Returns the voters of a partition that can be reached, and still vote. */
+  votersLeft({ topicId, partitions }: TopicImage, index: number, isAlive: IsAlive): ReplicaImage[] {
+    const isLeft = (one: ReplicaImage) => isAlive(one.nodeId) && !this.#metadata.isLost(one, topicId, index)
+    return partitions[index]!.voters.filter(isLeft)
+  }
+
+  /**
+   * Lets one copy of a partition go on alone, if too few voters are left to elect a leader. `topic` is the
+   * state in which the copy was chosen. If there is no copy, the partition begins again without records, but
+   * only if `mayBeEmpty`.
+   */
+  recover(
+    topic: TopicImage,
+    index: number,
+    { best, mayBeEmpty, isAlive, place }: Recovery,
+  ): MetadataChange[] {
+    this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
+    const { topicId, name } = topic
+    const image = this.#metadata.findTopicById(topicId)?.partitions[index]
+    if (!image) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
+    if (image.votersVersion !== topic.partitions[index]!.votersVersion) return []
+    if (this.votersLeft(topic, index, isAlive).length * 2 > image.voters.length) return []
+    if (!best && !mayBeEmpty)
+      throw new KafkaError(
+        'ELIGIBLE_LEADERS_NOT_AVAILABLE',
+        `No broker that can be reached has a replica of ${name}-${index}`,
+      )
+    const refilled = goalOf(image).filter(isAlive)
+    const emptyReplica = () => {
+      const alive = place.brokers.filter(one => one.isAlive)
+      const nodeId = refilled[0] ?? alive[index % alive.length]!.nodeId
+      return {
+        nodeId,
+        directoryId: place.directoryOn(nodeId),
+        joinedVersion: image.votersVersion + FORCED_STEP,
+      }
+    }
+    return [
+      { type: 'partition', topicId, index, value: abandonLost(image, best ?? emptyReplica(), refilled) },
+    ]
+  }
+
+  /** Returns the change that forgets a broker. Throws if it is still running, or has replicas. */
+  unregister(nodeId: number, isAlive: (nodeId: number) => boolean): MetadataChange[] {
+    if (!this.#metadata.findBroker(nodeId))
+      throw new KafkaError('BROKER_ID_NOT_REGISTERED', `Broker ID ${nodeId} is not currently registered`)
+    if (isAlive(nodeId))
+      throw new KafkaError('INVALID_REQUEST', `broker ${nodeId} is running, and would register again`)
+    let count = 0
+    for (const { name, partitions } of this.#metadata.topics)
+      for (const image of partitions)
+        if (nodesOf(image).includes(nodeId) && !this.#isEverywhere(name)) count++
+    if (count === 0) return [{ type: 'broker', nodeId, value: null }]
+    const text = `broker ${nodeId} still has replicas of ${count} partitions. Move them to other brokers first.`
+    throw new KafkaError('INVALID_REQUEST', text)
+  }
+}

@@ -1,0 +1,500 @@
+/**
+ * Connects this broker with the others of its cluster.
+ *
+ * It opens the links, lets the replicas of this broker talk to those of others, founds the cluster or joins
+ * it, and passes requests to the controller. The controller is the broker that leads the metadata log.
+ *
+ * This file is long because every frame of another broker arrives here.
+ */
+import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { ClusterIdentity } from '../../base/cluster-identity.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Address, Network } from '../../base/network.ts'
+import type { Random } from '../../base/random.ts'
+import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
+import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
+import { newUuid } from '../../protocol/uuid.ts'
+import { ForeignFolderError } from '../../storage/directory/data-folder.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
+import type { ClusterId } from '../links/cluster-id.ts'
+import type { Answered, Forwarded, Forwarding, ForwardingOptions } from '../links/forwarding.ts'
+import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
+import { type Call, PeerCalls, serving } from '../links/peer-calls.ts'
+import { decodeGroups, encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
+import type { PeerLevels } from '../links/peer-levels.ts'
+import { PeerLinks, type PeerLinksOptions, type PeerTraffic } from '../links/peer-links.ts'
+import { Introduction } from '../links/peer-messages.ts'
+import type { PeerTls } from '../links/peer-tls.ts'
+import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
+import { METADATA_LOG, METADATA_TOPIC, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
+import type { BrokerImage } from '../metadata/metadata-records.ts'
+import type { ReplicaId, Voters } from '../raft/voters.ts'
+import { PatchPeers } from '../replica/patch-peers.ts'
+import type { CopyLimits } from '../replica/recent-records.ts'
+import type { Replica } from '../replica/replica.ts'
+import { nodeOf } from '../replica/replica-id.ts'
+import { Replicas } from '../replica/replicas.ts'
+import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
+import { decideFounding, firstLevelOf, type Member } from './founding.ts'
+import { QuorumNews } from './quorum-news.ts'
+import { Rollbacks } from './rollbacks.ts'
+
+export interface QuorumOptions
+  extends Pick<PeerLinksOptions, 'servers' | 'listener' | 'timeoutMs' | 'onMisfit'>,
+    Pick<ForwardingOptions, 'serve'> {
+  /** Serves what another broker asks this one, because it leads the key-value store. */
+  serveStore: ForwardingOptions['serve']
+  /** Serves a request that another broker sends on its own behalf. */
+  serveBroker: ForwardingOptions['serve']
+  /** Says how much this broker has of a partition; see `best-copy`. */
+  describeCopy: (request: Buffer) => Buffer
+  /** Returns whether the metadata says that a voter of a partition no longer votes. */
+  isLost: (group: LogIdentity, voter: ReplicaId) => boolean
+  directories: readonly LogDirectory[]
+  nodeId: number
+  clusterId: ClusterId
+  /** Called if this broker must not continue. */
+  onBroken: (error: Error) => void
+  secret: string | null
+  /** How the links are encrypted; null if they are not. */
+  tls: PeerTls | null
+  /** Returns the feature levels of this broker and its cluster. */
+  levels: () => PeerLevels
+  network: Network
+  clock: Clock
+  random: Random
+  logger: Logger
+  pool: BufferPool
+  lagMs: () => number
+  /** Limits how fast this broker fills new replicas. */
+  throttle: CopyLimits
+  /** Time between two returns of partitions to their preferred leaders. Null if only clients ask for it. */
+  returnsMs: number | null
+}
+
+const COPY_TIMEOUT_MS = 10_000
+
+/** A broker that replicates the metadata, as far as the controller knows it. */
+export interface MetadataReplica {
+  readonly nodeId: number
+  /** Id of the log directory that has the metadata log. */
+  readonly directoryId: string
+  /** Whether the replica votes. Otherwise it only observes. */
+  readonly isVoter: boolean
+  readonly endOffset: number
+  /** When the broker was last heard, in milliseconds since 1970; −1 if it never was. */
+  readonly heardAt: number
+  /** When its log was last known to be complete, in milliseconds since 1970; −1 if it never was. */
+  readonly caughtUpAt: number
+  /** Where the other brokers connect to it. Undefined if it is not known yet. */
+  readonly address: Address | undefined
+}
+
+/** A broker, as it has introduced itself. */
+export interface Introduced extends Member {
+  readonly registration: BrokerImage
+}
+
+export class Quorum {
+  readonly replicas: Replicas
+  readonly patchPeers: PatchPeers
+  readonly news: QuorumNews
+  readonly rollbacks: Rollbacks
+  readonly admission: PeerAdmission
+  /** Sends a command or a question to the broker that leads the key-value store. */
+  askStore: Call
+  /** Sends a request of Kafka's protocol to another broker, on behalf of this one. */
+  askBroker: Call
+  readonly #options: QuorumOptions
+  readonly #links: PeerLinks
+  readonly #forwarding: Forwarding
+  readonly #calls: PeerCalls
+  readonly #askForCopy: Call
+  readonly #introduced = new Map<number, Introduced>()
+  #metadata: Replica | undefined
+  /** The name of the replica that will replace `#metadata`, if that is lost. */
+  #nextName: ReplicaId | undefined
+  /** Exists after the start, while this broker waits to hear whether its directories have gone back. */
+  #abstention: Timer | undefined
+  #registration: BrokerImage | undefined
+  /** Whether this broker belonged to the cluster before, but has lost its metadata. */
+  #hasLostMetadata = false
+  /** The UUID that the cluster gets if this broker founds it. */
+  readonly #drawnUuid: string
+  /** Resolved when the other brokers have had the chance to say to which cluster they belong. */
+  readonly #heard = Promise.withResolvers<void>()
+  /** Settled when a new broker knows its voters. */
+  readonly #joined = Promise.withResolvers<void>()
+  /** True until the others were heard, and while this broker stores an identity. It joins no cluster then. */
+  #isWaiting = true
+  /** False once this broker serves its cluster. Brokers of another cluster cannot stop it then. */
+  isStarting = true
+  /** Called when a broker has said how it registers itself. */
+  onIntroduced: (nodeId: number, registration: BrokerImage) => void = () => {}
+  /** Called when another broker says that the voters of its partitions may change. */
+  onVotersReady: (nodeId: number, frame: Frame) => void = () => {}
+
+  constructor(options: QuorumOptions) {
+    this.#options = options
+    const { nodeId, clusterId, secret, tls, levels, random, clock } = options
+    this.#drawnUuid = newClusterUuid(random)
+    this.admission = new PeerAdmission({
+      clusterId,
+      roots: options.directories.map(({ root }) => root),
+      brokers: options.servers.length,
+      metadata: () => this.#metadata!,
+      onOutvoted: text => this.#giveUp(text),
+    })
+    const own = {
+      clusterId,
+      admission: this.admission,
+      nodeId,
+      secret,
+      tls,
+      levels,
+      processId: newUuid(random),
+    }
+    const hasFlowControl = () => levels().clusterLevel >= FeatureLevel.FLOW_CONTROL
+    this.#links = new PeerLinks(
+      { ...options, own, hasFlowControl },
+      {
+        connected: other => this.#connected(other),
+        lost: other => this.#lost(other),
+        received: (other, frame, lease) => this.#received(other, frame, lease),
+      },
+    )
+    const send = (other: number, parts: readonly Buffer[], stream?: string) =>
+      this.#links.send(other, parts, undefined, stream)
+    const loadOf = (other: number) => this.#links.loadOf(other)
+    const calls = new PeerCalls({ send, loadOf, clock, random: random.fork('forwarding') })
+    this.#calls = calls
+    this.#forwarding = calls.add(FrameKind.REQUEST, FrameKind.RESPONSE, options.serve)
+    this.askStore = calls.addOwn(FrameKind.STORE_REQUEST, FrameKind.STORE_RESPONSE, options.serveStore)
+    this.askBroker = calls.addOwn(FrameKind.BROKER_REQUEST, FrameKind.BROKER_RESPONSE, options.serveBroker)
+    const servePatch = serving(request => this.patchPeers.serve(request))
+    this.patchPeers = new PatchPeers({
+      nodeId,
+      links: this.#links,
+      isEnabled: () => levels().clusterLevel >= FeatureLevel.SELF_REPAIR,
+      find: key => this.replicas.find(key),
+      ask: calls.addOwn(FrameKind.PATCH_REQUEST, FrameKind.PATCH_RESPONSE, servePatch),
+    })
+    this.#askForCopy = calls.addOwn(
+      FrameKind.COPY_REQUEST,
+      FrameKind.COPY_RESPONSE,
+      serving(options.describeCopy),
+    )
+    const isLost = (group: LogIdentity, voter: ReplicaId) =>
+      group.topicId.equals(METADATA_TOPIC_ID)
+        ? (this.#introduced.get(nodeOf(voter))?.replica ?? voter) !== voter
+        : options.isLost(group, voter)
+    this.replicas = new Replicas({ ...options, links: this.#links, isLost })
+    const receivers = () => (levels().clusterLevel < FeatureLevel.SELF_REPAIR ? [] : this.#introduced.keys())
+    this.rollbacks = new Rollbacks({ ...options, processId: own.processId, receivers, send })
+    this.replicas.onForgotten = ({ log }, leaderId) =>
+      this.rollbacks.report(options.directories.find(({ root }) => root === log.root)!, leaderId)
+    // With a foreign folder, they would begin a term, and this broker would become ready.
+    void this.replicas.campaigns.holdSoleVoters(this.#heard.promise)
+    const reach = () => ({ reached: 1 + this.#links.alive.length, all: options.servers.length })
+    const hasJoined = () => (this.#metadata?.voters.members.length ?? 0) > 0
+    this.news = new QuorumNews({ ...options, leaders: this.replicas.leaders, reach, hasJoined })
+  }
+
+  /**
+   * Connects to the other brokers. `metadata` is this broker's replica of the metadata log. `hasLost` says
+   * whether its old one was lost; see `hasLostMetadata`. A new broker also waits until it has joined a
+   * cluster, and rejects if it cannot store the identity of that cluster.
+   */
+  async open(metadata: Replica, registration: BrokerImage, hasLost: boolean): Promise<void> {
+    this.#metadata = metadata
+    this.#hasLostMetadata = hasLost
+    this.#registration = registration
+    if (!metadata.isSuspended) this.replicas.add(metadata)
+    const hasPartitions = this.#options.directories.some(({ replicas }) =>
+      [...replicas].some(({ topic }) => topic !== METADATA_TOPIC),
+    )
+    const hasMetadata = hasLost || metadata.voters.members.length > 0 || metadata.log.endOffset > 0
+    if (!hasMetadata && !hasPartitions) this.admission.beginNew()
+    await this.#links.open()
+    void this.#links.whenTried().then(() => {
+      this.#heard.resolve()
+      this.#isWaiting = false
+      this.#found()
+    })
+    if (this.admission.isNew) await this.#joined.promise
+  }
+
+  /**
+   * Lets no replica vote until all other brokers have introduced themselves, or for half a timeout. The one
+   * that knows of a rollback may be a little slower than one that asks for a vote.
+   */
+  awaitWitnesses(): void {
+    const { clock, timeoutMs, servers } = this.#options
+    if (servers.length < 2) return
+    this.replicas.abstains = true
+    this.#abstention = clock.after(timeoutMs / 2, () => this.#endAbstention(), 'witnesses')
+  }
+
+  #endAbstention(): void {
+    this.#abstention?.cancel()
+    this.#abstention = undefined
+    this.replicas.abstains = false
+    for (const replica of this.replicas) this.replicas.campaigns.hurry(replica)
+  }
+
+  /**
+   * Tells the others that this broker's copy of the metadata is lost, and how the next one will be called.
+   */
+  introduceAs(name: ReplicaId): void {
+    this.#nextName = name
+    this.#hasLostMetadata = true
+    for (const nodeId of this.#links.alive) this.#introduceTo(nodeId)
+  }
+
+  /** Continues with a new replica of the metadata log. */
+  rejoin(metadata: Replica): void {
+    this.#metadata = metadata
+    this.#nextName = undefined
+    this.replicas.add(metadata)
+  }
+
+  /** Changes how this broker registers itself. */
+  introduce(registration: BrokerImage): void {
+    this.#registration = registration
+    for (const nodeId of this.#links.alive) this.#introduceTo(nodeId)
+  }
+
+  /**
+   * Hands over everything that this broker leads, before it stops. The log no longer reports lost brokers,
+   * because the others may stop as well.
+   */
+  async handOver(): Promise<void> {
+    this.news.stops(this.replicas.neededForMajority())
+    this.#links.expectEnd()
+    await this.replicas.handOver()
+    this.rollbacks.tell()
+  }
+
+  async close(): Promise<void> {
+    this.news.end()
+    this.#abstention?.cancel()
+    this.replicas.close()
+    await this.#links.close()
+    await this.rollbacks.close()
+  }
+
+  isAlive(nodeId: number): boolean {
+    return this.#links.isAlive(nodeId)
+  }
+
+  /** The connections with the other brokers, for metrics. */
+  get traffic(): PeerTraffic[] {
+    return this.#links.traffic
+  }
+
+  /** Returns where the other nodes reach a node, or undefined if that is not known yet. */
+  addressOf(nodeId: number): Address | undefined {
+    return this.#links.addressOf(nodeId)
+  }
+
+  /** Id of the controller, or −1 if none is known. */
+  get controllerId(): number {
+    return this.replicas.leaders.find(METADATA_LOG)?.nodeId ?? -1
+  }
+
+  /** The replicas of the metadata log. Only this broker's own one unless it is the controller. */
+  get metadataReplicas(): MetadataReplica[] {
+    const { id, log, followers } = this.#metadata!
+    const { clock } = this.#options
+    const now = clock.mono()
+    const wall = (time: number) => (time > -Infinity ? Math.round(clock.wall() - (now - time)) : -1)
+    const own = { id, matchEnd: log.endOffset, caughtUpAt: now }
+    const replicas = [own, ...(followers?.states() ?? [])].sort((a, b) => nodeOf(a.id) - nodeOf(b.id))
+    return replicas.map(({ id: replica, matchEnd, caughtUpAt }) => {
+      const nodeId = nodeOf(replica)
+      const heardAt = replica === id ? now : (this.#links.heardAt(nodeId) ?? -Infinity)
+      return {
+        nodeId,
+        directoryId: directoryOf(replica),
+        isVoter: this.#metadata!.voters.members.includes(replica),
+        endOffset: matchEnd,
+        heardAt: wall(heardAt),
+        // The leader counts a follower that lacks nothing as complete, even while its broker is away.
+        caughtUpAt: wall(matchEnd >= log.endOffset ? heardAt : Math.min(caughtUpAt, heardAt)),
+        address: this.#links.addressOf(nodeId),
+      }
+    })
+  }
+
+  /** Sends a frame to a broker, if it can be reached. */
+  send(nodeId: number, parts: readonly Buffer[]): void {
+    this.#links.send(nodeId, parts)
+  }
+
+  /** The brokers that have introduced themselves and can be reached, with their registration. */
+  get introduced(): ReadonlyMap<number, Introduced> {
+    return this.#introduced
+  }
+
+  /** Passes a client's request to the broker that was the controller a moment ago. That may be this one. */
+  forward(nodeId: number, request: Forwarded, timeoutMs: number): Promise<Answered> {
+    if (nodeId === this.#options.nodeId) return this.#options.serve(request)
+    return this.#forwarding.ask(nodeId, request, timeoutMs)
+  }
+
+  /** Asks a broker, or this one, how much it has of a partition; see `best-copy`. */
+  async askForCopy(nodeId: number, frame: Buffer): Promise<Buffer> {
+    if (nodeId === this.#options.nodeId) return this.#options.describeCopy(frame)
+    return this.#askForCopy(nodeId, frame, COPY_TIMEOUT_MS)
+  }
+
+  /** The feature level with which the cluster begins; see `firstLevelOf`. */
+  get firstLevel(): number {
+    return firstLevelOf(this.#metadata!.voters)
+  }
+
+  #connected(nodeId: number): void {
+    // What was sent on the last connection may be lost, even if the broker was never missed.
+    this.#calls.lost(nodeId)
+    this.#introduceTo(nodeId)
+    this.replicas.connected(nodeId)
+    this.patchPeers.connected(nodeId)
+  }
+
+  #lost(nodeId: number): void {
+    this.#introduced.delete(nodeId)
+    this.#calls.lost(nodeId)
+    const led = this.replicas.leaders.ledBy(nodeId).map(({ group }) => group)
+    this.replicas.lost(nodeId)
+    this.patchPeers.lost(nodeId)
+    this.news.lost(nodeId, led)
+  }
+
+  #received(nodeId: number, frame: Frame, lease: Lease | null): void {
+    if (this.#calls.receive(nodeId, frame)) return
+    if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
+    else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
+    else if (frame.kind === FrameKind.POSITIONS) this.rollbacks.receive(nodeId, frame)
+    else if (frame.kind === FrameKind.VOTERS_READY) this.onVotersReady(nodeId, frame)
+    else if (frame.kind === FrameKind.GROUPS && !this.admission.isMember(nodeId))
+      this.#findInvitation(nodeId, frame)
+    else this.replicas.receive(nodeId, frame, lease)
+  }
+
+  /** Looks whether a cluster has added this new broker. The messages themselves are dropped. */
+  #findInvitation(nodeId: number, frame: Frame): void {
+    const sender = this.#introduced.get(nodeId)
+    if (!sender || !this.admission.isNew) return
+    for (const { message } of decodeGroups(frame))
+      if (message.to === this.#metadata!.id)
+        this.#introduced.set(nodeId, { ...sender, voters: message.voters })
+    this.#found()
+  }
+
+  /** Stops this broker, because the others belong to another cluster than its folders. */
+  #giveUp(text: string): void {
+    if (!this.isStarting) return
+    this.isStarting = false
+    void this.close()
+    this.#options.onBroken(new ForeignFolderError(text))
+  }
+
+  #introduceTo(nodeId: number): void {
+    const metadata = this.#metadata!
+    const knowsCluster = metadata.voters.members.length > 0 || this.#hasLostMetadata
+    const introduction = {
+      metadataReplica: this.#nextName ?? metadata.id,
+      witnessed: this.rollbacks.witnessedOf(nodeId),
+      metadataVoters: knowsCluster ? metadata.voters : null,
+      registration: encode(BrokerMetadataValue, 0, this.#registration!),
+      clusterLevel: this.#options.levels().clusterLevel || firstLevelOf(metadata.voters),
+      clusterId: this.#options.clusterId.value,
+      folder: this.admission.claim,
+    }
+    this.#links.send(nodeId, encodeMessage(FrameKind.INTRODUCTION, Introduction, introduction))
+  }
+
+  #meet(nodeId: number, { reader }: Frame): void {
+    const introduction = decodeFrom(reader, Introduction, 0)
+    const registration = decode(BrokerMetadataValue, 0, introduction.registration)
+    const { metadataReplica: replica, metadataVoters: voters, clusterLevel, clusterId, folder } = introduction
+    if (folder && !folder.isNew && !this.#admit({ nodeId, clusterId, folder })) return
+    const cluster = this.admission.clusterOf(nodeId)
+    const { newest: newestLevel } = levelsOf(registration)
+    this.#introduced.set(nodeId, { replica, voters, registration, newestLevel, clusterLevel, cluster })
+    this.rollbacks.compare(nodeId, introduction.witnessed)
+    if (this.#abstention && this.#introduced.size >= this.#options.servers.length - 1) this.#endAbstention()
+    this.replicas.checkVoters()
+    this.#found()
+    this.onIntroduced(nodeId, registration)
+  }
+
+  /** Returns whether the links with a broker remain. It may have been new when they were opened. */
+  #admit(claim: PeerClaim): boolean {
+    const { nodeId } = claim
+    if (this.admission.isMember(nodeId)) return true
+    if (this.admission.note(claim) !== null) {
+      this.#links.disconnect(nodeId)
+      return false
+    }
+    // While it was new, it has dropped the messages of all groups.
+    this.replicas.connected(nodeId)
+    return true
+  }
+
+  /** Founds the cluster or joins it, unless this broker has done so before. */
+  #found(): void {
+    const metadata = this.#metadata!
+    if (metadata.voters.members.length > 0 || metadata.isSuspended || this.#isWaiting) return
+    const { nodeId, servers, clusterId } = this.#options
+    const missing = servers
+      .filter(
+        server => server.nodeId !== null && server.nodeId !== nodeId && !this.#introduced.has(server.nodeId),
+      )
+      .map(server => `node ${server.nodeId} (${server.host}:${server.port})`)
+      .concat(this.#links.unknown.map(({ host, port }) => `${host}:${port}`))
+    const { newestLevel } = this.#options.levels()
+    const { admission } = this
+    const cluster = { clusterId: clusterId.value, clusterUuid: this.#drawnUuid }
+    const own = { nodeId, replica: metadata.id, newestLevel, cluster, hasLostMetadata: this.#hasLostMetadata }
+    const outvoted = [...this.#introduced.keys()].filter(other => admission.isOutvoted(other))
+    const others = new Map([...this.#introduced].filter(([other]) => !outvoted.includes(other)))
+    const decision = decideFounding(own, others, [...missing, ...outvoted.map(other => `node ${other}`)])
+    this.news.waitsFor(decision.type === 'wait' ? decision.reason : undefined)
+    if (decision.type === 'wait') return
+    if (admission.isNew && !clusterId.is(decision.cluster)) this.#storeIdentity(decision.cluster)
+    else this.#join(decision.voters)
+  }
+
+  /** Stores the identity of a cluster, and then decides again, because the others may have changed. */
+  #storeIdentity(cluster: ClusterIdentity): void {
+    this.#isWaiting = true
+    storeIdentity(this.#options, cluster).then(() => {
+      this.#isWaiting = false
+      this.#found()
+    }, this.#joined.reject)
+  }
+
+  #join(voters: Voters): void {
+    for (const other of this.admission.endNew()) this.#links.disconnect(other)
+    this.#joined.resolve()
+    this.#metadata!.changeVoters(voters)
+    this.replicas.campaigns.hurry(this.#metadata!)
+    for (const other of this.#links.alive) this.#introduceTo(other)
+  }
+}
+
+/**
+ * Returns the name under which a broker votes on the metadata. It has the id of the log's directory, or the
+ * `voterId` of this directory if it has lost an earlier log.
+ */
+export function metadataReplicaId(nodeId: number, directoryId: string): ReplicaId {
+  return `${nodeId}.${directoryId}`
+}
+
+/** Returns the id of the log directory in the name of a replica of the metadata log. */
+export function directoryOf(id: ReplicaId): string {
+  return id.slice(id.indexOf('.') + 1)
+}

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest'
+import { openOneNode } from '../../../test/support/one-node.ts'
+import { MemoryDisk } from '../../base/memory-disk.ts'
+
+test('a broker registers its addresses in the metadata, and again only if they have changed', async () => {
+  let disk = new MemoryDisk({ folders: ['/a', '/b'] })
+  const startOn = async (host: string) => {
+    const listeners = [{ name: 'PLAINTEXT', host, port: 9092, securityProtocol: 'PLAINTEXT' }]
+    const node = await openOneNode(disk, { registration: { listeners, rack: null } })
+    disk = node.disk.crash()
+    const { metadata, metadataLog } = node.cluster
+    return { host: metadata.findBroker(1)?.listeners[0]?.host, records: metadataLog.endOffset }
+  }
+  expect(await startOn('one.example')).toEqual({ host: 'one.example', records: 2 })
+  expect(await startOn('one.example')).toEqual({ host: 'one.example', records: 2 })
+  expect(await startOn('two.example')).toEqual({ host: 'two.example', records: 3 })
+})

@@ -1,0 +1,158 @@
+/**
+ * Registers this broker in the metadata, with its addresses, its log directories and its feature levels. On
+ * the controller, also registers the others.
+ */
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import { ZERO_UUID } from '../../protocol/schema.ts'
+import { newUuid } from '../../protocol/uuid.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { LEVEL_FEATURE, type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import type { BrokerImage, MetadataChange } from '../metadata/metadata-records.ts'
+import type { Quorum } from './quorum.ts'
+
+/** The part of a registration that follows from the settings and the listeners. */
+export type OwnRegistration = Omit<
+  BrokerImage,
+  'directories' | 'features' | 'incarnationId' | 'presentDirectories' | 'lostReplicas'
+>
+
+export interface RegistrationOptions {
+  nodeId: number
+  metadata: Metadata
+  levels: LevelRange
+  registration: OwnRegistration
+  directories: readonly LogDirectory[]
+  isCordoned: (directory: LogDirectory) => boolean
+  random: Random
+  logger: Logger
+  /** Undefined if the broker has no others. */
+  quorum: Quorum | undefined
+  /** Returns the replicas that this broker wants to have replaced. */
+  lostReplicas: () => BrokerImage['lostReplicas']
+  /** Appends changes to the metadata log. Rejects if this broker is not the controller. */
+  change: (decide: () => readonly MetadataChange[]) => Promise<void>
+  /** Begins the moves of partitions that follow from the new registrations; see `Assignments`. */
+  followBrokers: () => Promise<void>
+}
+
+export class Registration {
+  readonly #options: RegistrationOptions
+  #own: OwnRegistration
+  /** Random id of this process. */
+  #incarnationId: string
+  #registered = Promise.withResolvers<void>()
+  #isAwaited = true
+
+  constructor(options: RegistrationOptions) {
+    this.#options = options
+    this.#own = options.registration
+    this.#incarnationId = options.quorum ? newUuid(options.random) : ZERO_UUID
+  }
+
+  get rack(): string | null {
+    return this.#own.rack
+  }
+
+  /** Whether the metadata has the present registration of this broker. */
+  get isDone(): boolean {
+    const { metadata, nodeId } = this.#options
+    return metadata.findBroker(nodeId)?.incarnationId === this.#incarnationId
+  }
+
+  /** Resolves when this broker has replayed its own registration. */
+  get done(): Promise<void> {
+    return this.#registered.promise
+  }
+
+  /** How this broker registers itself. */
+  get image(): BrokerImage {
+    const { directories, quorum, isCordoned, levels } = this.#options
+    // The controller places new replicas only in the directories that are named here. If all are offline,
+    // this broker stops, and creates its replicas after the next start.
+    const online = directories.filter(({ isOffline }) => !isOffline)
+    const isRestricted = quorum && online.length > 0
+    const named = isRestricted ? online.filter(one => !isCordoned(one)) : directories
+    const ids = (all: readonly LogDirectory[]) => all.map(({ directoryId }) => directoryId)
+    return {
+      directories: ids(named),
+      ...this.#own,
+      features: registeredLevels(levels),
+      incarnationId: this.#incarnationId,
+      presentDirectories: online.length === directories.length ? ids(directories) : [],
+      lostReplicas: this.#options.lostReplicas(),
+    }
+  }
+
+  /** Called when the metadata has a new registration of some broker. */
+  replayed(value: BrokerImage | null): void {
+    if (value?.incarnationId !== this.#incarnationId) return
+    this.#registered.resolve()
+    this.#isAwaited = false
+  }
+
+  /** Registers this broker in another way, for example because its ports are known now. */
+  async renew(own: OwnRegistration = this.#own): Promise<void> {
+    const { quorum, random } = this.#options
+    if (!quorum) return
+    this.#own = own
+    this.#incarnationId = newUuid(random)
+    // Who waits for the last registration now waits for this one, since the last one may never be recorded.
+    if (!this.#isAwaited) this.#registered = Promise.withResolvers()
+    this.#isAwaited = true
+    this.announce()
+    await this.#registered.promise
+  }
+
+  /** Tells the controller how this broker registers itself now. */
+  announce(): void {
+    this.#options.quorum?.introduce(this.image)
+    this.registerAll()
+  }
+
+  /** Records how the brokers register themselves. Has no effect unless this broker is the controller. */
+  registerAll(): void {
+    const { quorum, metadata, nodeId, change, followBrokers } = this.#options
+    if (!quorum) return
+    const all = new Map([...quorum.introduced].map(([id, { registration }]) => [id, registration]))
+    all.set(nodeId, this.image)
+    // If this broker is no longer the controller, the next one registers all.
+    change(() => registerBrokers(metadata, all, quorum.firstLevel))
+      .then(followBrokers)
+      .catch(() => {})
+  }
+
+  /** Records how this broker registers itself, if that has changed. Called if it has no others. */
+  async registerAlone(): Promise<void> {
+    const { metadata, nodeId, levels, logger, change } = this.#options
+    const own = new Map([[nodeId, this.image]])
+    await change(() => registerBrokers(metadata, own, levels.newest)).catch(error => {
+      const text = `the metadata still has the old addresses of this broker: ${String(error)}`
+      logger.warn({ event: 'registration-failed', error: String(error) }, text)
+    })
+  }
+}
+
+/**
+ * Returns the changes that register some brokers. Brokers that are registered like this already need none.
+ *
+ * These changes are the first ones of new metadata. So they also set the feature level to `firstLevel`.
+ * Later, only a person raises it.
+ */
+function registerBrokers(
+  metadata: Metadata,
+  brokers: ReadonlyMap<number, BrokerImage>,
+  firstLevel: number,
+): MetadataChange[] {
+  const changes: MetadataChange[] = []
+  if (metadata.place === undefined && firstLevel > metadata.featureLevel)
+    changes.push({ type: 'featureLevel', name: LEVEL_FEATURE, level: firstLevel })
+  for (const [nodeId, value] of brokers) {
+    const isKnown = JSON.stringify(metadata.findBroker(nodeId)) === JSON.stringify(value)
+    // A broker that is too old for the cluster notices that itself, and stops.
+    const fits = levelsOf(value).newest >= metadata.featureLevel
+    if (!isKnown && fits) changes.push({ type: 'broker', nodeId, value })
+  }
+  return changes
+}

@@ -1,0 +1,121 @@
+/** Converts the changes of users and access rules to records of the metadata log, and back. */
+import { decode, encode } from '../../protocol/codec.ts'
+import {
+  AclMetadataKey,
+  AclMetadataValue,
+  DelegationTokenMetadataKey,
+  DelegationTokenMetadataValue,
+  MetadataRecordType,
+  ScramCredentialMetadataKey,
+  ScramCredentialMetadataValue,
+  StoreLoginMetadataKey,
+  StoreLoginMetadataValue,
+  StoreRoleMetadataKey,
+  StoreRoleMetadataValue,
+  StoreUserMetadataKey,
+  StoreUserMetadataValue,
+} from '../../protocol/internal/cluster-metadata.ts'
+import type { Acl } from '../../security/acl.ts'
+import type { ScramCredential } from '../../security/credentials.ts'
+import type { DelegationToken } from '../../security/delegation-tokens.ts'
+import type { StorePermission } from '../../security/store-access.ts'
+import { type KeyedBytes, tagged } from './record-bytes.ts'
+
+/** A change of who may do what. A null value removes the object. */
+export type AccessChange =
+  | { type: 'scramCredential'; user: string; mechanism: number; value: ScramCredential | null }
+  | { type: 'acl'; acl: Acl; isRemoved: boolean }
+  | { type: 'delegationToken'; tokenId: string; value: DelegationToken | null }
+  | { type: 'storeRole'; name: string; value: readonly StorePermission[] | null }
+  | { type: 'storeUser'; name: string; value: readonly string[] | null }
+  | { type: 'storeLogin'; isEnabled: boolean }
+
+const VERSION = 0
+const NOTHING = {}
+
+export function encodeAccessChange(change: AccessChange): KeyedBytes {
+  switch (change.type) {
+    case 'scramCredential': {
+      const { user, mechanism, value } = change
+      return {
+        key: tagged(
+          MetadataRecordType.SCRAM_CREDENTIAL,
+          encode(ScramCredentialMetadataKey, VERSION, { user, mechanism }),
+        ),
+        value: value && tagged(VERSION, encode(ScramCredentialMetadataValue, VERSION, value)),
+      }
+    }
+    case 'acl':
+      return {
+        key: tagged(MetadataRecordType.ACL, encode(AclMetadataKey, VERSION, change.acl)),
+        value: change.isRemoved ? null : tagged(VERSION, encode(AclMetadataValue, VERSION, NOTHING)),
+      }
+    case 'delegationToken': {
+      const { tokenId, value } = change
+      return {
+        key: tagged(
+          MetadataRecordType.DELEGATION_TOKEN,
+          encode(DelegationTokenMetadataKey, VERSION, { tokenId }),
+        ),
+        value: value && tagged(VERSION, encode(DelegationTokenMetadataValue, VERSION, value)),
+      }
+    }
+    case 'storeRole': {
+      const { name, value: permissions } = change
+      return {
+        key: tagged(MetadataRecordType.STORE_ROLE, encode(StoreRoleMetadataKey, VERSION, { name })),
+        value: permissions && tagged(VERSION, encode(StoreRoleMetadataValue, VERSION, { permissions })),
+      }
+    }
+    case 'storeUser': {
+      const { name, value: roles } = change
+      return {
+        key: tagged(MetadataRecordType.STORE_USER, encode(StoreUserMetadataKey, VERSION, { name })),
+        value: roles && tagged(VERSION, encode(StoreUserMetadataValue, VERSION, { roles })),
+      }
+    }
+    case 'storeLogin':
+      return {
+        key: tagged(MetadataRecordType.STORE_LOGIN, encode(StoreLoginMetadataKey, VERSION, NOTHING)),
+        value: tagged(VERSION, encode(StoreLoginMetadataValue, VERSION, { isEnabled: change.isEnabled })),
+      }
+  }
+}
+
+/** Decodes a record without the numbers of its type and version. Returns undefined if the type is another. */
+export function decodeAccessChange(
+  type: number,
+  key: Buffer,
+  value: Buffer | undefined,
+): AccessChange | undefined {
+  switch (type) {
+    case MetadataRecordType.SCRAM_CREDENTIAL: {
+      const credential = value ? decode(ScramCredentialMetadataValue, VERSION, value) : null
+      return {
+        type: 'scramCredential',
+        ...decode(ScramCredentialMetadataKey, VERSION, key),
+        value: credential,
+      }
+    }
+    case MetadataRecordType.ACL:
+      return { type: 'acl', acl: decode(AclMetadataKey, VERSION, key), isRemoved: value === undefined }
+    case MetadataRecordType.DELEGATION_TOKEN: {
+      const token = value ? decode(DelegationTokenMetadataValue, VERSION, value) : null
+      return { type: 'delegationToken', ...decode(DelegationTokenMetadataKey, VERSION, key), value: token }
+    }
+    case MetadataRecordType.STORE_ROLE: {
+      const permissions = value ? decode(StoreRoleMetadataValue, VERSION, value).permissions : null
+      return { type: 'storeRole', ...decode(StoreRoleMetadataKey, VERSION, key), value: permissions }
+    }
+    case MetadataRecordType.STORE_USER: {
+      const roles = value ? decode(StoreUserMetadataValue, VERSION, value).roles : null
+      return { type: 'storeUser', ...decode(StoreUserMetadataKey, VERSION, key), value: roles }
+    }
+    case MetadataRecordType.STORE_LOGIN: {
+      const { isEnabled } = decode(StoreLoginMetadataValue, VERSION, value ?? Buffer.alloc(0))
+      return { type: 'storeLogin', isEnabled }
+    }
+    default:
+      return undefined
+  }
+}

@@ -1,0 +1,223 @@
+/**
+ * Converts between `MetadataChange` and the records of the metadata log.
+ *
+ * `protocol/internal/cluster-metadata` describes the formats of the records.
+ */
+import { decode, encode } from '../../protocol/codec.ts'
+import {
+  BrokerMetadataKey,
+  BrokerMetadataValue,
+  ClientQuotaMetadataKey,
+  ClientQuotaMetadataValue,
+  ClusterUuidMetadataKey,
+  ClusterUuidMetadataValue,
+  ConfigMetadataKey,
+  ConfigMetadataValue,
+  FeatureLevelMetadataKey,
+  FeatureLevelMetadataValue,
+  MetadataRecordType,
+  PartitionMetadataKey,
+  PartitionMetadataValue,
+  ProducerIdsMetadataKey,
+  ProducerIdsMetadataValue,
+  TopicMetadataKey,
+  TopicMetadataValue,
+} from '../../protocol/internal/cluster-metadata.ts'
+import type { DecodedOf } from '../../protocol/schema.ts'
+import { DataFolderError } from '../../storage/directory/data-folder.ts'
+import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
+import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
+import { type KeyedBytes, tagged } from './record-bytes.ts'
+
+/** One change of the metadata. A null value removes the object. */
+export type MetadataChange =
+  | { type: 'topic'; topicId: string; value: { name: string; partitions?: readonly PartitionImage[] } | null }
+  | { type: 'partition'; topicId: string; index: number; value: PartitionImage | null }
+  | { type: 'broker'; nodeId: number; value: BrokerImage | null }
+  | { type: 'featureLevel'; name: string; level: number }
+  | { type: 'clusterUuid'; uuid: string }
+  | { type: 'config'; resourceType: number; resourceName: string; value: ReadonlyMap<string, string> | null }
+  | { type: 'producerIds'; nextProducerId: number }
+  | { type: 'clientQuota'; entity: QuotaEntity; value: QuotaValues | null }
+  | AccessChange
+
+/** A replica of a partition. If it leaves the partition and returns, `joinedVersion` is another one. */
+export interface ReplicaImage {
+  readonly nodeId: number
+  /** The log directory that has the replica. */
+  readonly directoryId: string
+  readonly joinedVersion: number
+}
+
+/** A partition as of the last replayed record; see `PartitionMetadataValue`. */
+export interface PartitionImage {
+  readonly incarnation: number
+  readonly votersVersion: number
+  readonly voters: readonly ReplicaImage[]
+  readonly learners: readonly ReplicaImage[]
+  readonly leaving: readonly ReplicaImage[]
+  /** Ids of the brokers that shall have the partition. Empty unless its replicas are being replaced. */
+  readonly wanted: readonly number[]
+  /** Ids of the brokers that had it before. */
+  readonly previous: readonly number[]
+}
+
+/** Shared by all partitions, because there can be very many of them. */
+export const NOBODY: readonly ReplicaImage[] = []
+export const NO_IDS: readonly number[] = []
+const STABLE = { learners: NOBODY, leaving: NOBODY, wanted: NO_IDS, previous: NO_IDS }
+
+/** Returns a partition whose replicas have all joined in the first version of its voters. */
+export function newPartition(
+  replicas: readonly { readonly nodeId: number; readonly directoryId: string }[],
+): PartitionImage {
+  const voters = replicas.map(replica => ({ ...replica, joinedVersion: 0 }))
+  return { incarnation: 0, votersVersion: 0, voters, ...STABLE }
+}
+
+/** A broker of the cluster, as it has registered itself. */
+export type BrokerImage = DecodedOf<typeof BrokerMetadataValue>
+
+const VERSION = 0
+/** Version in which topics are written. Version 0 has the partitions in the record of the topic. */
+const TOPIC_VERSION = 1
+/** Version in which partitions are written while their replicas are replaced. */
+const REASSIGNED_VERSION = 1
+/** Newest known version of each type of record. */
+const versions: Readonly<Partial<Record<number, number>>> = {
+  [MetadataRecordType.TOPIC]: TOPIC_VERSION,
+  [MetadataRecordType.PARTITION]: REASSIGNED_VERSION,
+}
+
+export function encodeChange(change: MetadataChange): KeyedBytes {
+  switch (change.type) {
+    case 'topic': {
+      const key = tagged(
+        MetadataRecordType.TOPIC,
+        encode(TopicMetadataKey, VERSION, { topicId: change.topicId }),
+      )
+      const value = change.value && { name: change.value.name }
+      return { key, value: value && tagged(TOPIC_VERSION, encode(TopicMetadataValue, TOPIC_VERSION, value)) }
+    }
+    case 'partition': {
+      const { topicId, index: partitionIndex, value } = change
+      const key = encode(PartitionMetadataKey, VERSION, { topicId, partitionIndex })
+      const version = value && value.wanted.length > 0 ? REASSIGNED_VERSION : VERSION
+      return {
+        key: tagged(MetadataRecordType.PARTITION, key),
+        value: value && tagged(version, encode(PartitionMetadataValue, version, value)),
+      }
+    }
+    case 'broker': {
+      const { nodeId, value } = change
+      const key = tagged(MetadataRecordType.BROKER, encode(BrokerMetadataKey, VERSION, { nodeId }))
+      return { key, value: value && tagged(VERSION, encode(BrokerMetadataValue, VERSION, value)) }
+    }
+    case 'featureLevel': {
+      const { name, level } = change
+      const key = tagged(MetadataRecordType.FEATURE_LEVEL, encode(FeatureLevelMetadataKey, VERSION, { name }))
+      return { key, value: tagged(VERSION, encode(FeatureLevelMetadataValue, VERSION, { level })) }
+    }
+    case 'clusterUuid': {
+      const key = tagged(MetadataRecordType.CLUSTER_UUID, encode(ClusterUuidMetadataKey, VERSION, {}))
+      return { key, value: tagged(VERSION, encode(ClusterUuidMetadataValue, VERSION, change)) }
+    }
+    case 'config': {
+      const { resourceType, resourceName, value } = change
+      const key = tagged(
+        MetadataRecordType.CONFIG,
+        encode(ConfigMetadataKey, VERSION, { resourceType, resourceName }),
+      )
+      const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
+      return { key, value: configs && tagged(VERSION, encode(ConfigMetadataValue, VERSION, { configs })) }
+    }
+    case 'producerIds': {
+      const key = tagged(MetadataRecordType.PRODUCER_IDS, encode(ProducerIdsMetadataKey, VERSION, {}))
+      const { nextProducerId } = change
+      return { key, value: tagged(VERSION, encode(ProducerIdsMetadataValue, VERSION, { nextProducerId })) }
+    }
+    case 'clientQuota': {
+      const entity = Array.from(change.entity, ([entityType, entityName]) => ({ entityType, entityName }))
+      const key = tagged(MetadataRecordType.CLIENT_QUOTA, encode(ClientQuotaMetadataKey, VERSION, { entity }))
+      const values = change.value && Array.from(change.value, ([name, value]) => ({ key: name, value }))
+      return { key, value: values && tagged(VERSION, encode(ClientQuotaMetadataValue, VERSION, { values })) }
+    }
+    default:
+      return encodeAccessChange(change)
+  }
+}
+
+/**
+ * Decodes a record. Throws if its type or version is unknown, because skipping the record would lose a
+ * change.
+ */
+export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange {
+  const type = key.readInt16BE(0)
+  const body = key.subarray(2)
+  const version = value?.readInt16BE(0) ?? VERSION
+  if (version > (versions[type] ?? VERSION)) throw tooOld(`version ${version} of records of type ${type}`)
+  const content = value?.subarray(2)
+  switch (type) {
+    case MetadataRecordType.TOPIC: {
+      const { topicId } = decode(TopicMetadataKey, VERSION, body)
+      if (!content) return { type: 'topic', topicId, value: null }
+      const { name, partitions } = decode(TopicMetadataValue, version, content)
+      return { type: 'topic', topicId, value: { name, partitions: partitions.map(partitionOf) } }
+    }
+    case MetadataRecordType.PARTITION: {
+      const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, VERSION, body)
+      const image = content && decode(PartitionMetadataValue, version, content)
+      const value = image && (version === VERSION ? { ...image, ...STABLE } : image)
+      return { type: 'partition', topicId, index, value: value ?? null }
+    }
+    case MetadataRecordType.BROKER: {
+      const { nodeId } = decode(BrokerMetadataKey, VERSION, body)
+      return { type: 'broker', nodeId, value: content ? decode(BrokerMetadataValue, VERSION, content) : null }
+    }
+    case MetadataRecordType.FEATURE_LEVEL: {
+      const { name } = decode(FeatureLevelMetadataKey, VERSION, body)
+      const { level } = decode(FeatureLevelMetadataValue, VERSION, content ?? Buffer.alloc(0))
+      return { type: 'featureLevel', name, level }
+    }
+    case MetadataRecordType.CLUSTER_UUID:
+      return { type: 'clusterUuid', ...decode(ClusterUuidMetadataValue, VERSION, content ?? Buffer.alloc(0)) }
+    case MetadataRecordType.CONFIG: {
+      const { resourceType, resourceName } = decode(ConfigMetadataKey, VERSION, body)
+      const configs = content ? decode(ConfigMetadataValue, VERSION, content).configs : null
+      const values = configs && new Map(configs.map(config => [config.name, config.value]))
+      return { type: 'config', resourceType, resourceName, value: values }
+    }
+    case MetadataRecordType.PRODUCER_IDS: {
+      const { nextProducerId } = decode(ProducerIdsMetadataValue, VERSION, content ?? Buffer.alloc(0))
+      return { type: 'producerIds', nextProducerId }
+    }
+    case MetadataRecordType.CLIENT_QUOTA: {
+      const { entity } = decode(ClientQuotaMetadataKey, VERSION, body)
+      const values = content ? decode(ClientQuotaMetadataValue, VERSION, content).values : null
+      return {
+        type: 'clientQuota',
+        entity: new Map(entity.map(({ entityType, entityName }) => [entityType, entityName])),
+        value: values && new Map(values.map(one => [one.key, one.value])),
+      }
+    }
+    default: {
+      const change = decodeAccessChange(type, body, content)
+      if (!change) throw tooOld(`records of type ${type}`)
+      return change
+    }
+  }
+}
+
+function tooOld(unknown: string): DataFolderError {
+  return new DataFolderError(
+    `the metadata has ${unknown}, which this version of Loggerhead does not know: start a newer version, as before`,
+  )
+}
+
+/** Converts a partition from version 0 of a topic's record. */
+function partitionOf({
+  incarnation,
+  replicas,
+}: DecodedOf<typeof TopicMetadataValue>['partitions'][number]): PartitionImage {
+  return { ...newPartition(replicas), incarnation }
+}

@@ -1,0 +1,324 @@
+/**
+ * The cluster's metadata in memory: topics with their partitions and replicas, settings, producer ids and
+ * client quotas.
+ *
+ * Only `replay` changes the metadata. It is called for each record of the metadata log, in order. Every
+ * broker that has replayed the same records therefore has the same state.
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import { Acls } from '../../security/acls.ts'
+import { Credentials } from '../../security/credentials.ts'
+import { DelegationTokens } from '../../security/delegation-tokens.ts'
+import { StoreAccess } from '../../security/store-access.ts'
+import type { MetadataPlace } from '../../storage/log/replica-checkpoint.ts'
+import type { AccessChange } from './access-records.ts'
+import { ClientQuotas } from './client-quotas.ts'
+import { FeatureLevel, LEVEL_FEATURE } from './feature-level.ts'
+import { METADATA_TOPIC_ID } from './metadata-log.ts'
+import type { BrokerImage, MetadataChange, PartitionImage, ReplicaImage } from './metadata-records.ts'
+
+/** A topic in its state after the last replayed record. */
+export interface TopicImage {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: readonly PartitionImage[]
+}
+
+/** Returns whether the replicas of a partition are being replaced; see `reassignment`. */
+export function isReassigning({ wanted }: PartitionImage): boolean {
+  return wanted.length > 0
+}
+
+/**
+ * Returns the ids of the brokers that have a replica of the partition, or shall have one. The preferred
+ * leader is the first.
+ */
+export function nodesOf(image: PartitionImage): number[] {
+  const present = replicasOf(image).map(({ nodeId }) => nodeId)
+  return isReassigning(image) ? [...new Set([...image.wanted, ...present])] : present
+}
+
+/** Returns the ids of the brokers that have the partition when no move is in progress any more. */
+export function goalOf(image: PartitionImage): readonly number[] {
+  return isReassigning(image) ? image.wanted : nodesOf(image)
+}
+
+/** Returns all copies of a partition, also those of brokers that do not vote. */
+export function replicasOf(image: PartitionImage): readonly ReplicaImage[] {
+  const { voters, learners, leaving } = image
+  return isReassigning(image) ? [...voters, ...learners, ...leaving] : voters
+}
+
+/** Types of resources that can have settings, with their numbers on the wire. */
+export const ConfigResource = {
+  TOPIC: 2,
+  BROKER: 4,
+  BROKER_LOGGER: 8,
+  CLIENT_METRICS: 16,
+  GROUP: 32,
+} as const
+
+const QUORUM_ID = METADATA_TOPIC_ID.toString('base64url')
+const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
+
+/** The current state of the cluster. */
+export class Metadata {
+  readonly #byName = new Map<string, TopicImage>()
+  readonly #byId = new Map<string, TopicImage>()
+  /** Topics by their name in Kafka's metrics, in which every "." is replaced by "_". */
+  readonly #byMetricName = new Map<string, TopicImage>()
+  /** Settings by resource type, then by resource name. */
+  readonly #configs = new Map<number, Map<string, ReadonlyMap<string, string>>>()
+  readonly clientQuotas = new ClientQuotas()
+  readonly credentials = new Credentials()
+  readonly acls = new Acls()
+  readonly tokens = new DelegationTokens()
+  readonly storeAccess = new StoreAccess()
+  readonly #brokers = new Map<number, BrokerImage>()
+  /** The `lostReplicas` of the brokers that have any, by `reportKey`. */
+  readonly #reported = new Map<number, ReadonlyMap<string, 'lost' | 'damaged'>>()
+  /** The newest replayed record of the metadata log. Undefined if there is none. */
+  place: MetadataPlace | undefined
+  /** The replicas of the metadata log. Undefined while they are the first ones; see `founding`. */
+  quorum: PartitionImage | undefined
+  /** The UUID that the cluster got in an upgrade; see `cluster-uuid`. */
+  clusterUuid: string | undefined
+  #nextProducerId = 0
+  #featureLevel: number = FeatureLevel.FIRST
+
+  get topics(): Iterable<TopicImage> {
+    return this.#byName.values()
+  }
+
+  get topicCount(): number {
+    return this.#byName.size
+  }
+
+  get partitionCount(): number {
+    let count = 0
+    for (const topic of this.#byName.values()) count += topic.partitions.length
+    return count
+  }
+
+  /** Whether a partition votes on several brokers. */
+  get isReplicated(): boolean {
+    return [...this.#byName.values()].some(topic => topic.partitions.some(({ voters }) => voters.length > 1))
+  }
+
+  /** First producer id that no broker has reserved yet. */
+  get nextProducerId(): number {
+    return this.#nextProducerId
+  }
+
+  /** The level that decides which records and messages the cluster uses; see `feature-level`. */
+  get featureLevel(): number {
+    return this.#featureLevel
+  }
+
+  /** Throws the error for the client if the cluster's level is too low for what the client wants. */
+  requireLevel(level: number): void {
+    if (this.#featureLevel >= level) return
+    const text = `This needs feature level ${level}, and the cluster has ${this.#featureLevel}. When all brokers have the new version of Loggerhead, run: loggerhead cluster upgrade`
+    throw new KafkaError('UNSUPPORTED_VERSION', text)
+  }
+
+  /** The registered brokers, by id. */
+  get brokers(): ReadonlyMap<number, BrokerImage> {
+    return this.#brokers
+  }
+
+  /** Returns the number of replicas in each log directory of the cluster. */
+  countReplicas(): Map<string, number> {
+    const counts = new Map<string, number>()
+    for (const { partitions } of this.#byName.values()) {
+      for (const partition of partitions) {
+        for (const { directoryId } of replicasOf(partition))
+          counts.set(directoryId, (counts.get(directoryId) ?? 0) + 1)
+      }
+    }
+    return counts
+  }
+
+  /** Returns how a broker has registered itself. Undefined if it is not a member of the cluster. */
+  findBroker(nodeId: number): BrokerImage | undefined {
+    return this.#brokers.get(nodeId)
+  }
+
+  /**
+   * Returns whether the broker of a replica has said that the replica no longer votes: its log directory is
+   * gone, or it may have forgotten something (`lost-replicas`).
+   */
+  isLost(replica: ReplicaImage, topicId: string, index: number): boolean {
+    const present = this.findBroker(replica.nodeId)?.presentDirectories ?? []
+    if (present.length > 0 && !present.includes(replica.directoryId)) return true
+    return this.#reported.get(replica.nodeId)?.get(reportKey(topicId, index, replica)) === 'lost'
+  }
+
+  /** Whether any broker has asked to have single replicas replaced. */
+  get hasLostReplicas(): boolean {
+    return this.#reported.size > 0
+  }
+
+  /** Returns whether the broker of a replica has said that it still votes, but needs a new copy. */
+  isDamaged(replica: ReplicaImage, topicId: string, index: number): boolean {
+    return this.#reported.get(replica.nodeId)?.get(reportKey(topicId, index, replica)) === 'damaged'
+  }
+
+  findTopic(name: string): TopicImage | undefined {
+    return this.#byName.get(name)
+  }
+
+  /**
+   * Finds a topic that would have the same name as `name` in Kafka's metrics, where every "." is replaced by
+   * "_".
+   */
+  findTopicLike(name: string): TopicImage | undefined {
+    return this.#byMetricName.get(metricNameOf(name))
+  }
+
+  findTopicById(topicId: string): TopicImage | undefined {
+    return this.#byId.get(topicId)
+  }
+
+  /** Returns the settings of a resource. The map is empty if the resource has none. */
+  configsOf(resourceType: number, resourceName: string): ReadonlyMap<string, string> {
+    return this.#configs.get(resourceType)?.get(resourceName) ?? NO_CONFIGS
+  }
+
+  /** Returns the names of all resources of a type that have settings. */
+  resourcesOf(resourceType: number): Iterable<string> {
+    return this.#configs.get(resourceType)?.keys() ?? []
+  }
+
+  /** Applies the changes of one batch, in order. */
+  replayAll(changes: readonly MetadataChange[]): void {
+    for (let i = 0; i < changes.length; i++) {
+      const change = changes[i]!
+      if (change.type === 'partition') i += this.#replayPartitions(change.topicId, changes, i) - 1
+      else this.replay(change)
+    }
+  }
+
+  replay(change: MetadataChange): void {
+    switch (change.type) {
+      case 'topic':
+        this.#replayTopic(change.topicId, change.value)
+        return
+      case 'partition':
+        this.#replayPartitions(change.topicId, [change], 0)
+        return
+      case 'broker':
+        this.#replayBroker(change.nodeId, change.value)
+        return
+      case 'featureLevel':
+        if (change.name === LEVEL_FEATURE) this.#featureLevel = change.level
+        return
+      case 'clusterUuid':
+        this.clusterUuid = change.uuid
+        return
+      case 'config':
+        this.#replayConfigs(change.resourceType, change.resourceName, change.value)
+        return
+      case 'producerIds':
+        this.#nextProducerId = change.nextProducerId
+        return
+      case 'clientQuota':
+        this.clientQuotas.replay(change.entity, change.value)
+        return
+      default:
+        this.#replayAccess(change)
+    }
+  }
+
+  #replayBroker(nodeId: number, value: BrokerImage | null): void {
+    if (value) this.#brokers.set(nodeId, value)
+    else this.#brokers.delete(nodeId)
+    const reported = (value?.lostReplicas ?? []).map(
+      one => [reportKey(one.topicId, one.partition, one), one.isVoting ? 'damaged' : 'lost'] as const,
+    )
+    if (reported.length > 0) this.#reported.set(nodeId, new Map(reported))
+    else this.#reported.delete(nodeId)
+  }
+
+  #replayAccess(change: AccessChange): void {
+    switch (change.type) {
+      case 'scramCredential':
+        this.credentials.replay(change.user, change.mechanism, change.value)
+        return
+      case 'acl':
+        this.acls.replay(change.acl, change.isRemoved)
+        return
+      case 'delegationToken':
+        this.tokens.replay(change.tokenId, change.value)
+        return
+      case 'storeRole':
+        this.storeAccess.replayRole(change.name, change.value)
+        return
+      case 'storeUser':
+        this.storeAccess.replayUser(change.name, change.value)
+        return
+      case 'storeLogin':
+        this.storeAccess.replaySwitch(change.isEnabled)
+    }
+  }
+
+  #replayConfigs(
+    resourceType: number,
+    resourceName: string,
+    configs: ReadonlyMap<string, string> | null,
+  ): void {
+    const resources = this.#configs.get(resourceType) ?? new Map<string, ReadonlyMap<string, string>>()
+    this.#configs.set(resourceType, resources)
+    if (configs && configs.size > 0) resources.set(resourceName, configs)
+    else resources.delete(resourceName)
+  }
+
+  /**
+   * Applies adjacent changes of one topic's partitions, beginning at `from`, and returns their number. The
+   * list of partitions is copied only once, because a new topic may have thousands of them.
+   */
+  #replayPartitions(topicId: string, changes: readonly MetadataChange[], from: number): number {
+    const topic = this.#byId.get(topicId)
+    const partitions = [...(topic?.partitions ?? [])]
+    let end = from
+    for (; end < changes.length; end++) {
+      const change = changes[end]!
+      if (change.type !== 'partition' || change.topicId !== topicId) break
+      if (change.value) partitions[change.index] = change.value
+      if (topicId === QUORUM_ID) this.quorum = change.value ?? undefined
+    }
+    // If the topic is unknown, it was deleted.
+    if (topic) this.#store({ ...topic, partitions })
+    return end - from
+  }
+
+  #replayTopic(
+    topicId: string,
+    value: { name: string; partitions?: readonly PartitionImage[] } | null,
+  ): void {
+    const before = this.#byId.get(topicId)
+    if (before) {
+      this.#byName.delete(before.name)
+      this.#byMetricName.delete(metricNameOf(before.name))
+    }
+    if (!value) {
+      this.#byId.delete(topicId)
+      return
+    }
+    this.#store({ name: value.name, topicId, partitions: value.partitions ?? [] })
+  }
+
+  #store(topic: TopicImage): void {
+    this.#byId.set(topic.topicId, topic)
+    this.#byName.set(topic.name, topic)
+    this.#byMetricName.set(metricNameOf(topic.name), topic)
+  }
+}
+
+function reportKey(topicId: string, index: number, { joinedVersion }: { joinedVersion: number }): string {
+  return `${topicId} ${index} ${joinedVersion}`
+}
+
+function metricNameOf(name: string): string {
+  return name.replaceAll('.', '_')
+}

@@ -1,0 +1,117 @@
+import { describe, expect, test } from 'vitest'
+import { PLAIN_RULES } from '../../../test/support/partition-rules.ts'
+import { SeededRandom } from '../../base/random.ts'
+import { Compression, type CompressionName, compress, INFLATE_LIMITS } from '../../protocol/compression.ts'
+import { buildBatch, readRecords, withRecords } from '../../protocol/record.ts'
+import { codecOf, maxTimestampOf, RECORD_COUNT_AT, stampCrc } from '../../protocol/record-batch.ts'
+import { findDamage } from '../../protocol/record-batch-check.ts'
+import type { RecordInput } from '../../protocol/record-writer.ts'
+import { BatchValidator, type StorageRules } from './batch-validator.ts'
+
+const NOW = 1_700_000_000_000
+const compressions = (Object.keys(Compression) as CompressionName[]).filter(name => name !== 'none')
+const validator = new BatchValidator()
+
+/**
+ * The records of two test batches. A compressed `small` batch is inflated on the event loop, and a compressed
+ * `large` one by another thread.
+ */
+const sizes = { small: records(3, 10), large: records(400, 1_000) }
+
+function records(count: number, bytes: number): RecordInput[] {
+  const random = new SeededRandom(count)
+  return Array.from({ length: count }, (_, i) => ({ timestamp: NOW + i, value: random.bytes(bytes) }))
+}
+
+const validate = (batch: Buffer, rules: Partial<StorageRules> = {}) =>
+  validator.validate(batch, { ...PLAIN_RULES, ...rules }, INFLATE_LIMITS, NOW)
+
+describe.each(compressions)('%s:', compression => {
+  test.each(Object.entries(sizes))('corrects a wrong largest timestamp in a %s batch', async (_, given) => {
+    for (const wrong of [-1, 5, NOW * 2]) {
+      const batch = await validate(buildBatch(given, { compression, maxTimestamp: wrong }))
+      expect(maxTimestampOf(batch, 0)).toBe(NOW + given.length - 1)
+      expect(findDamage(batch, 0, batch.length)).toBeUndefined()
+      expect(readRecords(batch)).toHaveLength(given.length)
+    }
+  })
+
+  test.each(Object.entries(sizes))('refuses an unreadable %s batch', async (_, given) => {
+    const good = buildBatch(given, { compression })
+    const payload = good.subarray(61)
+    const broken: [string, Buffer][] = [
+      ['no compressed bytes at all', withRecords(good, codecOf(good, 0), Buffer.alloc(0))],
+      ['bytes of something else', withRecords(good, codecOf(good, 0), Buffer.alloc(payload.length, 'x'))],
+      ['bytes that are cut short', withRecords(good, codecOf(good, 0), payload.subarray(0, -9))],
+      ['one record too few', withCount(good, given.length + 1)],
+      ['one record too many', withCount(good, given.length - 1)],
+      [
+        'records of wrong lengths',
+        withRecords(good, codecOf(good, 0), compress(codecOf(good, 0), Buffer.alloc(900, 7))),
+      ],
+    ]
+    for (const [what, batch] of broken) {
+      const outcome = await settle(() => validate(batch))
+      expect(outcome, what).toMatchObject({ error: 'INVALID_RECORD' })
+    }
+  })
+
+  test('checks the timestamps of the records, whatever the header says', async () => {
+    const rules = { timestampAfterMaxMs: 1_000 }
+    for (const given of Object.values(sizes)) {
+      const late = given.map((record, i) => (i === 1 ? { ...record, timestamp: NOW + 5_000 } : record))
+      const batch = buildBatch(late, { compression, maxTimestamp: NOW })
+      expect(await settle(() => validate(batch, rules))).toMatchObject({ error: 'INVALID_TIMESTAMP' })
+    }
+  })
+
+  test('converts a batch to the codec of the topic', async () => {
+    for (const given of Object.values(sizes)) {
+      for (const codec of Object.values(Compression)) {
+        const batch = await validate(buildBatch(given, { compression }), { codec })
+        expect(codecOf(batch, 0)).toBe(codec)
+        expect(readRecords(batch).map(({ value }) => value)).toEqual(given.map(({ value }) => value))
+      }
+    }
+  })
+})
+
+test('validates small batches at once, and large ones in another thread', () => {
+  for (const compression of compressions) {
+    expect(validate(buildBatch(sizes.small, { compression }))).toBeInstanceOf(Buffer)
+    expect(validate(buildBatch(sizes.large, { compression }))).toBeInstanceOf(Promise)
+  }
+  const zeros = buildBatch([{ value: Buffer.alloc(900_000) }], { compression: 'zstd' })
+  expect(zeros.length).toBeLessThan(1_000)
+  expect(validate(zeros)).toBeInstanceOf(Promise)
+})
+
+test('an error for a batch that inflates beyond the limit names the limit', async () => {
+  const bomb = buildBatch([{ value: Buffer.alloc(3 << 20) }], { compression: 'zstd' })
+  const limits = { ...INFLATE_LIMITS, outputBytesMax: 1 << 20 }
+  const outcome = await settle(() => validator.validate(bomb, PLAIN_RULES, limits, NOW))
+  expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
+  expect(String(outcome)).toContain('loggerhead.decompressed.batch.bytes')
+})
+
+test('refuses a batch that is too large in the codec of the topic', async () => {
+  const batch = buildBatch([{ value: Buffer.alloc(900_000) }], { compression: 'zstd' })
+  const rules = { codec: Compression.none, batchBytesMax: 100_000 }
+  expect(await settle(() => validate(batch, rules))).toMatchObject({ error: 'MESSAGE_TOO_LARGE' })
+})
+
+function withCount(batch: Buffer, count: number): Buffer {
+  const changed = Buffer.from(batch)
+  changed.writeInt32BE(count, RECORD_COUNT_AT)
+  stampCrc(changed, 0)
+  return changed
+}
+
+/** Returns the result of `run`, or the error that it throws or rejects with. */
+async function settle(run: () => unknown): Promise<unknown> {
+  try {
+    return await run()
+  } catch (error) {
+    return error
+  }
+}

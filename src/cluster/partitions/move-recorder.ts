@@ -1,0 +1,78 @@
+/**
+ * Records in the metadata that a replica of this broker has moved to another log directory.
+ *
+ * If another broker is the controller, it is asked to do that. If the outcome is unknown, the partition must
+ * not be used any more: only the next start can tell which directory has it.
+ */
+import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { Controller, ReplicaPlace } from '../controller/controller.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataLog } from '../metadata/metadata-log.ts'
+import type { Partition } from './partition.ts'
+import { UnknownOutcomeError } from './replica-moves.ts'
+
+export interface MoveRecorderOptions {
+  nodeId: number
+  metadata: Metadata
+  controller: Controller
+  log: () => MetadataLog
+  /** Returns the log directory that has the metadata log. */
+  metadataDirectory: () => LogDirectory
+  /** Tells the controller, if that is another broker; see `ClusterOptions`. */
+  reportAssignment: ((replica: ReplicaPlace, directoryId: string) => Promise<void>) | undefined
+}
+
+export class MoveRecorder {
+  readonly #options: MoveRecorderOptions
+
+  constructor(options: MoveRecorderOptions) {
+    this.#options = options
+  }
+
+  async record(partition: Partition, from: LogDirectory, to: LogDirectory): Promise<void> {
+    const { nodeId, metadata, log } = this.#options
+    const { topicId, index: partitionIndex } = partition
+    const replica = { nodeId, topicId, partitionIndex }
+    if (log().replica.isServing) await this.#change(replica, from, to)
+    else await this.#report(replica, to)
+    // Nothing waits for this write, because the partition must use the new log before the metadata changes
+    // again. If the write fails, the directory goes offline, and reports the error itself.
+    to.catalogue.confirmMove(partition.log.identity, metadata.place!).catch(() => {})
+  }
+
+  async #report(replica: ReplicaPlace, to: LogDirectory): Promise<void> {
+    try {
+      await this.#options.reportAssignment!(replica, to.directoryId)
+    } catch (error) {
+      if (errorCodeOf(error) !== ErrorCode.REQUEST_TIMED_OUT) throw error
+      throw unknownMove(error)
+    }
+  }
+
+  async #change(replica: ReplicaPlace, from: LogDirectory, to: LogDirectory): Promise<void> {
+    const { controller, log, metadataDirectory } = this.#options
+    let isDecided = false
+    const decide = () => {
+      if (metadataDirectory().isOffline)
+        throw new KafkaError('KAFKA_STORAGE_ERROR', 'the directory of the metadata is offline')
+      const changes = controller.moveReplica(replica, to.directoryId, from.directoryId)
+      isDecided = true
+      return { changes, result: undefined }
+    }
+    try {
+      await log().change(decide)
+    } catch (error) {
+      // If the disk was full, the metadata record has certainly been rolled back. After any other failure,
+      // only the next start can tell whether the record was stored.
+      if (!isDecided || !metadataDirectory().isOffline) throw error
+      throw unknownMove(error)
+    }
+  }
+}
+
+function unknownMove(error: unknown): UnknownOutcomeError {
+  return new UnknownOutcomeError(
+    `it is unknown whether the move was recorded: ${String(error)}; restart the broker`,
+  )
+}

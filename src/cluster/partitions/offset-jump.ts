@@ -1,0 +1,47 @@
+/**
+ * Skips the offsets that lost records of a partition may have had (`replica/jump`). Otherwise a consumer that
+ * has read these records would miss the new ones.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { buildBatch } from '../../protocol/record.ts'
+import { ControlType } from '../../protocol/record-control.ts'
+import type { Replica } from '../replica/replica.ts'
+
+/** Topics whose offsets no client keeps. Their owners let other counters jump. */
+const OWNED_TOPICS = new Set(['__consumer_offsets', '__transaction_state', '__kv'])
+/** Largest number of offsets in one batch. */
+const BATCH_OFFSETS_MAX = 2 ** 31 - 1
+
+/** Makes the jump of a leader, if it has one to make. Throws if the log accepts no appends. */
+export function skipLostOffsets(replica: Replica, clock: Clock): void {
+  const { log, jump } = replica
+  if (!jump || OWNED_TOPICS.has(log.topic)) return
+  while (log.endOffset < jump.offset)
+    replica.append(buildSkipBatch(jump.offset - log.endOffset, clock.wall()))
+  log.whenCommitted(jump.offset).then(
+    () => replica.jump === jump && replica.endJump(),
+    () => {}, // the next append or the next leader tries again
+  )
+}
+
+/** Called when a replica begins to lead. If its log accepts no appends now, the next append tries again. */
+export function trySkippingLostOffsets(replica: Replica, clock: Clock): void {
+  try {
+    skipLostOffsets(replica, clock)
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error
+  }
+}
+
+/**
+ * Returns a batch that skips `offsets` offsets, or as many as one batch can. Its only record has the last of
+ * them, and is a transaction marker without a producer. All clients read past a marker, and hide it. Some
+ * would stay at a batch without records forever.
+ */
+function buildSkipBatch(offsets: number, timestamp: number): Buffer {
+  const key = Buffer.alloc(4)
+  key.writeInt16BE(ControlType.COMMIT, 2)
+  const offset = Math.min(offsets, BATCH_OFFSETS_MAX) - 1
+  return buildBatch([{ offset, timestamp, key, value: Buffer.alloc(6) }], { baseOffset: 0, isControl: true })
+}

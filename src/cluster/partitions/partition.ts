@@ -1,0 +1,542 @@
+/**
+ * One partition as request handlers see it: who leads it, which records are committed, and how to append and
+ * read.
+ *
+ * The partition's `Replica` knows who leads, and which records are committed. Code that uses this class does
+ * not know how many replicas there are.
+ *
+ * This file is long because producers, coordinators and consumers all pass through it.
+ *
+ * Invariants:
+ * - Batches are appended in the order in which they arrive, even if another thread validates some of them.
+ * - Clients read only below the high watermark.
+ */
+import type { Lease } from '../../base/buffer-pool.ts'
+import { isPromise } from '../../base/built-ins.ts'
+import type { Clock } from '../../base/clock.ts'
+import { Lanes } from '../../base/lanes.ts'
+import { ErrorCode, type ErrorName, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import {
+  baseSequenceOf,
+  isTransactional,
+  NO_PRODUCER_ID,
+  type Producer,
+  producerIdOf,
+  producerOf,
+  stampLogAppendTime,
+} from '../../protocol/record-batch.ts'
+import { checkBatch } from '../../protocol/record-batch-check.ts'
+import { buildEndTransactionMarker, type TransactionEnd } from '../../protocol/record-control.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { LogSlice } from '../../storage/log/log-reader.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
+import {
+  findLargestTimestamp,
+  findOffsetAtTimestamp,
+  type TimestampedOffset,
+} from '../../storage/log/timestamp-search.ts'
+import type { Replica } from '../replica/replica.ts'
+import { joinedVersionOf } from '../replica/replica-id.ts'
+import { BatchValidator, type StorageRules } from './batch-validator.ts'
+import { skipLostOffsets } from './offset-jump.ts'
+import { TopicTraffic } from './topic-traffic.ts'
+import { TransactionGate } from './transaction-gate.ts'
+
+/** A topic's settings that apply to appended batches. */
+export interface PartitionRules extends StorageRules {
+  readonly stampsAppendTime: boolean
+  readonly minInsyncReplicas: number
+}
+
+export interface AppendAnswer {
+  baseOffset: number
+  /** Append time in milliseconds, or −1 if the records keep the producer's timestamps. */
+  logAppendTimeMs: number
+  logStartOffset: number
+  /** Resolves when the batch is as durable as the topic's settings demand. */
+  done: Promise<void>
+}
+
+export const IsolationLevel = { READ_UNCOMMITTED: 0, READ_COMMITTED: 1 } as const
+
+export function requireIsolationLevel(level: number): void {
+  if (level === IsolationLevel.READ_UNCOMMITTED || level === IsolationLevel.READ_COMMITTED) return
+  throw new KafkaError('INVALID_REQUEST', `unknown isolation level ${level}`)
+}
+
+/** Timestamps with a special meaning in ListOffsets. */
+const LATEST = -1
+const EARLIEST = -2
+const LARGEST_TIMESTAMP = -3
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
+const EARLIEST_PENDING_UPLOAD = -6
+
+/** The value of `acks` with which a producer waits until its records are committed. */
+const ALL = -1
+
+/** In a DeleteRecords request, this offset means the high watermark. */
+const HIGH_WATERMARK = -1
+
+const NO_OFFSET: TimestampedOffset = { offset: -1, timestamp: -1, leaderEpoch: -1 }
+
+const READY = Promise.resolve()
+
+/** A partition of which this node has a replica. Only its leader answers clients. */
+export class Partition {
+  readonly topic: string
+  readonly topicId: string
+  readonly index: number
+  /** Counters that all partitions of the topic share. */
+  readonly traffic: TopicTraffic
+  rules: PartitionRules
+  readonly #clock: Clock
+  readonly #validator: BatchValidator
+  /**
+   * Runs appends one at a time, in order of arrival. A batch that another thread validates therefore keeps
+   * its place in the order.
+   */
+  readonly #appends = new Lanes(1)
+  readonly #watchers = new Set<() => void>()
+  readonly #gate = new TransactionGate()
+  readonly replica: Replica
+  /** Resolves when what depends on this partition is ready, after this broker has begun to lead it. */
+  ready: Promise<void> = READY
+
+  constructor(
+    names: { topic: string; topicId: string; index: number },
+    replica: Replica,
+    rules: PartitionRules,
+    clock: Clock,
+    traffic = new TopicTraffic(),
+    validator = new BatchValidator(),
+  ) {
+    this.topic = names.topic
+    this.topicId = names.topicId
+    this.index = names.index
+    this.rules = rules
+    this.#clock = clock
+    this.traffic = traffic
+    this.#validator = validator
+    this.replica = replica
+    this.#watchLog()
+  }
+
+  /**
+   * Names this copy of the log. State that was derived from an earlier copy must not be used with this one,
+   * because the earlier copy may have had records that the others gave up.
+   */
+  get incarnation(): string {
+    const joinedVersion = joinedVersionOf(this.replica.id)
+    return joinedVersion > 0 ? `${this.topicId}.${joinedVersion}` : this.topicId
+  }
+
+  get log(): PartitionLog {
+    return this.replica.log
+  }
+
+  /**
+   * Waits until all appended records are durable, and then calls `run`. New appends, and those that a leader
+   * sends, wait until `run` has ended.
+   */
+  whileQuiet<T>(run: () => Promise<T>): Promise<T> {
+    return this.#appends.run(async () => {
+      await this.log.settle()
+      if (this.replica.isServing) await this.log.whenCommitted(this.log.endOffset)
+      return this.replica.whileHeld(run)
+    })
+  }
+
+  /** Resolves when earlier appends have their offsets. Later ones wait until the caller calls the result. */
+  pauseAppends(): Promise<() => void> {
+    return new Promise(paused => void this.#appends.run(() => new Promise<void>(resume => paused(resume))))
+  }
+
+  /** Switches to the copy of the log in another directory. */
+  moveTo(directory: LogDirectory, log: PartitionLog): void {
+    this.log.onAdvance = () => {}
+    this.replica.moveTo(directory, log)
+    this.#watchLog()
+  }
+
+  /**
+   * Begins a new leader epoch of a partition that no other broker has. Resolves when the partition serves
+   * clients. A damaged partition serves none.
+   */
+  async lead(): Promise<void> {
+    if (!this.log.damage) await this.replica.lead()
+  }
+
+  get leaderEpoch(): number {
+    return this.replica.term
+  }
+
+  get logStartOffset(): number {
+    return this.log.startOffset
+  }
+
+  /**
+   * Returns the number of offsets from a group's committed offset to the high watermark. Deleted records do
+   * not count.
+   */
+  lagOf(committedOffset: number): number {
+    return Math.max(0, this.highWatermark - Math.max(committedOffset, this.logStartOffset))
+  }
+
+  /** First offset that consumers cannot read yet. */
+  get highWatermark(): number {
+    return this.log.committedEnd
+  }
+
+  /**
+   * First offset that consumers with isolation level read_committed cannot read yet. An open transaction may
+   * have begun in records that are deleted by now.
+   */
+  get lastStableOffset(): number {
+    const { producers, committedEnd, startOffset } = this.log
+    return Math.max(startOffset, producers.lastStableOffset(committedEnd))
+  }
+
+  /**
+   * Throws if the log is damaged, if this broker does not serve the partition, or if the client's leader
+   * epoch is not the current one. −1 means that the client does not track epochs.
+   *
+   * `whileElected` is the error for the moment at which this broker already leads, but does not know yet what
+   * is committed.
+   */
+  requireLeader(epochOfClient: number, whileElected: ErrorName = 'NOT_LEADER_OR_FOLLOWER'): void {
+    if (this.log.damage) throw new KafkaError('KAFKA_STORAGE_ERROR', this.log.damage.message)
+    this.replica.requireServing(whileElected)
+    this.requireEpoch(epochOfClient)
+  }
+
+  /** Throws if the client's leader epoch is not the current one. −1 means that it does not track epochs. */
+  requireEpoch(epochOfClient: number): void {
+    if (epochOfClient === -1 || epochOfClient === this.leaderEpoch) return
+    if (epochOfClient < this.leaderEpoch) throw new KafkaError('FENCED_LEADER_EPOCH')
+    throw new KafkaError('UNKNOWN_LEADER_EPOCH')
+  }
+
+  /**
+   * Checks and appends the batch that a producer sent for this partition. Updates the batch's header in
+   * place. The caller must not change the bytes afterwards.
+   *
+   * Usually returns the answer itself. Returns a promise if another thread validates this batch or an earlier
+   * one, or if the partition is moving to another directory.
+   */
+  append(records: Buffer, lease: Lease | null, acks = ALL): AppendAnswer | Promise<AppendAnswer> {
+    const { rules, log } = this
+    log.requireUsable()
+    if (acks === ALL && this.replica.isReplicated) {
+      this.replica.requireServing()
+      this.replica.followers?.requireInSync(rules.minInsyncReplicas)
+    }
+    const now = this.#clock.wall()
+    if (checkBatch(records, 0, records.length, rules) !== records.length) {
+      throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
+    }
+    const valid = this.#validator.validate(records, rules, log.inflateLimits, now)
+    if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, lease, acks)
+    try {
+      return this.#appendNow(valid, rules, valid === records ? lease : null, acks)
+    } catch (error) {
+      return this.#refuse(error)
+    }
+  }
+
+  /**
+   * Throws the error of an append. A gap in a producer's sequence ends most producers, and the missing
+   * batches may be with a newer leader. So this broker first makes sure that it still leads.
+   */
+  #refuse(error: unknown): Promise<never> {
+    const isGap = errorCodeOf(error) === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    const confirming = isGap ? this.replica.confirm() : undefined
+    if (!confirming) throw error
+    return confirming.then(() => Promise.reject(error))
+  }
+
+  /**
+   * Appends a batch after all earlier ones. While the batch waits, the lease on the request's bytes is
+   * retained. Otherwise, the bytes could be reused if the client disconnected.
+   */
+  async #appendInTurn(
+    valid: Buffer | Promise<Buffer>,
+    records: Buffer,
+    lease: Lease | null,
+    acks: number,
+  ): Promise<AppendAnswer> {
+    const { rules } = this
+    lease?.retain()
+    try {
+      return await this.#appends.run(async () => {
+        const batch = await valid
+        this.replica.requireServing() // otherwise the state of the producer may be that of an old leader
+        return this.#appendNow(batch, rules, batch === records ? lease : null, acks)
+      })
+    } catch (error) {
+      return this.#refuse(error)
+    } finally {
+      lease?.release()
+    }
+  }
+
+  #appendNow(batch: Buffer, rules: PartitionRules, lease: Lease | null, acks: number): AppendAnswer {
+    const { log } = this
+    if (this.replica.jump) skipLostOffsets(this.replica, this.#clock)
+    if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
+      const verdict = log.producers.check(batch, 0)
+      if (verdict.kind === 'append') this.#enterTransaction(batch)
+      else {
+        const { baseOffset, lastOffset, timestamp } = verdict
+        this.#requireOpen(batch, baseOffset)
+        const logAppendTimeMs = rules.stampsAppendTime ? timestamp : -1
+        const committed = log.whenCommitted(lastOffset + 1)
+        return {
+          baseOffset,
+          logAppendTimeMs,
+          logStartOffset: log.startOffset,
+          done: acks === ALL ? this.#whenAcked(committed, lastOffset + 1, rules) : committed,
+        }
+      }
+    }
+    const now = rules.stampsAppendTime ? this.#clock.wall() : -1
+    if (rules.stampsAppendTime) stampLogAppendTime(batch, 0, now)
+    const { baseOffset, flight } = this.replica.append(batch, lease)
+    const { endOffset } = log
+    const done = acks === ALL ? this.#whenAcked(flight.committed, endOffset, rules) : flight.landed
+    return { baseOffset, logAppendTimeMs: now, logStartOffset: log.startOffset, done }
+  }
+
+  /**
+   * Throws if a batch has the sequence of one that belongs to an ended transaction. Some old clients use a
+   * sequence again if they got no answer, even for other records. These must not count as stored.
+   */
+  #requireOpen(batch: Buffer, baseOffset: number): void {
+    if (!isTransactional(batch, 0) || this.log.producers.isOpenAt(producerIdOf(batch, 0), baseOffset)) return
+    const text = 'a batch of an earlier transaction has the same sequence'
+    throw new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', text)
+  }
+
+  /**
+   * Throws if the batch would begin a transaction of which the coordinator does not know. Also throws if the
+   * batch is not the first one of its transaction. The coordinator may not have answered in time for the
+   * first one, which the client then sends again.
+   */
+  #enterTransaction(batch: Buffer): void {
+    const { producers } = this.log
+    const producer = producerOf(batch, 0)
+    if (!isTransactional(batch, 0) || producers.isInTransaction(producer)) return
+    // If the producer has written here before, its sequence was checked already.
+    const sequence = producers.has(producer.producerId) ? 0 : baseSequenceOf(batch, 0)
+    this.#gate.enter(producer, this.leaderEpoch, sequence)
+  }
+
+  /**
+   * Returns a promise if a producer must wait before it can write to its transaction here. `ask` lets the
+   * coordinator add the partition to the transaction, and rejects if that is impossible. For `sequence`, see
+   * `TransactionGate.admit`.
+   */
+  admit(producer: Producer, ask: () => Promise<void>, sequence = 0): Promise<void> | undefined {
+    this.replica.requireServing()
+    if (this.log.producers.isInTransaction(producer)) return undefined
+    if (this.#gate.isAdmitted(producer, this.leaderEpoch)) return undefined
+    return this.#gate.admit(producer, this.leaderEpoch, ask, sequence)
+  }
+
+  /**
+   * Returns why a coordinator may not write to a producer's transaction, or may not end it. Returns undefined
+   * if it may.
+   */
+  findTransactionFault(entry: Producer | TransactionEnd): KafkaError | undefined {
+    const { producers } = this.log
+    try {
+      if ('isCommit' in entry) producers.checkEnd(entry)
+      else producers.requireCurrent(entry)
+    } catch (error) {
+      if (error instanceof KafkaError) return error
+      throw error
+    }
+    const isIn = 'isCommit' in entry || producers.isInTransaction(entry)
+    return isIn ? undefined : this.#gate.findRefusal(entry, this.leaderEpoch)
+  }
+
+  /**
+   * Appends the marker that ends a transaction. Resolves with its offset when it is committed. Resolves with
+   * undefined if the same marker is already there. With `term`, this broker must lead in that term.
+   */
+  async endTransaction(end: TransactionEnd, term?: number): Promise<number | undefined> {
+    const append = () => {
+      this.#requireTerm(term)
+      this.replica.requireServing()
+      const present = this.log.producers.checkEnd(end)
+      // Even if the same marker is there, a transaction without records may have ended since.
+      this.#gate.end(end)
+      if (present !== undefined) return { present }
+      return this.replica.append(buildEndTransactionMarker(end, this.#clock.wall()))
+    }
+    const appended = this.#appends.isBusy ? await this.#appends.run(async () => append()) : append()
+    if ('present' in appended) {
+      await this.log.whenCommitted(appended.present + 1)
+      return undefined
+    }
+    await this.#whenAcked(appended.flight.committed, appended.baseOffset + 1, this.rules)
+    return appended.baseOffset
+  }
+
+  /**
+   * Returns a promise that resolves when a record is committed, and durable on as many replicas as the topic
+   * demands. That can be more than a majority.
+   */
+  #whenAcked(
+    committed: Promise<void>,
+    endOffset: number,
+    { minInsyncReplicas }: PartitionRules,
+  ): Promise<void> {
+    const replicas = this.replica.voters.members.length
+    const needed = Math.min(minInsyncReplicas, replicas)
+    if (needed <= (replicas >> 1) + 1) return committed
+    return committed.then(() => this.replica.followers?.whenSyncedBy(needed, endOffset))
+  }
+
+  /**
+   * Appends a batch that the broker itself has made. Resolves with the batch's base offset, once the batch is
+   * as durable as the topic's settings demand. With `term`, this broker must lead in that term.
+   */
+  async appendOwn(batch: Buffer, term?: number): Promise<number> {
+    const append = () => {
+      this.#requireTerm(term)
+      this.#enterTransaction(batch)
+      return this.replica.append(batch)
+    }
+    const { baseOffset, flight } = this.#appends.isBusy
+      ? await this.#appends.run(async () => append())
+      : append()
+    await flight.committed
+    return baseOffset
+  }
+
+  #requireTerm(term: number | undefined): void {
+    if (term === undefined || term === this.leaderEpoch) return
+    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader has changed')
+  }
+
+  /**
+   * Returns whole batches, beginning with the batch that contains `offset`. Leaves out batches that the
+   * isolation level hides. With `needsOne`, the first batch is returned even if it is larger than `bytesMax`.
+   */
+  read(offset: number, bytesMax: number, isolation: number, needsOne: boolean): LogSlice | Promise<LogSlice> {
+    const { log } = this
+    // After a change of the leader, the high watermark may be lower than the offset that a consumer has
+    // reached. Such a consumer gets an empty answer. An error would make it begin again at the first or the
+    // last record.
+    if (offset < log.startOffset || offset > log.endOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE')
+    const slice = log.read(offset, bytesMax, this.#readLimit(isolation), needsOne)
+    if (!isPromise(slice)) return slice
+    return slice.catch(error => {
+      if (this.log === log) throw error
+      return this.read(offset, bytesMax, isolation, needsOne) // the partition moved during the read
+    })
+  }
+
+  /** Returns whether a read from this offset needs no disk access. */
+  isInMemory(offset: number): boolean {
+    return offset >= this.log.endOffset || this.log.tailFrom(offset) !== undefined
+  }
+
+  /**
+   * Deletes the records below `offset`. −1 means the high watermark. Resolves with the new log start offset
+   * when it is durable. Disk space is freed later, one segment at a time.
+   */
+  async deleteRecordsBefore(offset: number): Promise<number> {
+    // Appends wait until the new log start offset is chosen, but not until it is durable.
+    const { moved } = await this.#appends.run(async () => ({ moved: this.#moveStart(offset) }))
+    return moved
+  }
+
+  async #moveStart(offset: number): Promise<number> {
+    const { log } = this
+    this.replica.requireServing()
+    log.requireUsable()
+    if (!log.settings.isDeleted) {
+      throw new KafkaError(
+        'POLICY_VIOLATION',
+        `Records of partition ${this.topic}-${this.index} can not be deleted due to the configured policy`,
+      )
+    }
+    const target = offset === HIGH_WATERMARK ? this.highWatermark : offset
+    if (target < 0 || target > this.highWatermark) {
+      throw new KafkaError(
+        'OFFSET_OUT_OF_RANGE',
+        `${offset} is not between 0 and the high watermark ${this.highWatermark}`,
+      )
+    }
+    const moved = await log.moveStart(target)
+    if (this.replica.isReplicated) await this.replica.followers?.whenDeletedBelow(moved)
+    return moved
+  }
+
+  /**
+   * Finds the first record at or after a timestamp, and returns its offset, or −1 if there is no such record.
+   * Some negative timestamps have a special meaning, such as the start or the end of the log.
+   */
+  async offsetAt(timestamp: number, isolation: number): Promise<TimestampedOffset> {
+    const { log } = this
+    const limit = this.#readLimit(isolation)
+    switch (timestamp) {
+      case LATEST:
+        return { offset: limit, timestamp: -1, leaderEpoch: this.leaderEpoch }
+      case EARLIEST:
+      case EARLIEST_LOCAL:
+        return { offset: log.startOffset, timestamp: -1, leaderEpoch: this.#epochAt(log.startOffset) }
+      case LARGEST_TIMESTAMP:
+        return (await findLargestTimestamp(log, limit)) ?? NO_OFFSET
+      case LATEST_TIERED:
+      case EARLIEST_PENDING_UPLOAD:
+        return NO_OFFSET
+    }
+    if (timestamp < 0) throw new KafkaError('INVALID_REQUEST', `${timestamp} is not a timestamp`)
+    return (await findOffsetAtTimestamp(log, timestamp, limit)) ?? NO_OFFSET
+  }
+
+  /** Returns the greatest epoch that is not above `epoch`, and its end offset (OffsetForLeaderEpoch). */
+  endOffsetForEpoch(epoch: number): { epoch: number; endOffset: number } {
+    return this.log.epochs.endOffsetFor(epoch, this.log.committedEnd)
+  }
+
+  /**
+   * Returns the state of each idempotent producer that has written to this partition, up to the last
+   * committed record.
+   */
+  producers(): ProducerEntry[] {
+    return this.log.producers.entriesAt(this.log.committedEnd)
+  }
+
+  /** Calls `notify` after each advance of the high watermark, until `unwatch` is called. */
+  watch(notify: () => void): void {
+    this.#watchers.add(notify)
+  }
+
+  unwatch(notify: () => void): void {
+    this.#watchers.delete(notify)
+  }
+
+  #watchLog(): void {
+    this.log.onAdvance = () => {
+      for (const notify of this.#watchers) notify()
+    }
+  }
+
+  /**
+   * Returns the leader epoch of the record at an offset. For the end of the log, this is the epoch that the
+   * next record will get.
+   */
+  #epochAt(offset: number): number {
+    const epoch = this.log.epochs.epochAt(offset)
+    return epoch < 0 && offset === this.log.endOffset ? this.leaderEpoch : epoch
+  }
+
+  #readLimit(isolation: number): number {
+    return isolation === IsolationLevel.READ_COMMITTED ? this.lastStableOffset : this.log.committedEnd
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Finds the copy from which a partition goes on after a forced recovery.
+ *
+ * The controller asks each broker that has a replica how much of it is left. Replicas that no longer vote, or
+ * do not vote yet, count too: a log that was cut may still be longer than one whose broker was down. Logs are
+ * compared as in an election, so the best one has every committed record that any of the others has.
+ */
+import { decode, encode } from '../../protocol/codec.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { CopyRequest, CopyResponse } from '../links/peer-messages.ts'
+import { replicasOf, type TopicImage } from '../metadata/metadata.ts'
+import type { ReplicaImage } from '../metadata/metadata-records.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import { joinedVersionOf } from '../replica/replica-id.ts'
+
+/** Sends a `CopyRequest` to a broker, which may be this one, and returns its `CopyResponse`. */
+export type AskForCopy = (nodeId: number, request: Buffer) => Promise<Buffer>
+
+const NO_COPY = { term: -1, endOffset: -1 }
+
+/**
+ * Returns the best copy on the brokers that can be reached, or undefined if they have none. Rejects if one of
+ * them does not answer.
+ */
+export async function findBestCopy(
+  { topicId, partitions }: TopicImage,
+  partition: number,
+  isAlive: (nodeId: number) => boolean,
+  ask: AskForCopy,
+): Promise<ReplicaImage | undefined> {
+  const reached = replicasOf(partitions[partition]!).filter(({ nodeId }) => isAlive(nodeId))
+  const copies = await Promise.all(
+    reached.map(async replica => {
+      const request = encode(CopyRequest, 0, { topicId, partition, joinedVersion: replica.joinedVersion })
+      return { replica, ...decode(CopyResponse, 0, await ask(replica.nodeId, request)) }
+    }),
+  )
+  const found = copies.filter(({ endOffset }) => endOffset >= 0)
+  return found.sort((a, b) => b.term - a.term || b.endOffset - a.endOffset)[0]?.replica
+}
+
+/** Answers a `CopyRequest`. */
+export function describeOwnCopy(
+  partitions: Partitions,
+  directories: readonly LogDirectory[],
+  request: Buffer,
+): Buffer {
+  const { topicId, partition: index, joinedVersion } = decode(CopyRequest, 0, request)
+  const { replica } = partitions.findById(topicId, index) ?? {}
+  if (!replica?.log.isUsable || joinedVersionOf(replica.id) !== joinedVersion)
+    return encode(CopyResponse, 0, NO_COPY)
+  const { root, identity, term, endOffset } = replica.log
+  // The restore of a copied folder raises the term, which must not make the copy look newer than it is.
+  const kept = directories.find(one => one.root === root)?.lossOf(identity)
+  return encode(CopyResponse, 0, kept ?? { term, endOffset })
+}

@@ -1,0 +1,205 @@
+/**
+ * Replaces this broker's copy of the metadata log if it is damaged, or may have forgotten something.
+ *
+ * The broker then introduces itself under a new name, as if it had a new disk. The controller removes the old
+ * voter and adds a learner (`metadata-voters`). `lost-replicas` does the same for partitions.
+ *
+ * Invariants:
+ * - A lost copy is neither replayed nor used in an election.
+ * - It stays until a controller and one more broker are in sync. Until then, `cluster recover --data` may
+ *   need it. A damaged copy even stays until the new one votes. If the controller stays alone, as it does
+ *   after a recovery, the lost copy is renamed and kept for good.
+ * - The new name is durable before the old copy goes, so an empty log never votes under the old name.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import { CorruptionError } from '../../base/disk.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { newUuid } from '../../protocol/uuid.ts'
+import { DataFolderError } from '../../storage/directory/data-folder.ts'
+import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { isDamaged } from '../../storage/directory/offline-log.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { NO_HARD_STATE } from '../../storage/log/replica-checkpoint.ts'
+import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
+import { METADATA_LOG, METADATA_TOPIC, type MetadataLog } from '../metadata/metadata-log.ts'
+import type { Replica } from '../replica/replica.ts'
+import { nodeOf } from '../replica/replica-id.ts'
+
+export interface MetadataRepairOptions {
+  nodeId: number
+  /** The directory with the metadata log. */
+  holder: LogDirectory
+  quorum: Quorum
+  clock: Clock
+  random: Random
+  logger: Logger
+  /** Continues with an empty log, whose replica has the new name. */
+  onNewLog: (log: PartitionLog) => void
+  /** Called if the broker cannot continue. */
+  onFailure: (error: Error) => void
+}
+
+const INTERVAL_MS = 100
+/** Checks after which a controller without followers in sync is taken for the only voter. */
+const LONE_CHECKS = 20
+
+export class MetadataRepair {
+  readonly #options: MetadataRepairOptions
+  #replica: Replica | undefined
+  /** The id under which the next copy votes. Undefined unless the present copy is lost. */
+  #nextId: string | undefined
+  #isDamaged = false
+  #timer: Timer | undefined
+  /** Number of checks in a row at which only the controller was in sync. */
+  #loneChecks = 0
+  #isClosed = false
+
+  constructor(options: MetadataRepairOptions) {
+    this.#options = options
+  }
+
+  get isLost(): boolean {
+    return this.#nextId !== undefined
+  }
+
+  /** Whether the copy is intact and votes. */
+  get isWhole(): boolean {
+    const replica = this.#replica
+    return !this.isLost && !this.#isDamaged && replica?.voters.members.includes(replica.id) === true
+  }
+
+  /**
+   * Finds out at the start whether the log is lost. `followedTo` is the newest record that a log directory
+   * has followed, or −1.
+   */
+  inspect(log: PartitionLog, followedTo: number): void {
+    const { holder, random } = this.#options
+    const { members } = holder.hardStateOf(METADATA_LOG).voters
+    const hasLostVotes = holder.rollback.isPending && members.length === 0 && log.endOffset > 0
+    const hasForgotten = holder.lossOf(METADATA_LOG) || hasLostVotes || followedTo >= log.endOffset
+    if (!hasForgotten && !isDamaged(log)) return
+    const isEmpty = members.length === 0 && log.endOffset === 0 && !log.damage
+    if (!isEmpty && !this.#isSole(members)) {
+      this.#lose(log, log.damage?.message ?? 'it may lack records or votes that it has confirmed')
+      return
+    }
+    holder.forgive(METADATA_LOG)
+    if (!isEmpty) return
+    holder.rollback.voterId = newUuid(random)
+    if (followedTo >= 0) holder.metadataIn = LOST_DIRECTORY
+  }
+
+  /** Replays the log as `MetadataLog.load` does. Returns undefined if the log is lost. */
+  async load(metadataLog: MetadataLog, followedTo: number): Promise<ReadonlySet<string> | undefined> {
+    const { replica } = metadataLog
+    this.#replica = replica
+    try {
+      if (!this.isLost) return await metadataLog.load(followedTo)
+    } catch (error) {
+      const isDamage =
+        error instanceof CorruptionError ||
+        (error instanceof KafkaError && error.error === 'KAFKA_STORAGE_ERROR')
+      if (!isDamage || this.#isSole(replica.voters.members)) throw error
+      this.#isDamaged = true
+      this.#lose(replica.log, error.message)
+    }
+    replica.isSuspended = true
+    return undefined
+  }
+
+  /** Called with each replica that begins to take part, or would if it were not lost. */
+  watch(replica: Replica): void {
+    this.#replica = replica
+    if (this.isLost) this.#checkLater()
+  }
+
+  /** Called if a directory has gone back. */
+  rollBack(directory: LogDirectory): void {
+    const { holder } = this.#options
+    const { log, voters } = this.#replica!
+    if (this.isLost || directory !== holder) return
+    holder.markLost(log)
+    if (!this.#isSole(voters.members)) {
+      this.#lose(log, 'it is an older copy')
+      this.#checkLater()
+      return
+    }
+    // This broker has led the copy alone. With the same voters, the next start would do so again.
+    this.#options.quorum.replicas.remove(this.#replica!)
+    holder.changeHardState(METADATA_LOG, NO_HARD_STATE).catch(() => {}) // the checkpoint has it too
+    this.stop('is from a time when this node had no others')
+  }
+
+  /**
+   * Stops a broker that has replayed records which the others do not have. The log must be marked as lost.
+   */
+  stop(reason: string): void {
+    const { holder, onFailure } = this.#options
+    const text = `${holder.root} ${reason}. Start the node again: it then gets the metadata from the others. If the cluster has no controller then, see loggerhead cluster recover --help`
+    const fail = () => onFailure(new DataFolderError(text))
+    holder.checkpoint().then(fail, fail)
+  }
+
+  /** Has a log replaced in which a read has found damage. It votes until the others are a majority. */
+  replaceDamaged(): void {
+    this.#isDamaged = true
+    this.#checkLater()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #isSole(members: readonly string[]): boolean {
+    return members.length === 1 && nodeOf(members[0]!) === this.#options.nodeId
+  }
+
+  #lose(log: PartitionLog, reason: string): void {
+    const { nodeId, quorum, holder, random, logger } = this.#options
+    this.#isDamaged ||= isDamaged(log)
+    this.#nextId = newUuid(random)
+    if (this.#replica) quorum.replicas.remove(this.#replica)
+    quorum.introduceAs(metadataReplicaId(nodeId, this.#nextId))
+    logger.warn(
+      { event: 'metadata-lost', directory: holder.root, reason },
+      `this node cannot use its copy of the metadata: ${reason}. It gets a new one as soon as the other nodes have a controller. If too few nodes have a whole copy, see loggerhead cluster recover --help`,
+    )
+  }
+
+  #checkLater(): void {
+    if (this.#timer || this.#isClosed) return
+    const check = async () => {
+      const isDone = await this.#replace().catch(() => false) // perhaps the disk is full
+      this.#timer = undefined
+      if (!isDone) this.#checkLater()
+    }
+    this.#timer = this.#options.clock.after(INTERVAL_MS, () => void check(), 'metadata-repair')
+  }
+
+  /** Begins with an empty log, if the others can fill it. Returns whether it has. */
+  async #replace(): Promise<boolean> {
+    const { nodeId, quorum, holder, onNewLog } = this.#options
+    const { log, voters } = this.#replica!
+    const others = quorum.replicas.leaders.find(METADATA_LOG)?.inSync.filter(id => id !== nodeId).length ?? 0
+    this.#loneChecks = others === 1 ? this.#loneChecks + 1 : 0
+    const isLone = this.isLost && this.#loneChecks >= LONE_CHECKS
+    if (!isLone && (others < 2 || (!this.isLost && others * 2 <= voters.members.length))) return false
+    if (!this.isLost) this.#lose(log, 'it is damaged')
+    if (!log.isClosed) holder.markLost(log)
+    holder.rollback.voterId = this.#nextId
+    holder.metadataIn = LOST_DIRECTORY // the next start must not act on old records; see `hasLostMetadata`
+    await holder.checkpoint()
+    const isStray = isLone || holder.lossOf(METADATA_LOG)?.hasDiverged
+    const keepAs = isStray ? 'stray' : this.#isDamaged ? 'broken' : undefined
+    await holder.removeLog(METADATA_LOG, undefined, keepAs)
+    const next = await holder.openLog(METADATA_LOG, METADATA_TOPIC, log.settings)
+    this.#nextId = undefined
+    this.#isDamaged = false
+    if (!this.#isClosed) onNewLog(next)
+    return true
+  }
+}

@@ -1,0 +1,256 @@
+/**
+ * Repairs the segments in which a read has found damage. Each one takes these steps:
+ *
+ *     hand over    a leader lets another replica serve the consumers
+ *     verify       finds the first damaged batch, and logs it
+ *     patch        restores the batch from a peer (`segment-patch.ts`)
+ *     replace      if no patch can fit, the whole replica is filled again
+ *
+ * Invariants:
+ * - A damaged replica keeps its vote, and may lead. It knows which records it has confirmed, and so it never
+ *   votes for a replica that lacks them.
+ * - If nobody has a good copy, nothing is removed. The attempts go on, at longer intervals.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import { Lanes } from '../../base/lanes.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { LogEnvironment } from '../../storage/log/log-environment.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { type Segment, SegmentGoneError } from '../../storage/log/segment.ts'
+import { type PatchObstacle, patchSegment } from '../../storage/log/segment-patch.ts'
+import {
+  isNeeded,
+  landedEndOf,
+  type SegmentDamage,
+  verifySegment,
+} from '../../storage/log/segment-verification.ts'
+import { groupKey } from '../links/peer-frame.ts'
+import type { Quorum } from '../membership/quorum.ts'
+import { isMajority } from '../raft/voters.ts'
+import type { Replica } from '../replica/replica.ts'
+import { nodeOf } from '../replica/replica-id.ts'
+
+export interface SegmentRepairsOptions {
+  directories: readonly LogDirectory[]
+  clock: Clock
+  logger: Logger
+  /** Undefined if the broker runs alone. Damage is then only reported. */
+  quorum: Pick<Quorum, 'replicas' | 'patchPeers'> | undefined
+  /** Called when a log gets its first damaged segment. */
+  onDamaged: (log: PartitionLog) => void
+  /** Asks for a new replica in place of one that cannot be patched. Called again with each attempt. */
+  replace: (replica: Replica) => void
+}
+
+interface Repair {
+  readonly log: PartitionLog
+  readonly segment: Segment
+  readonly environment: LogEnvironment
+  /** The first damage that is left. Undefined until the segment is verified. */
+  damage?: SegmentDamage | undefined
+  verifiedAt: number
+  /** Why the last attempt has failed. */
+  obstacle?: PatchObstacle | undefined
+  /** The last message about the obstacle. */
+  logged?: string
+  attempts: number
+  timer?: Timer
+  handOvers: number
+  nextHandOverAt: number
+}
+
+/** The pauses between two attempts, and between two hand-overs, double from this time on. */
+const BACKOFF_MS = 100
+const RETRY_MS_MAX = 5_000
+const HAND_OVER_MS_MAX = 60_000
+/** Time after which damage that is left is looked at again. The disk may have failed only for a while. */
+const VERIFY_MS = 600_000
+/** The first attempts can fail because brokers are still connecting. Only later failures count. */
+const QUIET_ATTEMPTS = 5
+const LANES = 2
+
+export class SegmentRepairs {
+  readonly #options: SegmentRepairsOptions
+  readonly #repairs = new Map<Segment, Repair>()
+  readonly #lanes = new Lanes(LANES)
+  readonly #running = new Set<Promise<void>>()
+  #isClosed = false
+  /** Number of batches that were restored from peers since the start. */
+  patchedBatches = 0
+
+  constructor(options: SegmentRepairsOptions) {
+    this.#options = options
+  }
+
+  /** Begins with the damage that the start has found. */
+  start(): void {
+    for (const directory of this.#options.directories) {
+      const { environment } = directory
+      environment.onDamage = (identity, baseOffset) => {
+        // The read may be part of an event of the replica, which must end before a hand-over.
+        this.#options.clock.soon(() => this.#found(environment, directory.findLog(identity), baseOffset))
+      }
+      for (const log of directory.logs)
+        for (const { baseOffset } of log.damagedSegments) this.#found(environment, log, baseOffset)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const { timer } of this.#repairs.values()) timer?.cancel()
+    this.#options.quorum?.patchPeers.close()
+    await Promise.all(this.#running)
+  }
+
+  #found(environment: LogEnvironment, log: PartitionLog | undefined, baseOffset: number): void {
+    if (!log || this.#isClosed) return
+    for (const segment of log.damagedSegments) {
+      const repair = this.#repairs.get(segment) ?? this.#begin(environment, log, segment)
+      if (segment.baseOffset === baseOffset) this.#handOver(repair)
+    }
+  }
+
+  #begin(environment: LogEnvironment, log: PartitionLog, segment: Segment): Repair {
+    const repair = { log, segment, environment, verifiedAt: 0, attempts: 0, handOvers: 0, nextHandOverAt: 0 }
+    this.#repairs.set(segment, repair)
+    this.#announce()
+    this.#schedule(repair, 0)
+    return repair
+  }
+
+  #announce(): void {
+    const groups = new Set(Array.from(this.#repairs.values(), ({ log }) => log.identity))
+    this.#options.quorum?.patchPeers.announce([...groups])
+  }
+
+  #replicaOf({ log }: Repair): Replica | undefined {
+    const replica = this.#options.quorum?.replicas.find(groupKey(log.identity))
+    return replica?.log === log ? replica : undefined
+  }
+
+  /** Hands over, unless the other replicas have just failed to read the same batch. */
+  #handOver(repair: Repair): void {
+    const { clock, quorum } = this.#options
+    const replica = this.#replicaOf(repair)
+    const isDue = repair.obstacle !== 'no copy' && clock.mono() >= repair.nextHandOverAt
+    if (!quorum || !replica?.isServing || !isDue) return
+    const { identity: group, term, inSync, log } = replica
+    const damaged = quorum.patchPeers.damagedIn(group)
+    const ready = replica.followers!.inSyncAt(log.committedEnd).sort((a, b) => a - b)
+    // If all are damaged, each broker picks the next higher id. The one with a good copy then gets its turn.
+    const nodeId = nodeOf(replica.id)
+    const successor = ready.find(id => !damaged.includes(id)) ?? ready.find(id => id > nodeId) ?? ready[0]
+    if (successor === undefined) return
+    repair.nextHandOverAt = clock.mono() + backoffMs(repair.handOvers++, HAND_OVER_MS_MAX)
+    quorum.replicas.handOvers.ask([{ group, nodeId, term, inSync }], successor)
+  }
+
+  #schedule(repair: Repair, delayMs: number): void {
+    if (this.#isClosed) return
+    const run = () => {
+      const running = this.#lanes.run(() => this.#attempt(repair))
+      this.#running.add(running)
+      void running.finally(() => this.#running.delete(running))
+    }
+    repair.timer = this.#options.clock.after(delayMs, run, 'segment-repair')
+  }
+
+  async #attempt(repair: Repair): Promise<void> {
+    const { log, segment } = repair
+    let isDone = !isNeeded(log, segment)
+    try {
+      isDone ||= await this.#repair(repair)
+    } catch (error) {
+      if (!(error instanceof SegmentGoneError) && log.isUsable && !this.#isClosed) {
+        const fields = { event: 'patch-failed', segment: segment.path, error: String(error) }
+        this.#options.logger.limited('patch', fields, `${segment.path} will be patched later: ${error}`)
+      }
+    }
+    if (isDone) {
+      this.#repairs.delete(segment)
+      log.damagedSegments.delete(segment)
+    } else this.#schedule(repair, backoffMs(repair.attempts++, RETRY_MS_MAX))
+    this.#announce()
+  }
+
+  /** Resolves with true if the segment is whole. */
+  async #repair(repair: Repair): Promise<boolean> {
+    const { clock, logger, quorum } = this.#options
+    const { log, segment, environment } = repair
+    const pace = () => (this.#isClosed ? Promise.reject(new Error('the broker stops')) : undefined)
+    if (!repair.damage || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
+      const damage = await verifySegment(log, environment, segment, pace)
+      if (damage && !repair.damage) this.#report(repair, damage)
+      Object.assign(repair, { damage, verifiedAt: clock.mono() })
+    }
+    if (!repair.damage) return true
+    const replica = this.#replicaOf(repair)
+    if (!quorum?.patchPeers.isEnabled || !replica) return this.#postpone(repair, undefined)
+    const copiesFrom = (offset: number) => quorum.patchPeers.copiesFrom(replica, offset)
+    const { batches, left } = await patchSegment(log, environment, segment, repair.damage, {
+      copiesFrom,
+      pace,
+    })
+    this.patchedBatches += batches
+    if (batches > 0) {
+      const fields = { event: 'segment-patched', partition: log.folder, segment: segment.path, batches }
+      logger.info(fields, `damaged batches of ${segment.path} were restored from other replicas`)
+    }
+    if (!left) return true
+    if (left.damage.offset !== repair.damage.offset && left.obstacle !== 'no fit')
+      this.#report(repair, left.damage)
+    repair.damage = left.damage
+    // The peers may never get a batch that is not committed.
+    const isUncommitted = left.obstacle === 'no copy' && left.damage.offset >= log.committedEnd
+    const obstacle = isUncommitted ? 'no fit' : left.obstacle
+    // Until then, a peer may turn up with the batch, or retention may remove it.
+    const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
+    if (obstacle === 'no fit' && isLastResort) {
+      this.#options.replace(replica)
+      this.#handOver(repair) // a leader cannot leave the voters
+    }
+    return this.#postpone(repair, obstacle)
+  }
+
+  #reachesMajorityOfOthers({ id: own, voters }: Replica): boolean {
+    return isMajority(voters, id => id !== own && this.#options.quorum!.replicas.isAlive(nodeOf(id)))
+  }
+
+  #report({ log, segment }: Repair, { position, offset, reason, isApproximate }: SegmentDamage): void {
+    const indexed = isApproximate ? undefined : segment.indexedOffsetFrom(offset)
+    const lastOffset = indexed ?? Math.max(offset, landedEndOf(log, segment).offset - 1)
+    const place = { partition: log.folder, segment: segment.path, position, offset, lastOffset }
+    this.#options.logger.error(
+      { event: 'segment-damaged', ...place, reason },
+      `${segment.path} is damaged at position ${position}, in the offsets ${offset} to ${lastOffset}: ${reason}`,
+    )
+    this.#options.onDamaged(log)
+  }
+
+  /** Notes why the damage is left, and logs this once. */
+  #postpone(repair: Repair, obstacle: PatchObstacle | undefined): false {
+    repair.obstacle = obstacle
+    if (obstacle === 'busy' || repair.attempts < QUIET_ATTEMPTS) return false
+    const { log, segment, damage } = repair
+    const text = `offset ${damage!.offset} of ${log.folder} cannot be read here. ${this.#outlookOf(repair)}`
+    if (text === repair.logged) return false
+    repair.logged = text
+    const fields = { partition: log.folder, segment: segment.path, offset: damage!.offset }
+    this.#options.logger.error({ event: 'damage-unrepaired', ...fields }, text)
+    return false
+  }
+
+  #outlookOf(repair: Repair): string {
+    if (!this.#replicaOf(repair)?.isReplicated) return 'There is no other replica. Nothing is removed'
+    if (repair.obstacle === 'no fit')
+      return 'No patch fits, so this replica is filled again as soon as the others are a healthy majority'
+    if (repair.obstacle === 'no copy')
+      return 'No replica that can be reached has a good copy. Nothing is removed, and the broker keeps asking'
+    return 'It is repaired when the feature level of the cluster is 6 or higher'
+  }
+}
+
+function backoffMs(count: number, msMax: number): number {
+  return Math.min(BACKOFF_MS * 2 ** count, msMax)
+}

@@ -1,0 +1,90 @@
+/**
+ * The commands in the log of the store. One record has one command, and the record's key names its origin.
+ *
+ * Every replica applies the same commands in the same order. So a command contains everything that could
+ * differ between replicas, such as the id of a new lease, and the feature level whose rules it follows. A
+ * replica that does not know a command must stop: if it skipped the command, it would differ from the others.
+ */
+import { NEWEST_LEVEL } from '../../cluster/metadata/feature-level.ts'
+import {
+  bool,
+  bytes,
+  type DecodedMessage,
+  decodeKnown,
+  type EncodableMessage,
+  encoded,
+  encodeMessage,
+  id64,
+  int64,
+  message,
+  unsignedId64,
+} from '../../protocol/protobuf/protobuf-message.ts'
+import { DecodeError } from '../../protocol/reader.ts'
+import { TxnRequest } from '../messages.ts'
+import { Restore } from './restore.ts'
+import { Session } from './sessions.ts'
+
+/** A part of a checkpoint; see `checkpoint.ts`. */
+const CheckpointPart = {
+  /** Distinguishes this checkpoint from others. */
+  id: bytes(1),
+  /** Number of the part, from 0 on. */
+  number: int64(2),
+  /** The encoded entries. Only a replica that needs them decodes them. */
+  entries: bytes(3),
+  /** The state of the machine to which the entries belong. Only the last part has it. */
+  state: encoded(4),
+  /** Size of all parts. Only the last part has it. */
+  totalBytes: int64(5),
+}
+export type CheckpointPart = DecodedMessage<typeof CheckpointPart>
+
+export const Alarm = {
+  memberId: unsignedId64(1),
+  alarm: int64(2),
+  /** Whether the store ends the alarm when its cause is gone. Others stay until a user ends them. */
+  isTemporary: bool(3),
+}
+export type Alarm = DecodedMessage<typeof Alarm>
+
+/** Raises or ends an alarm. If `isTemporary` is set, only a temporary alarm ends. */
+const AlarmChange = { ...Alarm, isRaised: bool(4) }
+export type AlarmChange = DecodedMessage<typeof AlarmChange>
+
+/** A command has one of these fields. A transaction may also have a session and a level. */
+const Command = {
+  txn: message(1, TxnRequest),
+  /** Grants a lease. `ttl` is in seconds. */
+  grant: message(2, { lease: id64(1), ttl: int64(2) }),
+  /** Ends a lease, and deletes its keys. */
+  revoke: message(3, { lease: id64(1) }),
+  /** Forgets what was replaced before a revision. */
+  compact: message(4, { revision: int64(1) }),
+  session: message(5, Session),
+  checkpoint: message(6, CheckpointPart),
+  alarm: message(7, AlarmChange),
+  /**
+   * The last feature level that has changed the rules of transactions, if the cluster has it; otherwise 0.
+   */
+  level: int64(8),
+  /** Adds a part of a snapshot. */
+  restore: message(20, Restore),
+}
+export type Command = DecodedMessage<typeof Command>
+export type NewCommand = EncodableMessage<typeof Command>
+
+export function encodeCommand(command: NewCommand): Buffer {
+  return encodeMessage(Command, command)
+}
+
+/** Throws if this build does not know the command. */
+export function decodeCommand(bytes: Buffer): Command {
+  try {
+    const command = decodeKnown(Command, bytes)
+    if (command.level <= NEWEST_LEVEL) return command
+    throw new DecodeError('command', `it needs feature level ${command.level}`, 0)
+  } catch (cause) {
+    const remedy = 'start the version of Loggerhead that the other brokers have, or a newer one'
+    throw new Error(`its log has a command that this version does not know (${cause}); ${remedy}`, { cause })
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * Reads the changes of past revisions, for watches that begin in the past or were too slow.
+ *
+ * As in etcd, the changes of the compacted revision can still be read, but not what they have replaced.
+ */
+import type { Entry } from '../../storage/engine.ts'
+import { KvError } from '../errors.ts'
+import { EventType } from '../messages.ts'
+import type { KvEvent } from '../mvcc/draft.ts'
+import {
+  type ChangePlace,
+  eventKey,
+  eventRange,
+  historyKey,
+  historyOf,
+  historyRange,
+  justBefore,
+  latestKey,
+  placeOfEvent,
+} from '../mvcc/keys.ts'
+import { chunksOf, decodeVersion, type EngineReader, type Revisions, type Version } from '../mvcc/view.ts'
+import { FIRST_REVISION } from './machine-state.ts'
+
+/** An entry in the list of changes. */
+export interface ListedChange extends ChangePlace {
+  readonly type: number
+  readonly key: Buffer
+}
+
+/** Thrown for a watch that needs forgotten changes. A watch from `firstRevision` on would work. */
+export class CompactedError extends KvError {
+  readonly firstRevision: number
+
+  constructor(firstRevision: number) {
+    super('COMPACTED')
+    this.firstRevision = firstRevision
+  }
+}
+
+/** Number of older versions that are read at once for the deletion of a range. */
+const READ_AHEAD = 64
+/** Work of looking up a version, as a number of scanned entries. */
+const LOOKUP_WORK = 4
+/** Bytes of a value that count like one entry. */
+const WORK_BYTES = 1_024
+/** Work after which others may be served. */
+const SLICE_WORK = 256
+/** Memory for an event besides its keys and values. */
+const EVENT_OVERHEAD = 200
+const HISTORY_END = historyRange({ from: Buffer.alloc(0) }).to
+const NOTHING = { createRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n }
+
+export class History {
+  readonly #engine: EngineReader
+  readonly #revisions: Revisions
+  /** Older versions that are read already: all entries from `from` to the last of them. */
+  #ahead: { from: Buffer; entries: readonly Entry[]; at: number } | undefined
+  #work = 0
+
+  /** `engine` must not change meanwhile. */
+  constructor(engine: EngineReader, revisions: Revisions) {
+    this.#engine = engine
+    this.#revisions = revisions
+  }
+
+  /**
+   * Returns the first revision of which all changes are known. That is the compacted revision, unless it was
+   * restored from a snapshot, or cleaned by an older version. Both leave it without its first change.
+   */
+  async findFirstRevision(): Promise<number> {
+    const { compactedRevision } = this.#revisions
+    if (compactedRevision <= FIRST_REVISION) return compactedRevision
+    const first = await this.#engine.get(eventKey({ modRevision: compactedRevision, change: 0 }))
+    return first ? compactedRevision : compactedRevision + 1
+  }
+
+  /** Yields the changes from a place on, up to the end of a revision. */
+  async *changes(from: ChangePlace, lastRevision: number): AsyncIterable<readonly ListedChange[]> {
+    const { to } = eventRange(0, lastRevision + 1)
+    for await (const entries of chunksOf(this.#engine, { from: eventKey(from), to }))
+      yield entries.map(listedChangeOf)
+  }
+
+  /** Returns a change with its new version, and with the previous one if that is wanted. */
+  async eventOf(change: ListedChange, needsPrevious: boolean): Promise<KvEvent> {
+    const { type, key, modRevision } = change
+    const kv =
+      type === EventType.DELETE ? { ...NOTHING, key, modRevision } : (await versionAt(this.#engine, change))!
+    const hasPrevious = needsPrevious && kv.version !== 1 && modRevision > this.#revisions.compactedRevision
+    const prevKv = hasPrevious ? await this.#versionBefore(change) : undefined
+    const event = { type, kv, prevKv }
+    const resting = this.spend(LOOKUP_WORK + sizeOf(event) / WORK_BYTES)
+    if (resting) await resting
+    return event
+  }
+
+  /** Notes some work, as a number of scanned entries. Returns a promise if others must be served first. */
+  spend(work: number): Promise<void> | undefined {
+    this.#work += work
+    if (this.#work < SLICE_WORK) return undefined
+    const due = this.#work
+    this.#work = 0
+    return this.#engine.pause?.(due)
+  }
+
+  async #versionBefore(change: ListedChange): Promise<Version | undefined> {
+    const { from, to } = historyOf(change.key, justBefore(change))
+    let entry = this.#findAhead(from)
+    if (!entry) {
+      // The deletion of a range goes through the keys in their order, so the next versions are neighbours.
+      const limit = change.type === EventType.DELETE && change.change > 0 ? READ_AHEAD : 1
+      const entries = await firstEntries(this.#engine, { from, to: limit > 1 ? HISTORY_END : to }, limit)
+      this.#ahead = { from, entries, at: 0 }
+      entry = entries[0]
+    }
+    if (!entry || entry.key.compare(to) >= 0 || entry.value.length === 0) return undefined
+    return decodeVersion(change.key, entry.value)
+  }
+
+  /** Returns the first entry from an engine key on, if it is read already. */
+  #findAhead(from: Buffer): Entry | undefined {
+    const ahead = this.#ahead
+    if (!ahead || from.compare(ahead.from) < 0) return undefined
+    ahead.from = from
+    while (ahead.at < ahead.entries.length && ahead.entries[ahead.at]!.key.compare(from) < 0) ahead.at++
+    return ahead.entries[ahead.at]
+  }
+}
+
+/** Returns the memory that an event takes. That is more than its encoding has. */
+export function sizeOf({ kv, prevKv }: KvEvent): number {
+  return EVENT_OVERHEAD + kv.key.length + kv.value.length + (prevKv ? kv.key.length + prevKv.value.length : 0)
+}
+
+export function listedChangeOf({ key, value }: Entry): ListedChange {
+  const { modRevision, change } = placeOfEvent(key)
+  return { modRevision, change, type: value[0]!, key: value.subarray(1) }
+}
+
+/** Returns the version that a put has made, or undefined if it is forgotten. */
+export async function versionAt(engine: EngineReader, put: ListedChange): Promise<Version | undefined> {
+  const { key } = put
+  const stored = await engine.get(latestKey(key))
+  const latest = stored && decodeVersion(key, stored)
+  if (latest?.modRevision === put.modRevision && latest.change === put.change) return latest
+  const older = await engine.get(historyKey(key, put))
+  return older && decodeVersion(key, older)
+}
+
+/** Returns the first entries of a range: at most `limit`, and fewer if they are large. */
+export async function firstEntries(
+  engine: EngineReader,
+  range: { readonly from: Buffer; readonly to: Buffer },
+  limit: number,
+  keysOnly = false,
+): Promise<readonly Entry[]> {
+  const scan = engine.scan(range, { limit, keysOnly })
+  try {
+    return await scan.take(limit)
+  } finally {
+    scan.close()
+  }
+}

@@ -1,0 +1,53 @@
+/** The part of a machine's state that is not in the entries of keys. The engine stores it with each batch. */
+import {
+  type DecodedMessage,
+  decodeStored,
+  encodeMessage,
+  int64,
+  message,
+  repeated,
+  string,
+} from '../../protocol/protobuf/protobuf-message.ts'
+import { Alarm } from './command.ts'
+
+const State = {
+  /** The log from which the state was made. */
+  incarnation: string(1),
+  /** First offset of the log that is not applied yet. */
+  appliedEnd: int64(2),
+  revision: int64(3),
+  compactedRevision: int64(4),
+  /** Size of the last checkpoint in the log. */
+  checkpointBytes: int64(5),
+  alarms: repeated(message(6, Alarm)),
+  /** Number of changes of the next command that are written already. */
+  partialChanges: int64(7),
+  /** Number of commands that have put changes of a snapshot into the store. */
+  restores: int64(8),
+}
+export type State = DecodedMessage<typeof State>
+
+/** A new store has this revision, as in etcd. */
+export const FIRST_REVISION = 1
+
+export function decodeState(stored: Buffer): State {
+  return decodeStored(State, stored)
+}
+
+/** Returns a state as `Machine.adopt` needs it. */
+export function encodeState(state: State): Buffer {
+  return encodeMessage(State, state)
+}
+
+export function newState(incarnation: string): State {
+  return {
+    incarnation,
+    appliedEnd: 0,
+    revision: FIRST_REVISION,
+    compactedRevision: 0,
+    checkpointBytes: 0,
+    alarms: [],
+    partialChanges: 0,
+    restores: 0,
+  }
+}

@@ -1,0 +1,426 @@
+/**
+ * The state machine of the store: applies one command after another to an engine.
+ *
+ * Invariants:
+ * - The outcome depends only on the command and on the state, so all replicas agree.
+ * - A command changes everything that it should, or nothing. The engine stores the position in the log in the
+ *   same batch, so no command is applied twice.
+ * - Several commands may share a batch. Readers see all of them, or none.
+ * - The revision grows by one with each command that has changed keys, as in etcd.
+ * - A command that changes much is written in parts. It cannot fail after its first part. Its revision begins
+ *   with the last part, so nobody sees the others before. If it is interrupted, it continues after the last
+ *   part.
+ * - Every command that `checkTxn` accepts can be applied, and everything that is written can be read.
+ * - An engine without a position has no state, or an unfinished copy of one. Its entries count for nothing.
+ */
+
+import type { CorruptionError } from '../../base/disk.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { decodeStored, encodeMessage, int64 } from '../../protocol/protobuf/protobuf-message.ts'
+import { operationBytes } from '../../storage/engine/operation-sizes.ts'
+import type { KeyValueEngine, Operation } from '../../storage/engine.ts'
+import { KvError, type KvErrorName } from '../errors.ts'
+import type { TxnRequest, TxnResponse } from '../messages.ts'
+import { Draft, type KvEvent, requireBatchSize } from '../mvcc/draft.ts'
+import { EngineBatch } from '../mvcc/engine-batch.ts'
+import { KeyCounter } from '../mvcc/key-counter.ts'
+import {
+  ALL_LEASES,
+  EVERYTHING,
+  keyOfLeased,
+  leasedRange,
+  leaseKey,
+  leaseOfKey,
+  STATE_KEY,
+  sessionRange,
+} from '../mvcc/keys.ts'
+import { LEGACY_PLAN_LIMITS, LegacyTransaction } from '../mvcc/legacy-transaction.ts'
+import { type DeferredRead, Transaction } from '../mvcc/transaction.ts'
+import { PLAN_LIMITS, Planner, requireLease } from '../mvcc/transaction-plan.ts'
+import { chunksOf, type EngineReader, entriesOf, type View, viewAt } from '../mvcc/view.ts'
+import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
+import type { Alarm, AlarmChange, Command } from './command.ts'
+import { MachineSnapshot } from './machine-snapshot.ts'
+import { decodeState, encodeState, newState, type State } from './machine-state.ts'
+import { ReadTurns } from './read-turns.ts'
+import { operationsOf } from './restore.ts'
+import { answerOperation, findAnswer } from './sessions.ts'
+
+const StoredLease = { ttl: int64(1) }
+
+/** The result of a command, for its caller. */
+export interface Outcome {
+  /** Revision of the store after the command. */
+  readonly revision: number
+  readonly txn?: TxnResponse | undefined
+  /** The results that `txn` lacks. */
+  readonly reads: readonly DeferredRead[]
+  /** The store just after the command, if there are such reads. The caller of the command must release it. */
+  readonly snapshot?: MachineSnapshot
+  /** Bytes that the store has gained, and that the size of the command does not show. */
+  readonly hiddenBytes?: number | undefined
+  /** The alarm that the command has raised or ended. */
+  readonly alarm?: Alarm | undefined
+}
+
+/** The result of a command, for its replica. */
+export interface Applied extends Outcome {
+  /** Set if the command has failed. It has then changed nothing. */
+  readonly error?: KvErrorName
+  /** The changes, without those that `onPart` has received. */
+  readonly events: readonly KvEvent[]
+  /** Number of changes that `onPart` has received. */
+  readonly firstChange: number
+}
+
+/** Called with some changes of a revision that others follow. The first one has the number `firstChange`. */
+export type OnPart = (revision: number, events: readonly KvEvent[], firstChange: number) => void
+
+/** The part of an outcome that is not in the draft. */
+interface Effects {
+  readonly txn?: TxnResponse
+  readonly reads?: readonly DeferredRead[]
+  readonly hiddenBytes?: number
+  readonly alarm?: Alarm | undefined
+  readonly state?: Partial<State>
+  readonly operations?: readonly Operation[]
+}
+
+const NO_EVENTS: readonly KvEvent[] = []
+const NO_READS: readonly DeferredRead[] = []
+/** Commands share a batch until it has this many operations, */
+const BATCH_OPERATIONS = 1_000
+/** or until their changes and results take this much memory. */
+const BATCH_BYTES = 2 << 20
+/** Size of a session's answer that the quota does not count. */
+const FREE_ANSWER_BYTES = 1 << 10
+
+export class Machine {
+  readonly engine: KeyValueEngine
+  /** The state that the engine has. */
+  #state: State
+  /** The state after the last command. */
+  #next: State
+  readonly #batch: EngineBatch
+  /** The changes in the batch, for each command. */
+  #batchEvents: (readonly KvEvent[])[] = []
+  /** Memory for the operations in the batch, and for the results of its commands. */
+  #batchBytes = 0
+  /** Exists while the engine writes changes, until the state and the counter have them. Never rejects. */
+  writing: Promise<void> | undefined
+  readonly counter: KeyCounter = new KeyCounter(this)
+  /** Whether the engine may be closed, so that no reader must go on. */
+  isClosed = false
+  /** Exists while the entries are not complete. Resolved by `adopt`. */
+  #completion: PromiseWithResolvers<void> | undefined
+  readonly #pause: () => Promise<void>
+  readonly readTurns: ReadTurns
+  /** Grows just before the entries of another store take the place of those that the engine has. */
+  replacements = 0
+  onPart: OnPart = () => {}
+  /** Called before `onPart`, when the changes of all earlier commands are written. */
+  beforePart: () => void = () => {}
+  /** Called when a reader has found damage in the engine. */
+  onDamage: (error: CorruptionError) => void = () => {}
+
+  private constructor(engine: KeyValueEngine, state: State, pause: () => Promise<void>) {
+    this.engine = engine
+    this.#state = state
+    this.#next = state
+    this.#pause = pause
+    this.readTurns = new ReadTurns(pause)
+    this.#batch = new EngineBatch(engine, () => this.flush(), pause)
+  }
+
+  /**
+   * Continues with the state of an engine. If it was made from another log, it is removed. Long work waits
+   * for `pause` now and then, so that others are served.
+   */
+  static async open(engine: KeyValueEngine, incarnation: string, pause = async () => {}): Promise<Machine> {
+    const stored = await engine.get(STATE_KEY)
+    const state = stored && decodeState(stored)
+    if (state?.incarnation === incarnation) return new Machine(engine, state, pause)
+    await engine.write([EVERYTHING])
+    return new Machine(engine, newState(incarnation), pause)
+  }
+
+  get appliedEnd(): number {
+    return this.#state.appliedEnd
+  }
+
+  get revision(): number {
+    return this.#state.revision
+  }
+
+  get compactedRevision(): number {
+    return this.#state.compactedRevision
+  }
+
+  /** Grows whenever the revisions may have got another meaning. */
+  get restores(): number {
+    return this.#state.restores
+  }
+
+  get alarms(): readonly Alarm[] {
+    return this.#state.alarms
+  }
+
+  /** Whether `flush` should be called before the next command. */
+  get isBatchFull(): boolean {
+    return this.#batch.size >= BATCH_OPERATIONS || this.#batchBytes >= BATCH_BYTES
+  }
+
+  get checkpointBytes(): number {
+    return this.#state.checkpointBytes
+  }
+
+  /**
+   * Lets a reader see the state of one moment, while later commands are applied. 0 means the newest revision.
+   * Throws if the revision is unknown.
+   */
+  read<T>(revision: number, run: (view: View, newest: number) => Promise<T>): Promise<T> {
+    return this.atOnce((engine, state) => run(viewAt(revision, engine, state), state.revision))
+  }
+
+  /** Lets a reader see all entries of one moment. Throws if this replica has no complete state now. */
+  async atOnce<T>(run: (engine: EngineReader, state: State) => Promise<T>): Promise<T> {
+    const snapshot = this.snapshot()
+    try {
+      return await run(snapshot, await this.stateOf(snapshot))
+    } finally {
+      snapshot.release()
+    }
+  }
+
+  /** Like `atOnce`, for a reader that releases the snapshot itself. */
+  snapshot(): MachineSnapshot {
+    this.requireComplete()
+    if (this.isClosed) throw new KvError('STOPPED')
+    return new MachineSnapshot(this.engine.snapshot(), this)
+  }
+
+  /** Returns the state of a snapshot. It may have a command of which this object has not heard yet. */
+  async stateOf(snapshot: MachineSnapshot): Promise<State> {
+    const stored = await snapshot.get(STATE_KEY)
+    return stored ? decodeState(stored) : newState(this.#state.incarnation)
+  }
+
+  /**
+   * Carries out a transaction on the present state, if it changes nothing and reads little. Otherwise returns
+   * undefined. Then the transaction must be a command.
+   */
+  transactUnchanged(txn: TxnRequest): Promise<Outcome | undefined> {
+    return this.atOnce(async (engine, revisions) => {
+      const { alarms, revision } = revisions
+      checkAlarms(alarms, { txn })
+      const planner = new Planner(engine, revisions, PLAN_LIMITS)
+      const plan = await planner.plan(txn)
+      if (planner.hasWrites) return undefined
+      const draft = new Draft(viewAt(0, engine, revisions), revision + 1)
+      const transaction = new Transaction({ engine, revisions, draft, writePart: undefined })
+      const response = await transaction.run(plan)
+      return transaction.reads.length > 0 ? undefined : { ...unchanged(revision), txn: response }
+    })
+  }
+
+  /** Throws if this replica has no complete state now. */
+  requireComplete(): void {
+    if (this.#completion) throw new KvError('NOT_CAPABLE')
+  }
+
+  /** Resolves when this replica has a complete state. */
+  async whenComplete(): Promise<void> {
+    await this.#completion?.promise
+  }
+
+  /** Yields all leases, with their time to live in seconds. */
+  async *readLeases(engine: EngineReader): AsyncIterable<{ readonly lease: bigint; readonly ttl: number }[]> {
+    for await (const entries of chunksOf(engine, ALL_LEASES))
+      yield entries.map(({ key, value }) => ({ lease: leaseOfKey(key), ...decodeStored(StoredLease, value) }))
+  }
+
+  /** Yields the keys that end with a lease. */
+  async *keysOf(lease: bigint, engine: EngineReader): AsyncIterable<Buffer[]> {
+    for await (const entries of chunksOf(engine, leasedRange(lease)))
+      yield entries.map(({ key }) => keyOfLeased(key))
+  }
+
+  /** Notes that the log has no more commands below an offset. The next command stores that. */
+  skipTo(end: number): void {
+    if (end > this.appliedEnd) this.#setState({ ...this.#state, appliedEnd: end })
+  }
+
+  /** Forgets the state. From now on, `adopt` is the only way to get one. */
+  async clear(): Promise<void> {
+    this.#completion ??= Promise.withResolvers()
+    this.replacements++
+    this.counter.clear()
+    this.#setState(newState(this.#state.incarnation))
+    await this.engine.write([EVERYTHING])
+  }
+
+  /** Takes over the state to which the entries belong that were written to the engine after `clear`. */
+  async adopt(encodedState: Buffer): Promise<void> {
+    await this.engine.write([{ type: 'put', key: STATE_KEY, value: encodedState }])
+    this.#setState(decodeState(encodedState))
+    this.#completion?.resolve()
+    this.#completion = undefined
+  }
+
+  /**
+   * Applies the command at an offset of the log. Its changes can be read when `flush` has written them, or an
+   * error if it has failed: then the command must be applied again.
+   */
+  async apply(command: Command, offset: number): Promise<Applied> {
+    const { revision: before, partialChanges } = this.#next
+    const draft = new Draft(viewAt(0, this.#batch, this.#next), before + 1, partialChanges)
+    const { session } = command
+    try {
+      const answer = session && (await findAnswer(this.#batch, session))
+      if (answer) {
+        this.#next = { ...this.#next, appliedEnd: offset + 1 }
+        this.#batchBytes = BATCH_BYTES // its size is unknown
+        return { ...unchanged(before), ...answer }
+      }
+      const effects = await this.#carryOut(command, draft)
+      const { state, operations = [], txn, reads = NO_READS, hiddenBytes, alarm } = effects
+      const revision = draft.isEmpty ? (state?.revision ?? before) : draft.revision
+      const bytes = operations.reduce((sum, one) => sum + operationBytes(one), draft.bytes)
+      requireBatchSize(bytes)
+      if (bytes > BATCH_BYTES) await this.flush()
+      const { events, firstChange } = draft
+      this.#batch.add(draft.operations)
+      this.#batch.add(operations)
+      this.#batchEvents.push(events)
+      this.#batchBytes += bytes
+      this.#next = { ...this.#next, ...state, appliedEnd: offset + 1, revision, partialChanges: 0 }
+      return { revision, reads, hiddenBytes, events, firstChange, alarm, txn }
+    } catch (error) {
+      if (!(error instanceof KvError) || draft.firstChange > 0) throw error
+      this.#next = { ...this.#next, appliedEnd: offset + 1 }
+      return { ...unchanged(before), error: error.error }
+    }
+  }
+
+  /** Writes the changes of all commands since the last call. If that fails, none of them was applied. */
+  async flush(): Promise<void> {
+    const state = this.#next
+    const events = this.#batchEvents
+    this.#batchEvents = []
+    this.#batchBytes = 0
+    if (state !== this.#state) await this.#write(this.#batch.take(), state, events)
+  }
+
+  /** Writes the changes that a command has made so far. */
+  async #writePart(draft: Draft): Promise<void> {
+    await this.flush() // the state of earlier commands comes first
+    const { operations, events, firstChange, revision, changeCount } = draft
+    await this.#write(operations, { ...this.#state, partialChanges: changeCount }, [events])
+    draft.dropPart()
+    this.beforePart()
+    this.onPart(revision, events, firstChange)
+    await this.#pause()
+  }
+
+  async #write(
+    operations: Operation[],
+    state: State,
+    changes: readonly (readonly KvEvent[])[],
+  ): Promise<void> {
+    const written = Promise.withResolvers<void>()
+    this.writing = written.promise
+    try {
+      operations.push({ type: 'put', key: STATE_KEY, value: encodeState(state) })
+      await this.engine.write(operations)
+      for (const events of changes) this.counter.note(events)
+      if (state.restores !== this.#state.restores) this.counter.clear()
+      if (state.compactedRevision !== this.#state.compactedRevision) this.counter.noteCompaction()
+      this.#state = state
+    } finally {
+      this.#next = this.#state
+      this.writing = undefined
+      written.resolve()
+    }
+  }
+
+  #setState(state: State): void {
+    this.#state = state
+    this.#next = state
+  }
+
+  async #carryOut(command: Command, draft: Draft): Promise<Effects> {
+    const { txn, grant, revoke, compact, checkpoint, alarm, restore } = command
+    checkAlarms(this.#next.alarms, command)
+    if (txn) return this.#transact(txn, command, draft)
+    if (grant) {
+      if (await this.#batch.get(leaseKey(grant.lease))) throw new KvError('LEASE_EXISTS')
+      const value = encodeMessage(StoredLease, { ttl: grant.ttl })
+      return { operations: [{ type: 'put', key: leaseKey(grant.lease), value }] }
+    }
+    if (revoke) return this.#revoke(revoke.lease, draft)
+    if (compact) {
+      if (compact.revision > this.#next.revision) throw new KvError('FUTURE_REVISION')
+      if (compact.revision <= this.#next.compactedRevision) throw new KvError('COMPACTED')
+      return { state: { compactedRevision: compact.revision } }
+    }
+    if (alarm) return this.#changeAlarms(alarm)
+    if (checkpoint?.state) return { state: { checkpointBytes: checkpoint.totalBytes } }
+    if (restore) {
+      const { replaces, after, revision } = restore
+      if (!replaces && after !== this.#next.revision) throw new KvError('NOT_EMPTY')
+      if (replaces) this.replacements++
+      // Between two parts of a snapshot, the store may be compacted. That cannot be undone.
+      const compacted = replaces ? 0 : this.#next.compactedRevision
+      const compactedRevision = Math.max(restore.compactedRevision, compacted)
+      const operations = await operationsOf({ ...restore, compactedRevision }, this.#batch)
+      const restores = this.#next.restores + 1
+      return { state: { revision, compactedRevision, restores }, operations }
+    }
+    return {} // only a replica without a state needs the other parts of a checkpoint
+  }
+
+  async #transact(request: TxnRequest, { level, session }: Command, draft: Draft): Promise<Effects> {
+    const isLegacy = level < FeatureLevel.LARGE_KV_TRANSACTIONS
+    const [engine, revisions] = [this.#batch, this.#next]
+    const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS)
+    const options = { engine, revisions, draft, writePart: () => this.#writePart(draft) }
+    const transaction = isLegacy ? new LegacyTransaction(options, request) : new Transaction(options)
+    const txn = await transaction.run(await planner.plan(request))
+    const { reads, resultBytes } = transaction
+    this.#batchBytes += resultBytes
+    if (!session) return { txn, reads, hiddenBytes: planner.copiedBytes }
+    const revision = draft.isEmpty ? revisions.revision : draft.revision
+    const stored = answerOperation(session, { revision, txn, reads })
+    const answerBytes = Math.max(0, operationBytes(stored) - FREE_ANSWER_BYTES)
+    // Otherwise, reads with sessions could fill the disk.
+    if (!isLegacy && answerBytes > 0 && draft.isEmpty && isOutOfSpace(revisions.alarms))
+      throw new KvError('NO_SPACE')
+    return { txn, reads, operations: [stored], hiddenBytes: planner.copiedBytes + answerBytes }
+  }
+
+  #changeAlarms(change: AlarmChange): Effects {
+    const { alarms, changed } = changeAlarms(this.#next.alarms, change)
+    return { state: { alarms: [...alarms] }, alarm: changed }
+  }
+
+  async #revoke(lease: bigint, draft: Draft): Promise<Effects> {
+    await requireLease(this.#batch, lease)
+    const ended = [leaseKey(lease)]
+    for await (const entries of chunksOf(this.#batch, sessionRange(lease)))
+      ended.push(...entries.map(({ key }) => key))
+    // If the command was interrupted, the keys of its parts no longer belong to the lease.
+    draft.changeCount = draft.firstChange
+    for await (const keys of this.keysOf(lease, this.#batch)) {
+      for (const key of keys) {
+        const version = (await draft.get(key))!
+        draft.delete(version)
+        await (draft.hasPart ? this.#writePart(draft) : this.#batch.pause(entriesOf(version)))
+      }
+    }
+    return { operations: ended.map(key => ({ type: 'delete', key })) }
+  }
+}
+
+function unchanged(revision: number): Applied {
+  return { revision, reads: NO_READS, events: NO_EVENTS, firstChange: 0 }
+}

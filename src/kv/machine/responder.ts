@@ -1,0 +1,262 @@
+/**
+ * Makes the responses that have keys, from a snapshot of the machine.
+ *
+ * A response is made at once if that reads little. Otherwise it is streamed: it keeps the snapshot, and reads
+ * each part when the server has room for it. So a response can have any size, and one that waits for a slow
+ * client takes no memory.
+ */
+import { isPromise } from '../../base/built-ins.ts'
+import { Lanes } from '../../base/lanes.ts'
+import {
+  decodeStored,
+  type EncodableMessage,
+  encodeMessage,
+  message,
+  type ProtobufFields,
+  repeated,
+} from '../../protocol/protobuf/protobuf-message.ts'
+import {
+  type AnyMessage,
+  collect,
+  type MessagePart,
+  StreamedMessage,
+} from '../../protocol/protobuf/streamed-message.ts'
+import type { Entry } from '../../storage/engine.ts'
+import { KvError } from '../errors.ts'
+import {
+  DeleteRangeResponse,
+  PutResponse,
+  type RangeRequest,
+  RangeResponse,
+  type ResponseHeader,
+  ResponseOp,
+  TxnResponse,
+} from '../messages.ts'
+import type { Span } from '../mvcc/keys.ts'
+import { type RangePart, readRange, responseWith, sizeOf } from '../mvcc/range.ts'
+import { DeferredRead } from '../mvcc/transaction.ts'
+import { type EngineReader, viewAt } from '../mvcc/view.ts'
+import type { Machine, Outcome } from './machine.ts'
+import type { MachineSnapshot } from './machine-snapshot.ts'
+import type { State } from './machine-state.ts'
+
+export type Header = EncodableMessage<typeof ResponseHeader>
+/** Returns the header of a response. Servers add what they know of the cluster. */
+export type HeaderOf = (revision: number) => Header
+
+/** The responses to single operations. */
+const responseFields = { range: RangeResponse, put: PutResponse, deleteRange: DeleteRangeResponse }
+export type OperationKind = keyof typeof responseFields
+export type OperationResponse<Kind extends OperationKind> = AnyMessage<(typeof responseFields)[Kind]>
+
+/** Yields the parts of a range, as it was after some changes of the revision that follows the wanted one. */
+type Read = (request: RangeRequest, changes?: number) => AsyncIterable<RangePart>
+type Parts = () => AsyncIterable<MessagePart<ProtobufFields>>
+
+/** The response to a transaction, with the reads whose results it lacks. */
+const Incomplete = { txn: message(1, TxnResponse), reads: repeated(message(2, DeferredRead)) }
+
+/** Size of the entries that are read for a response which is made at once. */
+const SMALL_BYTES = 128 << 10
+const ENTRY_OVERHEAD = 64
+const IS_LARGE = new Error('the response must be streamed')
+/** Number of sorts that can have 16 MiB at the same time. */
+const SORTS = 2
+
+export class Responder {
+  readonly #machine: Machine
+  readonly #sorting = new Lanes(SORTS)
+
+  constructor(machine: Machine) {
+    this.#machine = machine
+  }
+
+  /** Reads a range. The caller must release a streamed response. */
+  async range(request: RangeRequest, headerOf: HeaderOf): Promise<AnyMessage<typeof RangeResponse>> {
+    const snapshot = this.#machine.snapshot()
+    let isStreamed = false
+    try {
+      const state = await this.#machine.stateOf(snapshot)
+      const header = headerOf(state.revision)
+      const view = viewAt(request.revision, snapshot, state)
+      if (request.rangeEnd.length === 0) {
+        // Hot path: a single key needs no parts.
+        const version = await view.get(request.key)
+        if (!version || sizeOf(version) < SMALL_BYTES) return { ...responseWith(version, request), header }
+        // The value was read, although the response may never be sent.
+        await this.#machine.readTurns.encode(sizeOf(version))
+      }
+      const response = await this.#respond(RangeResponse, snapshot, state, read =>
+        partsOf('range', { header }, () => read(request)),
+      )
+      isStreamed = response instanceof StreamedMessage
+      return response
+    } finally {
+      if (!isStreamed) snapshot.release()
+    }
+  }
+
+  /** Returns the response to a transaction, and takes over the snapshot of its outcome. */
+  async txn(outcome: Outcome, headerOf: HeaderOf): Promise<AnyMessage<typeof TxnResponse>> {
+    const { snapshot, reads, revision } = outcome
+    const txn = { ...outcome.txn, header: headerOf(revision) }
+    if (!snapshot) return txn
+    // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
+    const encoded = encodeMessage(Incomplete, { txn, reads })
+    return this.#complete(TxnResponse, outcome, completing(encoded))
+  }
+
+  /** Like `txn`, for the only operation of a transaction. */
+  async operation<Kind extends OperationKind>(
+    kind: Kind,
+    outcome: Outcome,
+    headerOf: HeaderOf,
+  ): Promise<OperationResponse<Kind>> {
+    const known: object | undefined = outcome.txn!.responses?.[0]?.[kind]
+    const response = { ...known, header: headerOf(outcome.revision) }
+    if (!outcome.snapshot) return response as OperationResponse<Kind>
+    const { range, changes } = outcome.reads[0]!
+    return this.#complete(responseFields[kind], outcome, read =>
+      partsOf(kind, response, () => read(range!, changes)),
+    )
+  }
+
+  async #complete<F extends ProtobufFields>(
+    fields: F,
+    { snapshot, reads }: Outcome,
+    make: (read: Read) => Parts,
+  ): Promise<AnyMessage<F>> {
+    let response: AnyMessage<F> | undefined
+    try {
+      const state = await this.#machine.stateOf(snapshot!)
+      // Only the response to a repeated write can be that old.
+      if (reads.some(({ range }) => range!.revision < state.compactedRevision))
+        throw new KvError('RESULT_COMPACTED')
+      response = await this.#respond(fields, snapshot!, state, make)
+      return response
+    } finally {
+      if (!(response instanceof StreamedMessage)) snapshot!.release()
+    }
+  }
+
+  /** Makes a response if it is small. Otherwise returns a streamed one, which releases the snapshot. */
+  async #respond<F extends ProtobufFields>(
+    fields: F,
+    snapshot: MachineSnapshot,
+    state: State,
+    make: (read: Read) => Parts,
+  ): Promise<AnyMessage<F>> {
+    const streamedFrom = (engine: EngineReader, release?: () => void) =>
+      new StreamedMessage(make(this.#readerOf(engine, snapshot, state)), release) as StreamedMessage<F>
+    try {
+      return await collect(fields, streamedFrom(smallPartOf(snapshot)))
+    } catch (error) {
+      if (error !== IS_LARGE) throw error
+      return streamedFrom(snapshot, () => snapshot.release())
+    }
+  }
+
+  #readerOf(engine: EngineReader, snapshot: MachineSnapshot, state: State): Read {
+    const { counter, readTurns } = this.#machine
+    const sorting = this.#sorting
+    return async function* (request, changes = 0) {
+      const revision = request.revision > 0 ? request.revision : state.revision
+      const whole = viewAt(revision, snapshot, state, changes)
+      const view = viewAt(revision, engine, state, changes)
+      const source = {
+        view,
+        sorting,
+        pause: (entries: number) => snapshot.pause(entries),
+        // The counter knows only whole revisions.
+        count: (span: Span) =>
+          changes > 0 ? view.count(span) : counter.count(span, whole, revision, snapshot.generation),
+      }
+      for await (const part of readRange(source, request)) {
+        await readTurns.encode(part.kvs.reduce((bytes, one) => bytes + sizeOf(one), 0))
+        yield part
+      }
+    }
+  }
+}
+
+/** Returns the parts of the response to an operation. `known` has everything except the keys. */
+function partsOf(kind: OperationKind, known: object, read: () => AsyncIterable<RangePart>): Parts {
+  return async function* () {
+    yield known as MessagePart<ProtobufFields>
+    for await (const part of read()) {
+      if (kind === 'range') yield { ...part }
+      else yield kind === 'put' ? { prevKv: part.kvs[0] } : { prevKvs: part.kvs }
+    }
+  }
+}
+
+/** Returns the parts of an `Incomplete` response. It is decoded when it is first read. */
+function completing(encoded: Buffer): (read: Read) => Parts {
+  return read => {
+    let parts: Parts | undefined
+    return () => {
+      if (parts) return parts()
+      const { txn, reads } = decodeStored(Incomplete, encoded)
+      parts = txnPartsOf(txn!, reads, read)
+      return parts()
+    }
+  }
+}
+
+/** Returns the parts of the response to a transaction, with the results of its deferred reads. */
+function txnPartsOf(response: TxnResponse, reads: readonly DeferredRead[], read: Read): Parts {
+  const deferred = new Map(reads.map(one => [one.operation, one]))
+  let operation = 0
+  const partOf = (response: ResponseOp): MessagePart<ProtobufFields> => {
+    const { range, changes } = deferred.get(operation++) ?? {}
+    const kind = (Object.keys(ResponseOp) as (keyof ResponseOp)[]).find(name => response[name])
+    if (kind === 'txn') return nest(kind, all(decodeStored(TxnResponse, Buffer.from(response.txn!))))
+    if (!kind || !range) return { responses: [response] }
+    return nest(
+      kind,
+      partsOf(kind, { ...response[kind] }, () => read(range, changes)),
+    )
+  }
+  const all = ({ responses = [], ...rest }: TxnResponse) => listOf([rest, ...responses.map(partOf)])
+  return all(response)
+}
+
+/** Returns the part of a transaction's response that has the response to one operation. */
+function nest(kind: string, parts: Parts): MessagePart<ProtobufFields> {
+  return ['responses', new StreamedMessage(listOf([[kind, new StreamedMessage(parts)]]))]
+}
+
+function listOf(parts: readonly MessagePart<ProtobufFields>[]): Parts {
+  return async function* () {
+    yield* parts
+  }
+}
+
+/** Returns a reader that throws `IS_LARGE` when it has read more than a small response needs. */
+function smallPartOf(snapshot: MachineSnapshot): EngineReader {
+  let left = SMALL_BYTES
+  const spend = (bytes: number) => {
+    left -= ENTRY_OVERHEAD + bytes
+    if (left < 0) throw IS_LARGE
+  }
+  const noteValue = (value: Buffer | undefined) => {
+    spend(value?.length ?? 0)
+    return value
+  }
+  const noteEntries = (entries: readonly Entry[]) => {
+    for (const { key, value } of entries) spend(key.length + value.length)
+    return entries
+  }
+  return {
+    get: key => then(snapshot.get(key), noteValue),
+    scan: (range, options) => {
+      const scan = snapshot.scan(range, options)
+      return { take: max => then(scan.take(max), noteEntries), close: scan.close }
+    },
+    pause: entries => snapshot.pause(entries),
+  }
+}
+
+function then<T>(result: T | Promise<T>, next: (value: T) => T): T | Promise<T> {
+  return isPromise(result) ? result.then(next) : next(result)
+}

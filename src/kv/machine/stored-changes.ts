@@ -1,0 +1,81 @@
+/**
+ * The changes of one revision for one watch, as a snapshot of the engine has them. A revision can have any
+ * size, so they are read in parts, and as often as the reader needs.
+ *
+ * Invariant: a reading yields all changes, or throws. It throws if the snapshot is released.
+ */
+import type { KvEvent } from '../mvcc/draft.ts'
+import { isIn, type Span } from '../mvcc/keys.ts'
+import { CompactedError, History, sizeOf } from './history.ts'
+import type { Machine } from './machine.ts'
+import type { MachineSnapshot } from './machine-snapshot.ts'
+
+/** An event with the number at which a reading can begin with it. */
+export interface NumberedEvent extends KvEvent {
+  readonly number: number
+}
+
+interface Selection {
+  readonly span: Span
+  readonly isWanted: (event: KvEvent) => boolean
+}
+
+/** Size of a part. It is small, because each reading keeps its last part while it waits for its client. */
+const PART_BYTES = 64 << 10
+
+export class StoredChanges {
+  readonly revision: number
+  readonly #history: History
+  readonly #selection: Selection
+  readonly #snapshot: MachineSnapshot
+
+  private constructor(snapshot: MachineSnapshot, history: History, revision: number, selection: Selection) {
+    this.#snapshot = snapshot
+    this.#history = history
+    this.revision = revision
+    this.#selection = selection
+  }
+
+  /** Keeps a revision readable until `release` is called. Throws if it is compacted. */
+  static async open(machine: Machine, revision: number, selection: Selection): Promise<StoredChanges> {
+    await machine.whenComplete()
+    const snapshot = machine.snapshot()
+    try {
+      const history = new History(snapshot, await machine.stateOf(snapshot))
+      const firstRevision = await history.findFirstRevision()
+      if (revision < firstRevision) throw new CompactedError(firstRevision)
+      return new StoredChanges(snapshot, history, revision, selection)
+    } catch (error) {
+      snapshot.release()
+      throw error
+    }
+  }
+
+  release(): void {
+    this.#snapshot.release()
+  }
+
+  /** Yields the events from a number on. Without `needsPrevious`, they lack the previous versions. */
+  async *parts(needsPrevious: boolean, from = 0): AsyncIterable<readonly NumberedEvent[]> {
+    const { span, isWanted } = this.#selection
+    let part: NumberedEvent[] = []
+    let bytes = 0
+    for await (const changes of this.#history.changes(
+      { modRevision: this.revision, change: from },
+      this.revision,
+    )) {
+      for (const change of changes) {
+        if (!isIn(change.key, span)) continue
+        const event = await this.#history.eventOf(change, needsPrevious)
+        if (!isWanted(event)) continue
+        part.push({ type: event.type, kv: event.kv, prevKv: event.prevKv, number: change.change })
+        bytes += sizeOf(event)
+        if (bytes < PART_BYTES) continue
+        yield part
+        part = []
+        bytes = 0
+      }
+    }
+    if (part.length > 0) yield part
+  }
+}

@@ -1,0 +1,250 @@
+/**
+ * The places of the store's entries in its engine. The first byte of an engine key says what the entry is:
+ *
+ *     c KEY                              the latest version of a key
+ *     h KEY 00 01  ^REVISION  ^CHANGE    an older version, or an empty value if the key was deleted
+ *     e REVISION  CHANGE                 the key that this change has put (0) or deleted (1)
+ *     l LEASE                            the time to live of a lease
+ *     k LEASE KEY                        a key that ends with a lease
+ *     s LEASE USER                       the last answer to a user whose session is this lease
+ *     a                                  how far the log is applied, and the revision of the store
+ *
+ * A revision may have several changes, which are numbered from 0. `^` means that all bits are inverted, so
+ * that newer versions of a key come first. In `h`, a zero byte of the key is written as 00 FF, so that the
+ * versions of a key are neighbours, and keys keep their order.
+ */
+
+import { prefixRange } from '../../storage/engine/prefix-range.ts'
+import type { KeyRange, Operation } from '../../storage/engine.ts'
+import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
+import { successorOf } from '../../storage/lsm/table/key-order.ts'
+
+const LATEST = 0x63
+const HISTORY = 0x68
+const EVENT = 0x65
+const LEASE = 0x6c
+const LEASED = 0x6b
+const SESSION = 0x73
+export const STATE_KEY = Buffer.from('a')
+
+/** Removes all entries. */
+export const EVERYTHING: Operation = { type: 'deleteRange', from: Buffer.of(0), to: Buffer.of(0xff) }
+
+/** Returns whether an entry may be looked up by its key. The others are only scanned. */
+export function isLookedUp(engineKey: Buffer): boolean {
+  const kind = engineKey[0]
+  return kind !== EVENT && kind !== HISTORY && kind !== LEASED
+}
+
+const CHANGE_BYTES = 12
+const ESCAPED_ZERO = Buffer.of(0, 0xff)
+const KEY_END = Buffer.of(0, 1)
+
+/** The keys from `from` on that come before `to`. Without `to`, the span has no end. */
+export interface Span {
+  readonly from: Buffer
+  readonly to?: Buffer
+}
+
+/** Returns the span that etcd means with `key` and `rangeEnd`. */
+export function spanOf(key: Buffer, rangeEnd: Buffer): Span {
+  if (rangeEnd.length === 0) return { from: key, to: successorOf(key) }
+  return rangeEnd.length === 1 && rangeEnd[0] === 0 ? { from: key } : { from: key, to: rangeEnd }
+}
+
+export function isIn(key: Buffer, { from, to }: Span): boolean {
+  return key.compare(from) >= 0 && (!to || key.compare(to) < 0)
+}
+
+/** Returns the part of a span that a scan reaches after a key. */
+export function restOf(span: Span, key: Buffer, isReverse: boolean): Span {
+  return isReverse ? { from: span.from, to: key } : { ...span, from: successorOf(key) }
+}
+
+/** Returns a key as a latin1 string, for maps and comparisons. Such strings have the order of their keys. */
+export function nameOf(key: Buffer): string {
+  return key.toString('latin1')
+}
+
+export function latestKey(key: Buffer): Buffer {
+  return prefixed(LATEST, key)
+}
+
+export function latestRange(span: Span): Required<KeyRange> {
+  return rangeOf(LATEST, span, key => key)
+}
+
+/** Returns the key in an engine key that `latestKey` has made. */
+export function keyOfLatest(engineKey: Buffer): Buffer {
+  return engineKey.subarray(1)
+}
+
+/** The place of one change: the revision, and its number among the changes of that revision. */
+export interface ChangePlace {
+  readonly modRevision: number
+  readonly change: number
+}
+
+const CHANGE_MAX = 2 ** 32 - 1
+
+/** Returns the last place that a change can have in a revision. */
+export function endOf(modRevision: number): ChangePlace {
+  return { modRevision, change: CHANGE_MAX }
+}
+
+/** Returns the place just before a change. There may be nothing. */
+export function justBefore({ modRevision, change }: ChangePlace): ChangePlace {
+  return change > 0 ? { modRevision, change: change - 1 } : endOf(modRevision - 1)
+}
+
+/** Hot path: a deletion needs two of these keys for each deleted key. */
+export function historyKey(key: Buffer, place: ChangePlace): Buffer {
+  const escaped = escapeKey(key)
+  const placeAt = 1 + escaped.length + KEY_END.length
+  const engineKey = Buffer.allocUnsafe(placeAt + CHANGE_BYTES)
+  engineKey[0] = HISTORY
+  engineKey.set(escaped, 1)
+  engineKey.set(KEY_END, 1 + escaped.length)
+  writeChange(engineKey, placeAt, place)
+  for (let at = placeAt; at < engineKey.length; at++) engineKey[at] = ~engineKey[at]!
+  return engineKey
+}
+
+/** Returns the range of the older versions of all keys in a span. */
+export function historyRange(span: Span): Required<KeyRange> {
+  return rangeOf(HISTORY, span, escapeKey)
+}
+
+/** Returns the range of the versions of a key from a revision down. */
+export function historyOf(key: Buffer, newest: ChangePlace): Required<KeyRange> {
+  const { to } = prefixRange(Buffer.concat([prefixed(HISTORY, escapeKey(key)), KEY_END]))
+  return { from: historyKey(key, newest), to }
+}
+
+/** Returns the key and the change in an engine key that `historyKey` has made. */
+export function parseHistoryKey(engineKey: Buffer): { key: Buffer } & ChangePlace {
+  return { key: keyOfHistory(engineKey), ...placeOfHistory(engineKey) }
+}
+
+export function keyOfHistory(engineKey: Buffer): Buffer {
+  return parseEscaped(engineKey.subarray(1, engineKey.length - CHANGE_BYTES - KEY_END.length))
+}
+
+export function placeOfHistory(engineKey: Buffer): ChangePlace {
+  const word = (fromEnd: number) => ~engineKey.readInt32BE(engineKey.length - fromEnd) >>> 0
+  return { modRevision: word(12) * 2 ** 32 + word(8), change: word(4) }
+}
+
+/** Returns whether two engine keys that `historyKey` has made belong to the same key. */
+export function isSameHistory(one: Buffer, other: Buffer): boolean {
+  if (one.length !== other.length) return false
+  // Neighbours have long common prefixes, so they differ at the end.
+  for (let at = one.length - CHANGE_BYTES - 1; at > 0; at--) if (one[at] !== other[at]) return false
+  return true
+}
+
+export function eventKey(place: ChangePlace): Buffer {
+  const engineKey = Buffer.allocUnsafe(1 + CHANGE_BYTES)
+  engineKey[0] = EVENT
+  writeChange(engineKey, 1, place)
+  return engineKey
+}
+
+/** Returns the range of all changes from a revision on that come before another one. */
+export function eventRange(fromRevision: number, toRevision: number): Required<KeyRange> {
+  const at = (modRevision: number) => eventKey({ modRevision, change: 0 })
+  return { from: at(fromRevision), to: at(toRevision) }
+}
+
+/** Returns the range of all changes that have followed one. */
+export function eventsAfter(place: ChangePlace): Required<KeyRange> {
+  return { from: successorOf(eventKey(place)), to: Buffer.of(EVENT + 1) }
+}
+
+export function placeOfEvent(engineKey: Buffer): ChangePlace {
+  return parseChange(engineKey.subarray(1))
+}
+
+export function leaseKey(lease: bigint): Buffer {
+  return prefixed(LEASE, leaseBytes(lease))
+}
+
+/** Returns the place of the last answer to a user. The name is empty if the client did not have to log in. */
+export function sessionKey(lease: bigint, user: string): Buffer {
+  return prefixed(SESSION, Buffer.concat([leaseBytes(lease), Buffer.from(user)]))
+}
+
+/** Returns the range of the last answers to all users whose session is a lease. */
+export function sessionRange(lease: bigint): Required<KeyRange> {
+  return prefixRange(sessionKey(lease, ''))
+}
+
+export const ALL_LEASES: Required<KeyRange> = { from: Buffer.of(LEASE), to: Buffer.of(LEASE + 1) }
+
+/** The keys of all leases. */
+export const ALL_LEASED: Required<KeyRange> = { from: Buffer.of(LEASED), to: Buffer.of(LEASED + 1) }
+
+export function leaseOfKey(engineKey: Buffer): bigint {
+  return engineKey.readBigInt64BE(1)
+}
+
+export function leasedKey(lease: bigint, key: Buffer): Buffer {
+  return Buffer.concat([prefixed(LEASED, leaseBytes(lease)), key])
+}
+
+/** Returns the range of all keys of a lease, in their order. */
+export function leasedRange(lease: bigint): Required<KeyRange> {
+  return prefixRange(leasedKey(lease, Buffer.alloc(0)))
+}
+
+export function keyOfLeased(engineKey: Buffer): Buffer {
+  return engineKey.subarray(9)
+}
+
+function prefixed(kind: number, rest: Buffer): Buffer {
+  const key = Buffer.allocUnsafe(1 + rest.length)
+  key[0] = kind
+  rest.copy(key, 1)
+  return key
+}
+
+function rangeOf(kind: number, { from, to }: Span, encode: (key: Buffer) => Buffer): Required<KeyRange> {
+  return { from: prefixed(kind, encode(from)), to: to ? prefixed(kind, encode(to)) : Buffer.of(kind + 1) }
+}
+
+function writeChange(engineKey: Buffer, at: number, { modRevision, change }: ChangePlace): void {
+  writeUnsigned(engineKey, modRevision, at)
+  engineKey.writeUInt32BE(change, at + 8)
+}
+
+function parseChange(bytes: Buffer): ChangePlace {
+  return { modRevision: readUnsigned(bytes, 0), change: bytes.readUInt32BE(8) }
+}
+
+function leaseBytes(lease: bigint): Buffer {
+  const bytes = Buffer.allocUnsafe(8)
+  bytes.writeBigInt64BE(lease)
+  return bytes
+}
+
+function escapeKey(key: Buffer): Buffer {
+  if (!key.includes(0)) return key
+  const parts: Buffer[] = []
+  let from = 0
+  for (let at = key.indexOf(0); at >= 0; at = key.indexOf(0, from)) {
+    parts.push(key.subarray(from, at), ESCAPED_ZERO)
+    from = at + 1
+  }
+  return Buffer.concat([...parts, key.subarray(from)])
+}
+
+function parseEscaped(escaped: Buffer): Buffer {
+  if (!escaped.includes(0)) return escaped
+  const key = Buffer.allocUnsafe(escaped.length)
+  let length = 0
+  for (let at = 0; at < escaped.length; at++) {
+    key[length++] = escaped[at]!
+    if (escaped[at] === 0) at++ // the FF that follows
+  }
+  return key.subarray(0, length)
+}

@@ -1,0 +1,175 @@
+/**
+ * Decides which operations of a transaction are carried out, and makes sure that none of them can fail.
+ *
+ * A plan changes nothing. So a transaction that is written in parts never has to be undone, and one that was
+ * interrupted gets the same plan again. All comparisons see the state before the command, also those of
+ * nested transactions, as in etcd.
+ */
+import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
+import { KvError } from '../errors.ts'
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type PutRequest,
+  type RequestOp,
+  TxnRequest,
+} from '../messages.ts'
+import { leaseKey, nameOf, spanOf } from './keys.ts'
+import { namesOf, SpanSet } from './span-set.ts'
+import {
+  type EngineReader,
+  entriesOf,
+  type Revisions,
+  requireRevision,
+  type Version,
+  type View,
+  viewAt,
+} from './view.ts'
+
+export interface Plan {
+  readonly succeeded: boolean
+  /** The operations, with a plan in the place of each nested transaction. */
+  readonly steps: readonly (RequestOp | Plan)[]
+}
+
+/**
+ * Limits for work that the size of a request does not bound, and during which all other writes wait. They
+ * are no settings, because all replicas must agree.
+ */
+export interface PlanLimits {
+  /** Number and size of the versions that comparisons read. */
+  readonly comparedKeys: number
+  readonly comparedBytes: number
+  /** Size of the values that puts with `ignoreValue` copy. */
+  readonly copiedBytes: number
+}
+
+export const PLAN_LIMITS: PlanLimits = {
+  comparedKeys: 1_000_000,
+  comparedBytes: 256 << 20,
+  copiedBytes: 64 << 20,
+}
+
+export class Planner {
+  readonly #engine: EngineReader
+  readonly #revisions: Revisions
+  readonly #before: View
+  readonly #limits: PlanLimits
+  /** The keys that earlier operations delete. */
+  readonly #deleted = new SpanSet()
+  #comparedKeys = 0
+  #comparedBytes = 0
+  /** Size of the values that the plan copies. */
+  copiedBytes = 0
+  /** Whether an operation of the plan may change a key. */
+  hasWrites = false
+
+  /** `revisions` are those of the store before the command. */
+  constructor(engine: EngineReader, revisions: Revisions, limits: PlanLimits) {
+    this.#engine = engine
+    this.#revisions = revisions
+    this.#before = viewAt(0, engine, revisions)
+    this.#limits = limits
+  }
+
+  /** Returns the plan of a transaction that `checkTxn` has accepted. Throws the error for its client. */
+  async plan(txn: TxnRequest): Promise<Plan> {
+    let succeeded = true
+    for (const compare of txn.compare) succeeded &&= await this.#isTrue(compare)
+    const steps: (RequestOp | Plan)[] = []
+    for (const operation of succeeded ? txn.success : txn.failure) {
+      const { range, put, deleteRange, txn: nested } = operation
+      if (range) this.#checkRevision(range.revision)
+      else if (put) {
+        if (put.lease !== 0n || put.ignoreValue || put.ignoreLease) await this.#checkPut(put)
+      } else if (deleteRange) this.#deleted.add(...namesOf(spanOf(deleteRange.key, deleteRange.rangeEnd)))
+      const isNested = nested && !range && !put && !deleteRange
+      this.hasWrites ||= !range && (put ?? deleteRange) !== undefined
+      steps.push(isNested ? await this.plan(decodeStored(TxnRequest, nested)) : operation)
+    }
+    return { succeeded, steps }
+  }
+
+  #checkRevision(revision: number): void {
+    // An operation may also name the revision of its own transaction.
+    if (revision !== this.#revisions.revision + 1) requireRevision(revision, this.#revisions)
+  }
+
+  async #checkPut({ key, lease, ignoreValue, ignoreLease }: PutRequest): Promise<void> {
+    let wanted = lease
+    if (ignoreValue || ignoreLease) {
+      // No earlier operation puts the same key.
+      const present = this.#deleted.has(nameOf(key)) ? undefined : await this.#get(key)
+      if (!present) throw new KvError('KEY_NOT_FOUND')
+      if (ignoreLease) wanted = present.lease
+      if (ignoreValue) this.copiedBytes += present.value.length
+      if (this.copiedBytes > this.#limits.copiedBytes) throw new KvError('CHANGE_TOO_LARGE')
+    }
+    if (wanted !== 0n) await requireLease(this.#engine, wanted)
+  }
+
+  async #get(key: Buffer): Promise<Version | undefined> {
+    const version = await this.#before.get(key)
+    const pausing = this.#engine.pause?.(entriesOf(version))
+    if (pausing) await pausing
+    return version
+  }
+
+  /**
+   * Returns whether a comparison holds for all keys in its range. A key that does not exist has only zeros.
+   */
+  async #isTrue(compare: Compare): Promise<boolean> {
+    const { key, rangeEnd } = compare
+    if (rangeEnd.length === 0) return this.#holds(compare, await this.#get(key))
+    let isEmpty = true
+    for await (const versions of this.#before.scan(spanOf(key, rangeEnd))) {
+      isEmpty = false
+      if (!versions.every(version => this.#holds(compare, version))) return false
+    }
+    return isEmpty ? this.#holds(compare, undefined) : true
+  }
+
+  /** Counts version by version, because the chunks of a scan differ between replicas. */
+  #holds(compare: Compare, version: Version | undefined): boolean {
+    const { comparedKeys, comparedBytes } = this.#limits
+    this.#comparedBytes += version ? version.key.length + version.value.length : 0
+    if (++this.#comparedKeys > comparedKeys || this.#comparedBytes > comparedBytes)
+      throw new KvError('TOO_MANY_COMPARISONS')
+    if (compare.target === CompareTarget.VALUE && !version) return false
+    const order = orderOf(compare, version)
+    switch (compare.result) {
+      case CompareResult.EQUAL:
+        return order === 0
+      case CompareResult.GREATER:
+        return order > 0
+      case CompareResult.LESS:
+        return order < 0
+      default:
+        return order !== 0
+    }
+  }
+}
+
+export async function requireLease(engine: EngineReader, lease: bigint): Promise<void> {
+  if (!(await engine.get(leaseKey(lease)))) throw new KvError('LEASE_NOT_FOUND')
+}
+
+function orderOf(compare: Compare, version: Version | undefined): number {
+  switch (compare.target) {
+    case CompareTarget.VERSION:
+      return (version?.version ?? 0) - compare.version
+    case CompareTarget.CREATE:
+      return (version?.createRevision ?? 0) - compare.createRevision
+    case CompareTarget.MOD:
+      return (version?.modRevision ?? 0) - compare.modRevision
+    case CompareTarget.LEASE: {
+      const lease = version?.lease ?? 0n
+      return lease === compare.lease ? 0 : lease < compare.lease ? -1 : 1
+    }
+    case CompareTarget.VALUE:
+      return version!.value.compare(compare.value)
+    default:
+      return 0 // as in etcd
+  }
+}

@@ -1,0 +1,74 @@
+import { afterEach, expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { SeededRandom } from '../../base/random.ts'
+import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
+import { AutoCompaction, parseRetentionMs, type Retention } from './auto-compaction.ts'
+import { Region } from './region.ts'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const open: { close(): unknown }[] = []
+
+afterEach(async () => {
+  for (const one of open.splice(0)) await one.close()
+})
+
+/** Starts a store that gets one revision a minute, the first one after 30 seconds. */
+async function start(retention: Retention) {
+  const clock = new ManualClock()
+  const region = await Region.open({
+    log: new MemoryRegionLog(),
+    engine: openMemoryEngine(),
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    timeoutMs: 1_000,
+    logBytesMin: 1 << 30,
+  })
+  open.push(new AutoCompaction({ region, clock, retention }), region)
+  await clock.advance(MINUTE_MS / 2)
+  /** Returns the compacted revision after a number of minutes. */
+  const after = async (minutes: number) => {
+    for (let i = 0; i < minutes; i++) {
+      void region.propose({ txn: { success: [{ put: { key: Buffer.from('a') } }] } })
+      await clock.advance(MINUTE_MS)
+    }
+    return region.machine.compactedRevision
+  }
+  return { after, region }
+}
+
+test('keeps the revisions of the last minutes, and forgets older ones after each such time', async () => {
+  const { after } = await start({ ms: 30 * MINUTE_MS })
+  expect(await after(29)).toBe(0)
+  expect(await after(1)).toBe(1) // the revision at the start
+  expect(await after(29)).toBe(1)
+  expect(await after(1)).toBe(31)
+})
+
+test('forgets the revisions that are older than some hours once an hour', async () => {
+  const { after } = await start({ ms: 3 * HOUR_MS })
+  expect(await after(179)).toBe(0)
+  expect(await after(1)).toBe(1)
+  expect(await after(59)).toBe(1)
+  expect(await after(1)).toBe(61)
+})
+
+test('keeps a number of revisions, and looks every five minutes', async () => {
+  const { after, region } = await start({ revisions: 7 })
+  expect(await after(4)).toBe(0)
+  expect(await after(16)).toBe(region.machine.revision - 7)
+  expect(await after(4)).toBe(14)
+})
+
+test.each([
+  ['2', 2 * HOUR_MS],
+  ['30m', 30 * MINUTE_MS],
+  ['1h30m', 90 * MINUTE_MS],
+  ['1.5s', 1_500],
+  ['0', 0],
+])('reads %s as etcd does', (text, ms) => {
+  expect(parseRetentionMs(text)).toBe(ms)
+})

@@ -1,0 +1,92 @@
+/**
+ * Forgets old revisions by itself, by etcd's rules.
+ *
+ *     the last N revisions stay     checked every 5 minutes
+ *     revisions of the last T stay  done every T, but at least once an hour. The first time is T after a start
+ *
+ * Every replica notes the revisions, so that a new leader can continue. Only the leader compacts.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Region } from './region.ts'
+
+/** The history that stays: a number of revisions, or those of a time. */
+export type Retention = { readonly revisions: number } | { readonly ms: number }
+
+export interface AutoCompactionOptions {
+  region: Region
+  clock: Clock
+  retention: Retention
+}
+
+const HOUR_MS = 3_600_000
+const UNITS_MS: Readonly<Record<string, number>> = { h: HOUR_MS, m: 60_000, s: 1_000, ms: 1 }
+const REVISIONS_ROUND_MS = 300_000
+/** Number of times that the revision is noted between two compactions. */
+const NOTES = 10
+
+/** Returns the time that a text means in etcd: a number of hours, or a duration such as `1h30m`. */
+export function parseRetentionMs(text: string): number {
+  if (/^\d+$/.test(text)) return Number(text) * HOUR_MS
+  let ms = 0
+  for (const [, number, unit] of text.matchAll(/([\d.]+)(ms|h|m|s)/g)) ms += Number(number) * UNITS_MS[unit!]!
+  return ms
+}
+
+export class AutoCompaction {
+  readonly #options: AutoCompactionOptions
+  readonly #roundMs: number
+  /** Revisions at the times of the last rounds, the oldest first. */
+  #notes: { readonly at: number; readonly revision: number }[] = []
+  #lastAt: number
+  #timer: Timer | undefined
+
+  constructor(options: AutoCompactionOptions) {
+    this.#options = options
+    const { clock, retention } = options
+    this.#lastAt = clock.mono()
+    this.#roundMs =
+      'ms' in retention ? Math.max(1, Math.min(retention.ms, HOUR_MS) / NOTES) : REVISIONS_ROUND_MS
+    this.#note()
+    this.#schedule()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+  }
+
+  #schedule(): void {
+    this.#timer = this.#options.clock.after(this.#roundMs, () => void this.#round(), 'kv-compaction')
+  }
+
+  async #round(): Promise<void> {
+    const { region, clock } = this.#options
+    this.#note()
+    const revision = this.#findRevision()
+    if (region.isLeading && revision > region.machine.compactedRevision) {
+      try {
+        await region.propose({ compact: { revision } })
+        this.#lastAt = clock.mono()
+      } catch {
+        // The next round tries again.
+      }
+    }
+    if (this.#timer) this.#schedule()
+  }
+
+  #note(): void {
+    const { region, clock } = this.#options
+    this.#notes.push({ at: clock.mono(), revision: region.machine.revision })
+  }
+
+  /** Returns the revision up to which the store may be compacted now; 0 if there is none. */
+  #findRevision(): number {
+    const { region, clock, retention } = this.#options
+    if ('revisions' in retention) return region.machine.revision - retention.revisions
+    const now = clock.mono()
+    const young = this.#notes.findIndex(({ at }) => at > now - retention.ms)
+    if (young < 1 || now - this.#lastAt < Math.min(retention.ms, HOUR_MS)) return 0
+    this.#notes = this.#notes.slice(young - 1)
+    return this.#notes[0]!.revision
+  }
+}

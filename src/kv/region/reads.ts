@@ -1,0 +1,85 @@
+/**
+ * Lets reads wait until this replica is fresh enough for them.
+ *
+ * - `log`: the read is a command in the log. It sees every write that was answered before.
+ * - `index`: the leader makes sure that it still leads, for many reads together. They see the same.
+ * - `lease`: the leader may know that without asking. They see the same, if clocks run at about the same
+ *   speed.
+ * - `local`: the read sees what this replica has, within the bounds of the request.
+ */
+import type { Clock } from '../../base/clock.ts'
+
+export type ReadLevel = 'log' | 'index' | 'lease' | 'local'
+
+export interface Reading {
+  readonly level: ReadLevel
+  /** Maximum age of what a local read sees, in milliseconds. */
+  readonly maxStalenessMs?: number | undefined
+  /** Revision that a local read must see, such as that of the client's last write. */
+  readonly minRevision?: number | undefined
+}
+
+export interface ReadsOptions {
+  clock: Clock
+  /**
+   * Resolves when this replica has applied everything that was committed before the call. With `byLease`, the
+   * leader may rely on its read lease.
+   */
+  catchUp: (byLease: boolean) => Promise<void>
+  /** Resolves when this replica has applied a revision. */
+  whenRevision: (revision: number) => Promise<void>
+}
+
+export class Reads {
+  readonly #options: ReadsOptions
+  readonly #byIndex = new SharedQuestion(() => this.#ask(false))
+  readonly #byLease = new SharedQuestion(() => this.#ask(true))
+  /** Time for which this replica is known to have had every committed command. */
+  #currentAt = -Infinity
+
+  constructor(options: ReadsOptions) {
+    this.#options = options
+  }
+
+  /** Resolves when a read may begin. */
+  async wait({ level, maxStalenessMs, minRevision }: Reading): Promise<void> {
+    if (level === 'index') await this.#byIndex.ask()
+    if (level === 'lease') await this.#byLease.ask()
+    const { clock, whenRevision } = this.#options
+    if (maxStalenessMs !== undefined && clock.mono() - this.#currentAt > maxStalenessMs)
+      await this.#byIndex.ask()
+    if (minRevision !== undefined) await whenRevision(minRevision)
+  }
+
+  async #ask(byLease: boolean): Promise<void> {
+    const { clock, catchUp } = this.#options
+    const askedAt = clock.mono()
+    await catchUp(byLease)
+    this.#currentAt = Math.max(this.#currentAt, askedAt)
+  }
+}
+
+/** Lets all callers who come while a question is under way share the next one. */
+class SharedQuestion {
+  readonly #ask: () => Promise<void>
+  #running: Promise<void> | undefined
+  #next: Promise<void> | undefined
+
+  constructor(ask: () => Promise<void>) {
+    this.#ask = ask
+  }
+
+  /** Resolves with the answer to a question that was asked after the call. */
+  ask(): Promise<void> {
+    this.#next ??= this.#askNext()
+    return this.#next
+  }
+
+  async #askNext(): Promise<void> {
+    await this.#running
+    this.#next = undefined
+    const running = this.#ask()
+    this.#running = running.catch(() => {})
+    await running
+  }
+}
