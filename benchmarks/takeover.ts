@@ -4,7 +4,7 @@
  */
 
 import type { World } from '../src/base/world.ts'
-import { errorOf } from '../src/client/error-answer.ts'
+import { errorOf } from '../src/client/error-response.ts'
 import { KafkaClient } from '../src/client/kafka-client.ts'
 import { CreateTopics } from '../src/protocol/messages/create-topics.ts'
 import { FindCoordinator } from '../src/protocol/messages/find-coordinator.ts'

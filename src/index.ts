@@ -35,7 +35,7 @@ export type {
   KvTransaction,
 } from './embedded/kv/transaction.ts'
 export type { KvChange, KvDeletion, KvPut, KvWatchOptions } from './embedded/kv/watch.ts'
-export type { NewRecord, ReadOptions, RecordPlace, TopicRecord } from './embedded/records.ts'
+export type { NewRecord, ReadOptions, RecordMetadata, TopicRecord } from './embedded/records.ts'
 export type { BrokerSettings, TopicSettings } from './embedded/settings.ts'
 export type { NewTopic, NewTopicOptions, PartitionView, TopicView } from './embedded/topics.ts'
 export type { KvError, KvErrorName } from './kv/errors.ts'

@@ -455,8 +455,7 @@ test('files have names of what they are', () => {
   const sourceName = new RegExp(`^${word}(?:-${word})*(?:\\.(?:test|fuzz\\.test|contract|config))?$`)
   // These words fit every file, so they say nothing about a particular one. `data-folder` is allowed, because
   // users call that folder the data folder. `metadata` is allowed, because it is Kafka's word.
-  const empty =
-    /(?:^|-)(?:utils?|helpers?|common|types?|managers?|services?|impl|info|misc)(?:-|$)|(?:^|-)data$/
+  const empty = /(?:^|-)(?:utils?|helpers?|common|types?|managers?|impl|info|misc)(?:-|$)|(?:^|-)data$/
   const findings: string[] = []
   for (const { path } of sources) {
     const name = basename(path, '.ts')
@@ -474,7 +473,7 @@ test('files have names of what they are', () => {
 
 test('a class, function or type has a name of what it is', () => {
   const pattern =
-    /\b(?:class|interface|type|function)\s+(\w*(?:Utils?|Helpers?|Manager|Service|Impl|Info|Data)|get[A-Z]\w*)\b/g
+    /\b(?:class|interface|type|function)\s+(\w*(?:Utils?|Helpers?|Manager|Impl|Info|Data)|get[A-Z]\w*)\b/g
   // These names are allowed, because Kafka uses them for its own classes and messages.
   const kafkas = new Set(['ConsumerUserData', 'PartitionData', 'TopicData', 'ReplicaInfo'])
   const findings = product

@@ -90,7 +90,7 @@ test('fixed limits have the values of the source', () => {
     'depth of nested transactions': ['src/kv/mvcc/check.ts', 'DEPTH_MAX = 128'],
     'keys and values in a list of `/kv/v1/keys`': ['src/kv/http/items.ts', 'PAGE_BYTES = 4 << 20'],
     'participants of one lock or election of the services Lock and Election': [
-      'src/kv/server/places.ts',
+      'src/kv/server/lock-waiters.ts',
       'LIST_BYTES_MAX = 16 << 20',
     ],
     'memory for large responses of the key-value store with HTTP/1.1': [

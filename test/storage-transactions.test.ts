@@ -292,7 +292,7 @@ class Run {
       if (slice.bytes === 0) break
       const found = readFetched(Buffer.concat(slice.parts), offset, slice.aborted)
       lines.push(...found.records)
-      for (const lease of slice.leases) lease.release()
+      for (const ref of slice.refs) ref.release()
       offset = found.nextOffset
     }
     return lines.map(({ offset, key, value }) => `${offset} ${key}=${value}`)

@@ -5,8 +5,8 @@
  * The other procedures of the page have tests of their own:
  *
  *     Move partitions yourself      moves.test.ts
- *     Replace a broker              src/cluster/membership/founding.test.ts
- *     A lost disk                   src/cluster/membership/founding.test.ts, src/cluster/repair/lost-directory.test.ts
+ *     Replace a broker              src/cluster/membership/bootstrap.test.ts
+ *     A lost disk                   src/cluster/membership/bootstrap.test.ts, src/cluster/repair/lost-directory.test.ts
  *     A lost majority               src/cli/commands/cluster/recover.test.ts, src/cluster/membership/growing.test.ts
  *     Encryption, logins and rules  securing.test.ts
  *     Upgrading                     upgrade.test.ts, src/cluster/membership/rolling-upgrade.test.ts

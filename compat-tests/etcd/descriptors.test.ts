@@ -1,9 +1,9 @@
 import { loadFileDescriptorSetFromBuffer, type ServiceDefinition } from '@grpc/proto-loader'
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../src/base/random.ts'
-import { Gate } from '../../src/kv/access/gate.ts'
+import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
 import { describeServices } from '../../src/kv/etcd/descriptors.ts'
-import { etcdServices } from '../../src/kv/etcd/etcd-methods.ts'
+import { etcdServices } from '../../src/kv/etcd/etcd-services.ts'
 import type { StoreNode } from '../../src/kv/etcd/store-node.ts'
 import { TxnRequest } from '../../src/kv/messages.ts'
 import {
@@ -21,7 +21,7 @@ const services = etcdServices({ store: {} } as StoreNode, {
   clock,
   random: new SeededRandom(1),
   progressMs: 1,
-  gate: new Gate(new MemoryAccounts(clock)),
+  authorizer: new KvAuthorizer(new MemoryAccounts(clock)),
 })
 
 function load(): Record<string, ServiceDefinition> {

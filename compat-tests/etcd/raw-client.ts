@@ -4,8 +4,8 @@
  */
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
 import { SeededRandom } from '../../src/base/random.ts'
-import { Gate } from '../../src/kv/access/gate.ts'
-import { etcdServices } from '../../src/kv/etcd/etcd-methods.ts'
+import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
+import { etcdServices } from '../../src/kv/etcd/etcd-services.ts'
 import type { StoreNode } from '../../src/kv/etcd/store-node.ts'
 import {
   decodeMessage,
@@ -24,7 +24,7 @@ const services = etcdServices({ store: {} } as StoreNode, {
   clock,
   random: new SeededRandom(1),
   progressMs: 1,
-  gate: new Gate(new MemoryAccounts(clock)),
+  authorizer: new KvAuthorizer(new MemoryAccounts(clock)),
 })
 
 /** Time after which a stream is said to have nothing. */

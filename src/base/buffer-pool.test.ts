@@ -6,10 +6,10 @@ const MIB = 1 << 20
 
 test('reuses a released buffer', () => {
   const pool = new BufferPool()
-  const lease = pool.acquire(100 * KIB)
-  const { buffer } = lease
+  const ref = pool.acquire(100 * KIB)
+  const { buffer } = ref
   expect(buffer.length).toBe(128 * KIB)
-  lease.release()
+  ref.release()
   expect(pool.freeBytes).toBe(128 * KIB)
   expect(pool.acquire(128 * KIB).buffer).toBe(buffer)
   expect(pool.freeBytes).toBe(0)
@@ -17,36 +17,36 @@ test('reuses a released buffer', () => {
 
 test('does not reuse a buffer before its last reference is released', () => {
   const pool = new BufferPool()
-  const lease = pool.acquire(1)
-  lease.retain()
-  lease.release()
-  expect(pool.acquire(1).buffer).not.toBe(lease.buffer)
-  lease.release()
-  expect(pool.acquire(1).buffer).toBe(lease.buffer)
+  const ref = pool.acquire(1)
+  ref.retain()
+  ref.release()
+  expect(pool.acquire(1).buffer).not.toBe(ref.buffer)
+  ref.release()
+  expect(pool.acquire(1).buffer).toBe(ref.buffer)
 })
 
-test('refuses to retain or release a lease that has ended', () => {
+test('refuses to retain or release a buffer that was released', () => {
   const pool = new BufferPool()
-  const lease = pool.acquire(1)
-  lease.release()
-  expect(() => lease.release()).toThrow(/ended/)
-  expect(() => lease.retain()).toThrow(/ended/)
+  const ref = pool.acquire(1)
+  ref.release()
+  expect(() => ref.release()).toThrow(/was released/)
+  expect(() => ref.retain()).toThrow(/was released/)
   expect(pool.freeBytes).toBe(64 * KIB)
 })
 
 test('keeps no more bytes than its limit', () => {
   const pool = new BufferPool(3 * MIB)
-  const leases = [1, 2, 3, 4].map(() => pool.acquire(MIB))
-  for (const lease of leases) lease.release()
+  const refs = [1, 2, 3, 4].map(() => pool.acquire(MIB))
+  for (const ref of refs) ref.release()
   expect(pool.freeBytes).toBe(3 * MIB)
 })
 
 test('allocates very large buffers in their exact size and does not keep them', () => {
   const pool = new BufferPool()
   expect(pool.acquire(2 * MIB).buffer.length).toBe(2 * MIB)
-  const lease = pool.acquire(2 * MIB + 1)
-  expect(lease.buffer.length).toBe(2 * MIB + 1)
-  lease.release()
+  const ref = pool.acquire(2 * MIB + 1)
+  expect(ref.buffer.length).toBe(2 * MIB + 1)
+  ref.release()
   expect(pool.freeBytes).toBe(0)
 })
 
@@ -62,7 +62,7 @@ test('never allocates from a shared pool', () => {
 test('frees buffers of sizes no longer in use to make room', () => {
   const pool = new BufferPool(1 << 20)
   const large = [pool.acquire(512 << 10), pool.acquire(512 << 10)]
-  for (const lease of large) lease.release()
+  for (const ref of large) ref.release()
   const small = pool.acquire(64 << 10)
   const { buffer } = small
   small.release()
@@ -72,7 +72,7 @@ test('frees buffers of sizes no longer in use to make room', () => {
 
 test('frees buffers that it does not keep at once', () => {
   const pool = new BufferPool()
-  const lease = pool.acquire(3 * MIB)
-  lease.release()
-  expect(lease.buffer.buffer.byteLength).toBe(0)
+  const ref = pool.acquire(3 * MIB)
+  ref.release()
+  expect(ref.buffer.buffer.byteLength).toBe(0)
 })

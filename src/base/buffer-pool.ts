@@ -4,9 +4,8 @@
  * Hot path: the operating system clears each page of newly allocated memory when the page is first written.
  * Reused memory does not have this cost.
  *
- * A caller gets a buffer together with a lease, which begins with one reference. When the last reference is
- * released, the buffer returns to the pool. If a lease is never released, the garbage collector frees its
- * buffer.
+ * A caller gets a buffer in a `BufferRef`, which counts references, and begins with one. When the last one is
+ * released, the buffer returns to the pool. If one is never released, the garbage collector frees its buffer.
  *
  * A buffer of up to 2 MiB has a size that is a multiple of 64 KiB. A larger buffer has exactly the requested
  * size, and its memory is freed after use. No buffer is a slice of Node's shared pool, because a small slice
@@ -17,7 +16,7 @@ const CLASS_STEP_BYTES = 64 << 10
 const CLASS_BYTES_MAX = 2 << 20
 
 /** The right to use a pooled buffer, with a count of references. */
-export interface Lease {
+export interface BufferRef {
   readonly buffer: Buffer
   /** Adds a reference to the buffer. */
   retain(): void
@@ -40,20 +39,20 @@ export class BufferPool {
     return this.#freeBytes
   }
 
-  /** Returns a lease for a buffer of at least `bytes` bytes. The buffer may still contain old data. */
-  acquire(bytes: number): Lease {
+  /** Returns a reference to a buffer of at least `bytes` bytes. The buffer may still contain old data. */
+  acquire(bytes: number): BufferRef {
     const size = classOf(bytes)
     const buffer = this.#free.get(size)?.pop()
     if (buffer) {
       this.#freeBytes -= size
       this.counters.reused++
-      return new PooledLease(this, buffer)
+      return new PooledBufferRef(this, buffer)
     }
     this.counters.made++
-    return new PooledLease(this, Buffer.allocUnsafeSlow(size))
+    return new PooledBufferRef(this, Buffer.allocUnsafeSlow(size))
   }
 
-  /** Receives a buffer whose last reference was released. Only leases call this method. */
+  /** Receives a buffer whose last reference was released. Only a `BufferRef` calls this method. */
   reclaim(buffer: Buffer): void {
     const size = buffer.length
     if (size > CLASS_BYTES_MAX || !this.#makeRoom(size)) {
@@ -82,7 +81,7 @@ export class BufferPool {
   }
 }
 
-class PooledLease implements Lease {
+class PooledBufferRef implements BufferRef {
   readonly buffer: Buffer
   readonly #pool: BufferPool
   #references = 1
@@ -93,12 +92,12 @@ class PooledLease implements Lease {
   }
 
   retain(): void {
-    if (this.#references === 0) throw new Error('the lease has ended')
+    if (this.#references === 0) throw new Error('the buffer was released')
     this.#references++
   }
 
   release(): void {
-    if (this.#references === 0) throw new Error('the lease has ended')
+    if (this.#references === 0) throw new Error('the buffer was released')
     if (--this.#references === 0) this.#pool.reclaim(this.buffer)
   }
 }

@@ -5,7 +5,7 @@
  * (`received-bytes`). A frame that arrives in several chunks gets its own buffer. If the frame is large, this
  * buffer comes from the pool. Otherwise the garbage collector frees it.
  */
-import type { BufferPool, Lease } from './buffer-pool.ts'
+import type { BufferPool, BufferRef } from './buffer-pool.ts'
 import type { ReceivedBytes } from './received-bytes.ts'
 
 /** If a frame arrives in several chunks and has at least this many bytes, its buffer comes from the pool. */
@@ -14,8 +14,8 @@ const POOLED_FRAME_BYTES = 64 << 10
 export class FrameMemory {
   readonly #pool: BufferPool
   readonly #received: ReceivedBytes
-  /** The lease of the buffer into which a large frame is being received. */
-  #arriving: Lease | null = null
+  /** The reference to the buffer into which a large frame is being received. */
+  #arriving: BufferRef | null = null
   #isClosed = false
 
   constructor(pool: BufferPool, received: ReceivedBytes) {
@@ -32,14 +32,14 @@ export class FrameMemory {
   }
 
   /**
-   * Returns the lease of a complete frame's memory, which the caller must release. Returns null if the
+   * Returns the reference to a complete frame's memory, which the caller must release. Returns null if the
    * garbage collector frees the memory.
    */
-  leaseOf(frame: Buffer): Lease | null {
+  refOf(frame: Buffer): BufferRef | null {
     if (this.#arriving?.buffer.buffer === frame.buffer) {
-      const lease = this.#arriving
+      const ref = this.#arriving
       this.#arriving = null
-      return lease
+      return ref
     }
     return this.#received.retain(frame)
   }

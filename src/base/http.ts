@@ -4,16 +4,16 @@
  */
 import type { Address, AdmitConnection, Listener } from './network.ts'
 import type { TlsServer } from './tls.ts'
-import type { WebAnswer, WebRequest } from './web.ts'
+import type { WebRequest, WebResponse } from './web.ts'
 
 export type HttpRequest = Pick<WebRequest, 'method' | 'url' | 'clientHost' | 'header'>
 
-export interface HttpAnswer extends WebAnswer {
+export interface HttpResponse extends WebResponse {
   readonly body: string
 }
 
 /** Returns the response to a request. If the function throws an error, the client receives status 500. */
-export type Respond = (request: HttpRequest) => HttpAnswer | Promise<HttpAnswer>
+export type Respond = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>
 
 export interface DocumentLimits {
   readonly timeoutMs: number

@@ -4,14 +4,14 @@
  * The received chunks are copied one after another into slabs, which are large buffers that all connections
  * share. A slab is reused when all requests in it are done, so that receiving a request allocates no memory.
  */
-import type { BufferPool, Lease } from './buffer-pool.ts'
+import type { BufferPool, BufferRef } from './buffer-pool.ts'
 
 const SLAB_BYTES = 256 << 10
 
 /** Copies received chunks into reusable slabs. */
 export class ReceivedBytes {
   readonly #pool: BufferPool
-  #slab: Lease | undefined
+  #slab: BufferRef | undefined
   #used = 0
 
   constructor(pool: BufferPool) {
@@ -37,10 +37,10 @@ export class ReceivedBytes {
   }
 
   /**
-   * Prevents the slab that contains a frame from being reused. Returns a lease, which the caller must
+   * Prevents the slab that contains a frame from being reused. Returns a reference, which the caller must
    * release, or null if the frame is not in the current slab.
    */
-  retain(frame: Buffer): Lease | null {
+  retain(frame: Buffer): BufferRef | null {
     if (!this.#slab || frame.buffer !== this.#slab.buffer.buffer) return null
     this.#slab.retain()
     return this.#slab

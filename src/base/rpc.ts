@@ -4,7 +4,7 @@
  */
 import type { Address, AdmitConnection, Listener } from './network.ts'
 import type { TlsServer } from './tls.ts'
-import type { AnswerWeb } from './web.ts'
+import type { WebHandler } from './web.ts'
 
 /** An error with the status code that the client receives. Any other error is reported as internal. */
 export interface RpcFailure extends Error {
@@ -113,7 +113,7 @@ export interface RpcServices {
   /** Called when the first client connects with HTTP/2. */
   readonly open: () => Promise<OpenRpc>
   /** Answers the requests on the same port that do not use gRPC. */
-  readonly answer: AnswerWeb
+  readonly answer: WebHandler
   /** Size of the largest body that such a client can send. */
   readonly bodyBytesMax: number
 }

@@ -22,7 +22,7 @@ export interface WebRequest {
  */
 export type WritePart = (part: string | AsyncIterable<string>) => Promise<void>
 
-export interface WebAnswer {
+export interface WebResponse {
   readonly status: number
   readonly headers?: Readonly<Record<string, string>>
   /** The body, or a function that writes it part by part. */
@@ -30,7 +30,7 @@ export interface WebAnswer {
 }
 
 /** Answers a request. If the function throws an error, the client receives status 500. */
-export type AnswerWeb = (request: WebRequest) => Promise<WebAnswer>
+export type WebHandler = (request: WebRequest) => Promise<WebResponse>
 
 const REASONS = {
   413: 'the body of the request is too large\n',
@@ -39,7 +39,7 @@ const REASONS = {
 }
 
 /** Returns the answer with which a server itself refuses a request. */
-export function refusalOf(status: keyof typeof REASONS): WebAnswer & { readonly body: string } {
+export function refusalOf(status: keyof typeof REASONS): WebResponse & { readonly body: string } {
   return { status, body: REASONS[status] }
 }
 

@@ -21,7 +21,7 @@ import type { Address, Network } from '../base/network.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
 import { Cluster } from '../cluster/cluster.ts'
-import type { Answered, Forwarded } from '../cluster/links/forwarding.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../cluster/links/forwarding.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import type { Readiness } from '../cluster/readiness.ts'
@@ -41,7 +41,7 @@ import { openAuthorizer } from './access-rules.ts'
 import { BackupRequests } from './backup-requests.ts'
 import { Certificates } from './certificates.ts'
 import { quorumOf, readinessOf, registrationOf } from './cluster-options.ts'
-import { Admission } from './connections/admission.ts'
+import { ConnectionLimiter } from './connections/connection-limiter.ts'
 import { Descriptors, openFilesMaxOf, unopenedFilesOf } from './connections/descriptors.ts'
 import { ResponseMemory } from './connections/response-memory.ts'
 import { Server } from './connections/server.ts'
@@ -86,11 +86,11 @@ export interface StartOptions extends World {
   peerNetwork?: Network
   /**
    * Called after the log directories are locked, and before they are recovered, which might take a long time.
-   * The caller can claim other resources here, such as ports. `admission` decides which of their clients can
+   * The caller can claim other resources here, such as ports. `limiter` decides which of their clients can
    * connect. Returns where the caller serves the key-value store, with the hosts of the setting. If the
    * callback throws, the broker does not start.
    */
-  onLocked?: (admission: Admission) => Promise<readonly StoreAddress[]>
+  onLocked?: (limiter: ConnectionLimiter) => Promise<readonly StoreAddress[]>
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
   levels?: LevelRange
 }
@@ -137,11 +137,11 @@ type Stop = () => Promise<void> | void
 /** The options with which the broker is started, and the objects that all stages of the start share. */
 interface Start extends StartOptions {
   /** Serves a request that another broker has passed on. */
-  serveForwarded: (request: Forwarded) => Promise<Answered>
+  serveForwarded: (request: ForwardedRequest) => Promise<ForwardedResponse>
   /** Serves a request of another broker for the key-value store. */
-  serveStore: (request: Forwarded) => Promise<Answered>
+  serveStore: (request: ForwardedRequest) => Promise<ForwardedResponse>
   /** Serves a request that another broker sends on its own behalf. */
-  serveBroker: (request: Forwarded) => Promise<Answered>
+  serveBroker: (request: ForwardedRequest) => Promise<ForwardedResponse>
   /** The addresses at which clients of etcd connect. */
   storeListeners: readonly StoreAddress[]
   /** Functions that close the parts started so far. They run in reverse order. */
@@ -150,7 +150,7 @@ interface Start extends StartOptions {
   certificates: Certificates
   reportFailure: (error: Error) => void
   limitHits: LimitHits
-  admission: Admission
+  limiter: ConnectionLimiter
   /** Undefined until they are open. */
   directories: readonly LogDirectory[] | undefined
   backups?: BackupRequests
@@ -172,7 +172,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     stops: [() => certificates.close()],
     reportFailure,
     limitHits,
-    admission: new Admission({ ...options, settings: options.config, limitHits, descriptors }),
+    limiter: new ConnectionLimiter({ ...options, settings: options.config, limitHits, descriptors }),
     directories: undefined,
     serveForwarded: refuseEarly,
     serveStore: refuseEarly,
@@ -220,7 +220,7 @@ async function openStorage(start: Start) {
   const producers = { expirationMs: config.value('producer.id.expiration.ms'), limit }
   const time = new RetentionClock(clock, logger)
   const folders = await openFolders(start, stops)
-  if (start.onLocked) start.storeListeners = await start.onLocked(start.admission)
+  if (start.onLocked) start.storeListeners = await start.onLocked(start.limiter)
   const shared = { pool, cache, producers, time }
   const directories = await openDirectories(start, folders, shared, {
     stops,
@@ -273,7 +273,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const housekeeping = await startHousekeeping({ ...start, time, directories, cluster, floorOf })
   stops.push(() => housekeeping.close())
   certificates.follow(settings)
-  start.admission.follow(settings)
+  start.limiter.follow(settings)
   followSettings(settings, { cluster, topics, cleaner: housekeeping.cleaner, producers, certificates })
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, askAsBroker)
@@ -408,7 +408,7 @@ function contextOf(
 }
 
 async function listen(start: Start, { pool }: OpenStorage, { hanging }: OpenGroups, context: BrokerContext) {
-  const { config, clock, network, admission, stops } = start
+  const { config, clock, network, limiter, stops } = start
   const dispatcher = new Dispatcher(context, handlers)
   const { credentials } = context.cluster.metadata
   const onClose = (close: Stop) => stops.push(close)
@@ -420,7 +420,7 @@ async function listen(start: Start, { pool }: OpenStorage, { hanging }: OpenGrou
     certificates: start.certificates.byListener,
     dispatcher,
     pool,
-    admission,
+    limiter,
     onBroken: error => reportBroken(start, error),
   })
   await createFirstUsers(context, THIS_BROKER)
@@ -442,7 +442,7 @@ async function listen(start: Start, { pool }: OpenStorage, { hanging }: OpenGrou
     if (config.listeners.some(({ port }) => port === 0))
       await context.cluster.reregister(registrationOf(config, start.storeListeners, server.ports))
     // Clients learn who takes over while this broker still answers them.
-    stops.push(() => context.cluster.handOver())
+    stops.push(() => context.cluster.transferLeadership())
   }
   return { server, dispatcher, logins }
 }
@@ -467,7 +467,7 @@ function registerMetrics(
     ...context,
     ...open,
     host,
-    admission: start.admission,
+    limiter: start.limiter,
     pool,
     cache,
     producers: producers.limit,

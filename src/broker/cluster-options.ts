@@ -7,7 +7,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterOptions } from '../cluster/cluster-options.ts'
-import type { Answered, Forwarded } from '../cluster/links/forwarding.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../cluster/links/forwarding.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import type { Certificates } from './certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
@@ -27,11 +27,11 @@ interface QuorumParts {
   readonly peerNetwork?: Network
   readonly certificates: Certificates
   /** Serves a request that another broker has passed on. */
-  readonly serveForwarded: (request: Forwarded) => Promise<Answered>
+  readonly serveForwarded: (request: ForwardedRequest) => Promise<ForwardedResponse>
   /** Serves a request for the leader of the key-value store. */
-  readonly serveStore: (request: Forwarded) => Promise<Answered>
+  readonly serveStore: (request: ForwardedRequest) => Promise<ForwardedResponse>
   /** Serves a request that another broker sends on its own behalf. */
-  readonly serveBroker: (request: Forwarded) => Promise<Answered>
+  readonly serveBroker: (request: ForwardedRequest) => Promise<ForwardedResponse>
 }
 
 /** Returns how this broker reaches the others of its cluster, or undefined if it is alone. */

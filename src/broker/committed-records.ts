@@ -47,7 +47,7 @@ export async function* readCommitted(partition: Partition, fromOffset: number): 
     try {
       yield { start, end: offset, entries }
     } finally {
-      for (const lease of slice.leases) lease.release()
+      for (const ref of slice.refs) ref.release()
     }
   }
 }

@@ -2,7 +2,7 @@
  * Defines what request handlers see: the parts of the broker, the client's connection, and the request
  * itself.
  */
-import type { Lease } from '../base/buffer-pool.ts'
+import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
@@ -87,14 +87,14 @@ export interface ClientSoftware {
 }
 
 /** The answer to a client that begins to log in. */
-export interface HandshakeAnswer {
+export interface HandshakeResponse {
   readonly errorCode: number
   /** The names of the mechanisms with which clients can log in. */
   readonly mechanisms: readonly string[]
 }
 
 /** The answer to a message of a login. */
-export interface LoginAnswer {
+export interface LoginResponse {
   readonly errorCode: number
   readonly errorMessage: string | null
   readonly authBytes: Buffer
@@ -107,9 +107,9 @@ export interface LoginDialog {
   /** Whether the client has logged in with a delegation token. */
   readonly isByToken: boolean
   /** Begins a login with a mechanism. */
-  handshake(mechanism: string, version: number): Promise<HandshakeAnswer>
+  handshake(mechanism: string, version: number): Promise<HandshakeResponse>
   /** Takes in a message of the login. */
-  authenticate(message: Buffer): Promise<LoginAnswer>
+  authenticate(message: Buffer): Promise<LoginResponse>
 }
 
 /** A client's connection, as handlers see it. */
@@ -146,7 +146,7 @@ export interface Session {
  * `loggerhead.response.memory.bytes` until the response has been sent.
  */
 export interface Held {
-  held: Lease[] | null
+  held: BufferRef[] | null
   /** The number of bytes for which this response counts towards `loggerhead.response.memory.bytes`. */
   heldBytes: number
 }
@@ -161,18 +161,18 @@ export interface RequestContext {
   /** The size of the request's frame in bytes, without the length prefix. */
   readonly bytes: number
   /**
-   * The lease that keeps the memory of the request's frame from being reused. Null if the garbage collector
-   * frees this memory.
+   * The reference that keeps the memory of the request's frame from being reused. Null if the garbage
+   * collector frees this memory.
    */
-  readonly lease: Lease | null
-  /** The object in which the handler stores the leases of the memory that its response refers to. */
+  readonly ref: BufferRef | null
+  /** The object in which the handler stores the references to the memory that its response refers to. */
   readonly holder: Held
 }
 
 /** A decoded message whose API is known only at run time. */
 export type AnyBody = Readonly<Record<string, unknown>>
 /** A response body, or null if the client expects no response. It may also be a promise of either. */
-export type Answering = AnyBody | null | Promise<AnyBody | null>
+export type PendingResponse = AnyBody | null | Promise<AnyBody | null>
 
 /** A decoded request on its way to the handler. */
 export interface Call {
@@ -180,7 +180,7 @@ export interface Call {
   readonly request: AnyBody
   readonly context: RequestContext
   /** Passes a request to the handler of this API, and returns the handler's response. */
-  handle(request: AnyBody): Answering
+  handle(request: AnyBody): PendingResponse
 }
 
 /**
@@ -189,5 +189,5 @@ export interface Call {
  */
 export interface Interceptor {
   /** Returns the response, or null if there is none. Throws or rejects if the connection must be closed. */
-  serve(call: Call): Answering
+  serve(call: Call): PendingResponse
 }

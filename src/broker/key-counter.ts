@@ -11,8 +11,8 @@
 import type { Clock } from '../base/clock.ts'
 import type { Disk } from '../base/disk.ts'
 import { HyperLogLog } from '../base/hyper-log-log.ts'
-import { Lanes } from '../base/lanes.ts'
 import type { Logger } from '../base/logger.ts'
+import { Semaphore } from '../base/semaphore.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { LogKeys } from '../storage/log/keys/log-keys.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
@@ -60,7 +60,7 @@ export class KeyCounter {
   /** The logs that are counted for clients, with the offset up to which they must be counted. */
   readonly #asked = new Map<PartitionLog, { end: number; done: Promise<void> }>()
   /** Each step needs a buffer, so only one step runs at a time. */
-  readonly #steps = new Lanes(1)
+  readonly #steps = new Semaphore(1)
   readonly #closing = new AbortController()
   readonly #estimates = new Map<string, Estimate>()
   #refreshing: Promise<void> | undefined

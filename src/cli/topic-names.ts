@@ -2,7 +2,7 @@
 
 import { suggestion } from '../base/close-names.ts'
 import type { TopicView } from '../client/cluster-view.ts'
-import { errorOf } from '../client/error-answer.ts'
+import { errorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { InputError, UsageError } from './failure.ts'
 

@@ -6,7 +6,7 @@ import { DescribeAcls } from '../protocol/messages/describe-acls.ts'
 import type { Acl } from '../security/acl.ts'
 import type { AclFilter } from '../security/acl-filter.ts'
 import { aclKey } from '../security/acls.ts'
-import { errorOf, requireSuccess } from './error-answer.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 /** Creates rules. Returns the error for each of them, or undefined. */

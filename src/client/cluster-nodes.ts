@@ -11,7 +11,7 @@ import { DescribeQuorum } from '../protocol/messages/describe-quorum.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import type { TopicView } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
-import { requireSuccess } from './error-answer.ts'
+import { requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 export interface ClusterNode {

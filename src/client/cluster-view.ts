@@ -75,9 +75,9 @@ export class ClusterView {
   }
 }
 
-type TopicAnswer = DecodedResponseOf<typeof Metadata>['topics'][number]
+type TopicResponse = DecodedResponseOf<typeof Metadata>['topics'][number]
 
-function viewOf(topic: TopicAnswer, name: string): TopicView {
+function viewOf(topic: TopicResponse, name: string): TopicView {
   const partitions = topic.partitions.map(partition => ({
     partition: partition.partitionIndex,
     errorCode: partition.errorCode,

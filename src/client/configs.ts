@@ -6,7 +6,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { DescribeConfigs } from '../protocol/messages/describe-configs.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import type { BrokerConnection } from './broker-connection.ts'
-import { errorOf, requireSuccess } from './error-answer.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 export const ResourceType = {

@@ -2,7 +2,7 @@
 import { ApiVersions } from '../protocol/messages/api-versions.ts'
 import { UpdateFeatures } from '../protocol/messages/update-features.ts'
 import { SOFTWARE } from './broker-connection.ts'
-import { requireSuccess } from './error-answer.ts'
+import { requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 export interface FeatureView {

@@ -20,7 +20,7 @@ import {
   encodeAssignment,
   encodeSubscription,
 } from './consumer-protocol.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import { type Committer, commitOffsets, type PartitionOffset } from './group-offsets.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import type { TopicPartition } from './topic-partition.ts'

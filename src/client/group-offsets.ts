@@ -3,7 +3,7 @@ import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { OffsetCommit } from '../protocol/messages/offset-commit.ts'
 import { OffsetFetch } from '../protocol/messages/offset-fetch.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { byTopic, type TopicPartition } from './topic-partition.ts'
 

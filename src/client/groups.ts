@@ -5,7 +5,7 @@ import { DeleteGroups } from '../protocol/messages/delete-groups.ts'
 import { DescribeGroups } from '../protocol/messages/describe-groups.ts'
 import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { CONSUMER_PROTOCOL, decodeAssignment } from './consumer-protocol.ts'
-import { errorOf, requireSuccess } from './error-answer.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import type { TopicPartition } from './topic-partition.ts'
 

@@ -15,7 +15,7 @@ import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
 import { BrokerConnection, type ClientWorld, type RequestOptions } from './broker-connection.ts'
 import { ClusterView, type TopicView } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
-import { errorOf, requireSuccess } from './error-answer.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { ClientLogin } from './login.ts'
 import { isTemporary, Pauses, retrying } from './retry.ts'
 

@@ -5,13 +5,13 @@
 import { KafkaError } from '../protocol/errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'
 import { ConnectionError } from './connection-error.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { isTemporary } from './retry.ts'
 import { keyOf, type TopicPartition } from './topic-partition.ts'
 
 /** The result for a partition, or the error. */
-export type Outcome<Answer> = Answer | KafkaError
+export type Outcome<Response> = Response | KafkaError
 
 /**
  * Sends each item to the leader of its partition. Returns an outcome for each item, in the order of the
@@ -20,15 +20,15 @@ export type Outcome<Answer> = Answer | KafkaError
  * `ask` sends the items of one leader in one request. It returns a map with an outcome for each partition.
  * The keys of the map are the results of `keyOf`.
  */
-export async function askLeaders<Item extends TopicPartition, Answer>(
+export async function askLeaders<Item extends TopicPartition, Response>(
   client: KafkaClient,
   items: readonly Item[],
   ask: (
     connection: BrokerConnection,
     items: readonly Item[],
-  ) => Promise<ReadonlyMap<string, Outcome<Answer>>>,
-): Promise<Outcome<Answer>[]> {
-  const outcomes = new Map<Item, Outcome<Answer> | ConnectionError>()
+  ) => Promise<ReadonlyMap<string, Outcome<Response>>>,
+): Promise<Outcome<Response>[]> {
+  const outcomes = new Map<Item, Outcome<Response> | ConnectionError>()
   const pauses = client.pauses()
   for (let open = items; ; ) {
     await client.refresh([...new Set(open.map(({ topic }) => topic))])
@@ -46,7 +46,7 @@ export async function askLeaders<Item extends TopicPartition, Answer>(
   return items.map(item => {
     const outcome = outcomes.get(item)
     if (outcome instanceof ConnectionError) throw outcome
-    return outcome as Outcome<Answer>
+    return outcome as Outcome<Response>
   })
 }
 
@@ -91,15 +91,15 @@ function unknownPartition({ topic, partition }: TopicPartition): KafkaError {
   return new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic} has no partition ${partition}`)
 }
 
-async function askOne<Item extends TopicPartition, Answer>(
+async function askOne<Item extends TopicPartition, Response>(
   client: KafkaClient,
   leader: number,
   items: readonly Item[],
   ask: (
     connection: BrokerConnection,
     items: readonly Item[],
-  ) => Promise<ReadonlyMap<string, Outcome<Answer>>>,
-  outcomes: Map<Item, Outcome<Answer> | ConnectionError>,
+  ) => Promise<ReadonlyMap<string, Outcome<Response>>>,
+  outcomes: Map<Item, Outcome<Response> | ConnectionError>,
 ): Promise<void> {
   try {
     const answers = await ask(await client.toLeader(leader), items)

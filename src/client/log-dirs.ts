@@ -2,7 +2,7 @@
 import { HyperLogLog } from '../base/hyper-log-log.ts'
 import { DescribeLogDirs } from '../protocol/messages/describe-log-dirs.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
-import { requireSuccess } from './error-answer.ts'
+import { requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { byTopic, keyOf, type TopicPartition } from './topic-partition.ts'
 

@@ -8,7 +8,7 @@ import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { SaslAuthenticate } from '../protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../protocol/messages/sasl-handshake.ts'
 import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import { logInWithScram, ScramError, type SendLogin } from './scram-login.ts'
 
 /** A user with a password. */

@@ -1,7 +1,7 @@
 /** Looks up the start and end offsets of partitions, and the offsets for timestamps. */
 import { KafkaError } from '../protocol/errors.ts'
 import { ListOffsets } from '../protocol/messages/list-offsets.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { askLeaders, type Outcome } from './leader-requests.ts'
 import { byTopic, keyOf, type TopicPartition } from './topic-partition.ts'

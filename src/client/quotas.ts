@@ -2,7 +2,7 @@
 import type { KafkaError } from '../protocol/errors.ts'
 import { AlterClientQuotas } from '../protocol/messages/alter-client-quotas.ts'
 import { DescribeClientQuotas } from '../protocol/messages/describe-client-quotas.ts'
-import { errorOf, requireSuccess } from './error-answer.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 export interface EntityPart {

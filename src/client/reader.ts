@@ -12,7 +12,7 @@ import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
 import { ConnectionError } from './connection-error.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import { type FetchedRecord, readFetched } from './fetched-records.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { isLost } from './leader-requests.ts'
@@ -66,12 +66,12 @@ interface Progress extends TopicPartition {
   replica: number
 }
 
-type Answer = DecodedResponseOf<typeof Fetch>
-type PartitionAnswer = Answer['responses'][number]['partitions'][number]
+type FetchResponse = DecodedResponseOf<typeof Fetch>
+type PartitionResponse = FetchResponse['responses'][number]['partitions'][number]
 
 interface Arrival {
   readonly asked: readonly Progress[]
-  readonly answer: Answer | Error
+  readonly answer: FetchResponse | Error
 }
 
 /** Reads several partitions at the same time. */
@@ -147,7 +147,7 @@ export class Reader {
   }
 
   /** Sends a Fetch request. The promise never rejects. An error is returned in place of the response. */
-  async #fetch(source: number, asked: readonly Progress[]): Promise<Answer | Error> {
+  async #fetch(source: number, asked: readonly Progress[]): Promise<FetchResponse | Error> {
     const { isolation = 'read-uncommitted', maxWaitMs = MAX_WAIT_MS } = this.#options
     const { partitionBytesMax = PARTITION_BYTES_MAX } = this.#options
     const { view } = this.#client
@@ -181,7 +181,7 @@ export class Reader {
     const failure = isError(answer) ? answer : errorOf(answer.errorCode)
     if (failure) return this.#recover(failure, asked)
     let isWell = true
-    for (const { topic, topicId, partitions } of (answer as Answer).responses) {
+    for (const { topic, topicId, partitions } of (answer as FetchResponse).responses) {
       const name = this.#client.view.nameOf(topic, topicId)
       for (const part of partitions) {
         const progress = this.#progress.get(keyOf({ topic: name, partition: part.partitionIndex }))
@@ -199,7 +199,7 @@ export class Reader {
     if (isWell) this.#pauses = undefined
   }
 
-  #advanceOrDrop(progress: Progress, part: PartitionAnswer): ReadBatch | undefined {
+  #advanceOrDrop(progress: Progress, part: PartitionResponse): ReadBatch | undefined {
     try {
       return this.#advance(progress, part)
     } catch (error) {
@@ -216,7 +216,7 @@ export class Reader {
     onUnreadable(progress, error)
   }
 
-  #advance(progress: Progress, part: PartitionAnswer): ReadBatch | undefined {
+  #advance(progress: Progress, part: PartitionResponse): ReadBatch | undefined {
     const { topic, partition, endOffset } = progress
     const before = progress.offset
     const found = readFetched(part.records ?? Buffer.alloc(0), before, part.abortedTransactions ?? [])
@@ -235,7 +235,7 @@ export class Reader {
     }
   }
 
-  async #recoverPartition(progress: Progress, { errorCode }: PartitionAnswer): Promise<void> {
+  async #recoverPartition(progress: Progress, { errorCode }: PartitionResponse): Promise<void> {
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       if (progress.replica >= 0) progress.replica = -1
       else await this.#returnToRange(progress)

@@ -2,7 +2,7 @@
 import type { KafkaError } from '../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../protocol/messages/alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../protocol/messages/list-partition-reassignments.ts'
-import { errorOf } from './error-answer.ts'
+import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import type { TopicPartition } from './topic-partition.ts'
 

@@ -5,7 +5,7 @@ import { AlterUserScramCredentials } from '../protocol/messages/alter-user-scram
 import { DescribeUserScramCredentials } from '../protocol/messages/describe-user-scram-credentials.ts'
 import type { EncodableRequestOf } from '../protocol/schema.ts'
 import { ScramMechanism, saltPassword } from '../security/credentials.ts'
-import { errorOf, requireSuccess } from './error-answer.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 /** A user, with the numbers of the mechanisms that the user can log in with. */

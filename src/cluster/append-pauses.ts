@@ -16,7 +16,7 @@ import { decode, encode } from '../protocol/codec.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { arrayOf, bool, int32, int64, message, string, struct } from '../protocol/schema.ts'
 import type { Cluster } from './cluster.ts'
-import type { Answered } from './links/forwarding.ts'
+import type { ForwardedResponse } from './links/forwarding.ts'
 import type { Partition } from './partitions/partition.ts'
 
 /**
@@ -92,7 +92,7 @@ export class AppendPauses {
   }
 
   /** Serves a request of another broker. Returns undefined if it is not one for a pause. */
-  serve({ frame }: { readonly frame: Buffer }): Promise<Answered> | undefined {
+  serve({ frame }: { readonly frame: Buffer }): Promise<ForwardedResponse> | undefined {
     if (!frame.subarray(0, PAUSE_REQUEST.length).equals(PAUSE_REQUEST)) return undefined
     const { pauseId, isResume } = decode(PauseRequest, 0, frame.subarray(PAUSE_REQUEST.length))
     return this.#answer(pauseId, isResume).then(answer => {

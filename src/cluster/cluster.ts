@@ -13,7 +13,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { DataFolderError, requireSingle } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
-import type { MetadataPlace } from '../storage/log/replica-checkpoint.ts'
+import type { OffsetAndEpoch } from '../storage/log/replica-checkpoint.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import {
   type AlteredQuota,
@@ -34,7 +34,7 @@ import { CopyThrottle } from './leadership/copy-throttle.ts'
 import { findLeadership, type Leadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
 import { PreferredLeaders } from './leadership/preferred-leaders.ts'
-import type { Forwarded } from './links/forwarding.ts'
+import type { ForwardedRequest } from './links/forwarding.ts'
 import { groupKey } from './links/peer-frame.ts'
 import { followUuid, prepareIdentity, uuidChanges } from './membership/cluster-uuid.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
@@ -329,7 +329,7 @@ export class Cluster {
   }
 
   /** Passes a client's request to the controller, and waits until this node has replayed its outcome. */
-  async forward(request: Forwarded, timeoutMs: number): Promise<Buffer> {
+  async forward(request: ForwardedRequest, timeoutMs: number): Promise<Buffer> {
     const { controllerId } = this
     if (controllerId < 0)
       throw new KafkaError('NOT_CONTROLLER', 'the cluster has no controller at the moment')
@@ -362,8 +362,8 @@ export class Cluster {
   }
 
   /** Hands over everything that this node leads, before it stops. */
-  async handOver(): Promise<void> {
-    await this.#quorum?.handOver()
+  async transferLeadership(): Promise<void> {
+    await this.#quorum?.transferLeadership()
   }
 
   async close(): Promise<void> {
@@ -416,7 +416,7 @@ export class Cluster {
    */
   async #change<T>(decide: () => { changes: readonly MetadataChange[]; result: T }): Promise<T> {
     const result = await this.#log.change(decide)
-    await this.#quorum?.replicas.barrier.tellAll(this.#log.replica)
+    await this.#quorum?.replicas.readIndex.tellAll(this.#log.replica)
     return result
   }
 
@@ -475,7 +475,7 @@ export class Cluster {
   #watchMetadata(replica: Replica): void {
     replica.onServing = isServing => {
       if (!isServing) return
-      this.#quorum!.news.leads()
+      this.#quorum!.events.leads()
       this.#producerIds.skipLost().catch(() => {}) // the next reservation tries again
       this.#registration.registerAll()
     }
@@ -513,7 +513,7 @@ export class Cluster {
     leaders.onChange = key => {
       if (leaders.has(key)) this.#firstLeaders.found(key)
     }
-    quorum.news.isListed = ({ topicId, partition }) =>
+    quorum.events.isListed = ({ topicId, partition }) =>
       this.metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition] !== undefined
     quorum.onIntroduced = () => this.#registration.registerAll()
     this.#watchMetadata(replica)
@@ -527,7 +527,7 @@ export class Cluster {
   }
 
   /** Applies the changes of one batch of the metadata log. */
-  #replay(changes: readonly MetadataChange[], place: MetadataPlace): Promise<void> | undefined {
+  #replay(changes: readonly MetadataChange[], place: OffsetAndEpoch): Promise<void> | undefined {
     const deleted = changes.flatMap(change =>
       change.type === 'topic' && !change.value ? (this.metadata.findTopicById(change.topicId) ?? []) : [],
     )

@@ -6,7 +6,7 @@
  * replicas have them. In both cases, the cut has only committed records, which no truncation removes.
  */
 import { type Clock, pause } from '../base/clock.ts'
-import { inLanes } from '../base/lanes.ts'
+import { forEachConcurrently } from '../base/semaphore.ts'
 import type { Cut, CutLog } from '../storage/directory/cut-files.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
@@ -45,7 +45,7 @@ interface Moment {
 /** Time in which a follower must get the records of the cut. */
 const CATCH_UP_MS = 10_000
 const POLL_MS = 20
-const WRITE_LANES = 16
+const CONCURRENT_WRITES = 16
 /** The names of logs for `CutLog.lineage`. A log that is opened again gets another one. */
 const names = new WeakMap<PartitionLog, string>()
 
@@ -121,7 +121,7 @@ export async function completeCut(moment: Moment, options: CutOptions): Promise<
     Object.assign(replica, { startOffset: log.startOffset, endOffset: log.committedEnd })
   }
   const unwritten = entries.filter(({ log }) => log.unwrittenBytes > 0 && !log.damage)
-  await inLanes(WRITE_LANES, unwritten, ({ log }) => log.writeOut())
+  await forEachConcurrently(CONCURRENT_WRITES, unwritten, ({ log }) => log.writeOut())
   const describe = ({ log, replica }: Entry): CutLog => {
     if (!names.has(log)) names.set(log, newId())
     const { hasFolder, cleanedTo, rewinds, damage } = log

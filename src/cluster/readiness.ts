@@ -17,7 +17,7 @@
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Cluster } from './cluster.ts'
-import { START_PATIENCE_MS } from './links/peer-news.ts'
+import { START_PATIENCE_MS } from './links/peer-event-log.ts'
 import { PartitionTally } from './membership/partition-tally.ts'
 import { isReassigning, type TopicImage } from './metadata/metadata.ts'
 import type { PartitionImage, ReplicaImage } from './metadata/metadata-records.ts'

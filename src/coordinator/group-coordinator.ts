@@ -33,8 +33,8 @@ import type { TransactionEnd } from '../protocol/record-control.ts'
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../protocol/schema.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
-import { type JoinAnswer, refusedJoin, refusedSync } from './groups/group-answers.ts'
 import type { GroupPartition } from './groups/group-partition.ts'
+import { type JoinResponse, refusedJoin, refusedSync } from './groups/group-responses.ts'
 import { GROUP_SETTINGS, type GroupSettings } from './groups/group-settings.ts'
 import { GroupStore } from './groups/group-store.ts'
 import { commitAnswer, hasPartition, planCommit, type TopicDirectory } from './groups/offset-commit.ts'
@@ -153,7 +153,7 @@ export class GroupCoordinator {
   async #join(
     request: RequestOf<typeof JoinGroup>,
     { version, clientId, clientHost }: GroupRequestContext,
-  ): Promise<JoinAnswer> {
+  ): Promise<JoinResponse> {
     const { groupId, memberId, sessionTimeoutMs } = request
     const { groupMinSessionTimeoutMs, groupMaxSessionTimeoutMs } = this.#settings
     if (groupId === '') return refusedJoin(ErrorCode.INVALID_GROUP_ID, memberId)

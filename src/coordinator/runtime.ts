@@ -9,7 +9,7 @@
  * Invariant: a dropped coordinator sends no successful responses.
  */
 import type { Clock } from '../base/clock.ts'
-import { Lanes } from '../base/lanes.ts'
+import { Semaphore } from '../base/semaphore.ts'
 import { ErrorCode, errorCodeOf, KafkaError } from '../protocol/errors.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
@@ -57,7 +57,7 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
   readonly #open: (context: PartitionContext) => Promise<C>
   readonly #standby: Standby
   readonly #led = new Map<number, Led<C>>()
-  readonly #loads = new Lanes(LOADS_AT_ONCE)
+  readonly #loads = new Semaphore(LOADS_AT_ONCE)
 
   constructor(
     options: StandbyOptions & {

@@ -12,7 +12,7 @@ import {
   asText,
   type NewRecord,
   type ReadOptions,
-  type RecordPlace,
+  type RecordMetadata,
   readRecords,
   type TopicRecord,
 } from './records.ts'
@@ -56,7 +56,7 @@ export interface Contents {
     options: ReadOptions & { as: 'json' },
   ): Promise<TopicRecord<Value>[]>
   /** Appends records, and returns the partition and offset of each. */
-  produce(topic: string, records: readonly NewRecord[]): Promise<RecordPlace[]>
+  produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]>
 
   /** Returns all groups, sorted by id. */
   groups(): Promise<GroupView[]>
@@ -103,7 +103,7 @@ export class LiveContents implements Contents {
     return readRecords(this.nodes, topic, options, asText)
   }
 
-  produce(topic: string, records: readonly NewRecord[]): Promise<RecordPlace[]> {
+  produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]> {
     return appendRecords(this.nodes, topic, records)
   }
 

@@ -1,6 +1,6 @@
 /** Reads the consumer groups of the brokers in this process. */
 import type { BrokerContext } from '../broker/context.ts'
-import { requireSuccess } from '../client/error-answer.ts'
+import { requireSuccess } from '../client/error-response.ts'
 import { coordinatorPartition, GROUP_TOPIC } from '../coordinator/group-coordinator.ts'
 import { decode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'

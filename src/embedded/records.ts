@@ -20,13 +20,13 @@ export interface NewRecord {
 }
 
 /** The place of a record in its topic. */
-export interface RecordPlace {
+export interface RecordMetadata {
   readonly partition: number
   readonly offset: number
 }
 
 /** A record that was read. Keys, headers and values have the requested type. */
-export interface TopicRecord<Value = string | null, Text = string> extends RecordPlace {
+export interface TopicRecord<Value = string | null, Text = string> extends RecordMetadata {
   readonly key: Text | null
   readonly value: Value
   /** The header values by name. If several headers have the same name, their values are in a list. */
@@ -87,7 +87,7 @@ export async function appendRecords(
   nodes: Nodes,
   topic: string,
   records: readonly NewRecord[],
-): Promise<RecordPlace[]> {
+): Promise<RecordMetadata[]> {
   await createOnUse(nodes, topic)
   const image = await nodes.requireTopic(topic)
   const count = image.partitions.length
@@ -96,7 +96,7 @@ export async function appendRecords(
     if (partition !== undefined) return partition
     return key == null ? turn++ % count : partitionOfKey(bytesOf(key, 'key'), count)
   })
-  const places: RecordPlace[] = []
+  const places: RecordMetadata[] = []
   const producer = await identify(nodes)
   const appends = [...new Set(chosen)].map(async index => {
     const own = records.flatMap((record, i) => (chosen[i] === index ? [{ record, i }] : []))
@@ -168,7 +168,7 @@ async function readPartition<Text, Value>(
         }
       }
     }
-    for (const lease of slice.leases) lease.release()
+    for (const ref of slice.refs) ref.release()
     if (slice.nextOffset <= offset) break
     offset = slice.nextOffset
   }

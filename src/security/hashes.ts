@@ -3,7 +3,7 @@
  * pool, so that the event loop can serve other clients in the meantime.
  */
 import type * as Crypto from 'node:crypto'
-import { Lanes } from '../base/lanes.ts'
+import { Semaphore } from '../base/semaphore.ts'
 
 export type HashName = 'sha256' | 'sha512'
 
@@ -12,8 +12,8 @@ const HASH_BYTES = { sha256: 32, sha512: 64 } as const
  * The number of passwords that are hashed at the same time. Node's thread pool has four threads, and the disk
  * needs them too.
  */
-const LANES = 2
-const lanes = new Lanes(LANES)
+const CONCURRENCY = 2
+const semaphore = new Semaphore(CONCURRENCY)
 
 export function hash(name: HashName, bytes: Uint8Array): Buffer {
   return crypto().createHash(name).update(bytes).digest()
@@ -35,7 +35,7 @@ export function hashPassword(
   signal?: AbortSignal,
 ): Promise<Buffer> {
   const { pbkdf2 } = crypto()
-  return lanes.run(() => {
+  return semaphore.run(() => {
     signal?.throwIfAborted()
     return new Promise((resolve, reject) => {
       pbkdf2(password, salt, iterations, HASH_BYTES[name], name, (error, key) => {

@@ -10,7 +10,7 @@ import type { Http, HttpRequest } from '../base/http.ts'
 import { listenOnAll } from '../base/listen-on-all.ts'
 import type { Address, AdmitConnection, Listener } from '../base/network.ts'
 import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
-import { type ConsoleTlsOptions, openConsoleTls } from './console-tls.ts'
+import { openPortTls, type PortTlsOptions } from './port-tls.ts'
 import { route, type Sources } from './routes.ts'
 import { refusePages } from './web-pages.ts'
 
@@ -35,7 +35,7 @@ const NO_SERVER: HttpServer = { addresses: [], close: async () => {} }
  * that the default port is in use, logs a warning instead.
  */
 export async function openHttpServer(
-  options: ConsoleTlsOptions & { readonly http: Pick<Http, 'serve'> },
+  options: PortTlsOptions & { readonly http: Pick<Http, 'serve'> },
   sources: Sources,
   admit: AdmitConnection,
 ): Promise<HttpServer> {
@@ -44,7 +44,7 @@ export async function openHttpServer(
   const wanted = config.value('loggerhead.http.port')
   if (wanted < 0) return NO_SERVER
   const setting = 'loggerhead.http.tls'
-  const tls = config.value(setting) ? await openConsoleTls(options, 'http', setting) : undefined
+  const tls = config.value(setting) ? await openPortTls(options, 'http', setting) : undefined
   const hasRules = config.value('authorizer.class.name') !== ''
   let listeners: readonly Listener[]
   try {

@@ -8,7 +8,7 @@
  * `/health`, `/livez` and `/readyz` are those of the key-value store, because etcd has them beside its
  * metrics.
  */
-import type { HttpAnswer, HttpRequest } from '../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../base/http.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
 
 /** The health of a broker. */
@@ -26,9 +26,9 @@ export interface Sources {
   /** Returns all metrics as text, or undefined while the broker is starting. */
   metrics(): Promise<string> | undefined
   /** Returns the answer to a client that may not read the metrics. */
-  refuse(request: HttpRequest): Promise<HttpAnswer | undefined>
+  refuse(request: HttpRequest): Promise<HttpResponse | undefined>
   /** Returns the answer of the key-value store to a probe, or undefined unless the broker runs. */
-  answerAsEtcd(request: HttpRequest): Promise<HttpAnswer | undefined>
+  answerAsEtcd(request: HttpRequest): Promise<HttpResponse | undefined>
 }
 
 const PATHS = ['/health/live', '/health/ready', '/metrics'] as const
@@ -36,7 +36,7 @@ const ETCD_PROBE = /^\/(?:health|(?:livez|readyz)(?:\/\w+)?)$/
 const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Answers one HTTP request. */
-export async function route(request: HttpRequest, sources: Sources): Promise<HttpAnswer> {
+export async function route(request: HttpRequest, sources: Sources): Promise<HttpResponse> {
   const { method, url } = request
   const path = url.split('?', 1)[0]!
   if (ETCD_PROBE.test(path))
@@ -58,7 +58,7 @@ export async function route(request: HttpRequest, sources: Sources): Promise<Htt
   return json(ok ? 200 : 503, path === '/health/live' ? { status } : { status, checks })
 }
 
-export function json(status: number, body: object, more: HttpAnswer['headers'] = {}): HttpAnswer {
+export function json(status: number, body: object, more: HttpResponse['headers'] = {}): HttpResponse {
   const headers = { 'content-type': 'application/json; charset=utf-8', ...more }
   return { status, headers, body: `${JSON.stringify(body)}\n` }
 }

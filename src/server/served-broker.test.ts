@@ -215,10 +215,10 @@ test('answers while the broker starts and stops', async () => {
   const disk = new MemoryDisk({ folders: ['/data'] })
   const served = await startServedBroker({ ...world, http, disk, config, logger: silentLogger })
   let letGo = () => {}
-  const gate = new Promise<void>(resolve => {
+  const authorizer = new Promise<void>(resolve => {
     letGo = resolve
   })
-  disk.fail({ wait: () => gate, times: Number.POSITIVE_INFINITY })
+  disk.fail({ wait: () => authorizer, times: Number.POSITIVE_INFINITY })
   const stopped = served.close()
   const stopping = await fetch(`http://127.0.0.1:${ports[0]}/health/ready`)
   expect([stopping.status, ((await stopping.json()) as { status: string }).status]).toEqual([503, 'stopping'])

@@ -6,10 +6,10 @@
  * server of the store opens at the same time, so that the broker knows its port before it registers itself.
  * Its clients wait until the broker is ready.
  */
-import type { HttpAnswer, HttpRequest } from '../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../base/http.ts'
 import type { Address } from '../base/network.ts'
 import { type Broker, type StartOptions, startBroker } from '../broker/broker.ts'
-import type { Admission } from '../broker/connections/admission.ts'
+import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
 import { bodyBytesOf, type KeyValueStore } from '../broker/kv/key-value-store.ts'
 import { type HttpServer, openHttpServer } from './http-server.ts'
 import { type HealthReport, route, type Sources } from './routes.ts'
@@ -33,10 +33,10 @@ export async function startServedBroker(options: StartOptions): Promise<ServedBr
   keys.promise.catch(() => {}) // there may be no clients that wait
   let server: HttpServer | undefined
   let store: StoreServer | undefined
-  const onLocked = async (admission: Admission) => {
-    server = await openHttpServer(options, phase, admission.admitToHttp)
+  const onLocked = async (limiter: ConnectionLimiter) => {
+    server = await openHttpServer(options, phase, limiter.admitToHttp)
     store = await openStoreServer(options, {
-      admit: admission.admitToStore,
+      admit: limiter.admitToStore,
       open: async () => {
         const opened = await keys.promise
         return { methods: await opened.methods(), limits: opened.rpcLimits }
@@ -94,14 +94,14 @@ class Phase implements Sources {
     return this.#broker?.metrics()
   }
 
-  async refuse(request: HttpRequest): Promise<HttpAnswer | undefined> {
+  async refuse(request: HttpRequest): Promise<HttpResponse | undefined> {
     return this.#broker && refuseStranger(request, this.#broker.context)
   }
 
-  async answerAsEtcd(request: HttpRequest): Promise<HttpAnswer | undefined> {
+  async answerAsEtcd(request: HttpRequest): Promise<HttpResponse | undefined> {
     if (this.isStopping || this.#hasFailed) return undefined
     const whole = { ...request, body: Buffer.alloc(0), signal: new AbortController().signal }
-    return this.#broker?.context.store.answer(whole) as Promise<HttpAnswer> | undefined
+    return this.#broker?.context.store.answer(whole) as Promise<HttpResponse> | undefined
   }
 
   #status(isReady: boolean): string {

@@ -11,8 +11,8 @@ import type { Rpc, RpcServices } from '../base/rpc.ts'
 import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { parseStoreAddress, type StoreAddress } from '../broker/settings/store-listeners.ts'
-import { type ConsoleTlsOptions, openConsoleTls } from './console-tls.ts'
 import { HttpServerError } from './http-server.ts'
+import { openPortTls, type PortTlsOptions } from './port-tls.ts'
 import { refusePages } from './web-pages.ts'
 
 const SETTING = 'loggerhead.kv.listeners'
@@ -33,12 +33,12 @@ export interface StoreServer {
  * default port is in use, logs a warning instead.
  */
 export async function openStoreServer(
-  options: ConsoleTlsOptions & { readonly rpc: Rpc },
+  options: PortTlsOptions & { readonly rpc: Rpc },
   { needsLogin, ...services }: RpcServices & { readonly needsLogin: () => Promise<boolean> },
 ): Promise<StoreServer> {
   const { config, rpc, logger } = options
   const isSecure = config.value(SETTING).some(text => text.startsWith('https:'))
-  const tls = isSecure ? await openConsoleTls(options, 'kv', SETTING) : undefined
+  const tls = isSecure ? await openPortTls(options, 'kv', SETTING) : undefined
   const open: Listener[] = []
   const served: StoreAddress[] = []
   const close = async () => {

@@ -4,7 +4,7 @@
  * While the broker checks access rules, a client needs the right to describe the cluster. It sends its name
  * and password with each request, as browsers and scrapers do (RFC 7617).
  */
-import type { HttpAnswer, HttpRequest } from '../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../base/http.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import { TooManyLoginsError } from '../security/guess-limits.ts'
@@ -16,7 +16,7 @@ type Parts = Pick<BrokerContext, 'authorizer' | 'config' | 'logger' | 'passwords
 export async function refuseStranger(
   { header, clientHost: host }: HttpRequest,
   { authorizer, config, logger, passwords }: Parts,
-): Promise<HttpAnswer | undefined> {
+): Promise<HttpResponse | undefined> {
   if (!authorizer || config.value('loggerhead.http.metrics.public')) return undefined
   const authorization = header('authorization')
   try {

@@ -10,7 +10,7 @@
  * The name does not matter if clients must log in, because a browser keeps passwords by name. Nor does it for
  * health and metrics, whose clients use any name. Pages cannot use gRPC, which needs no such checks.
  */
-import type { WebAnswer, WebRequest } from '../base/web.ts'
+import type { WebRequest, WebResponse } from '../base/web.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { parseStoreAddress } from '../broker/settings/store-listeners.ts'
 
@@ -21,10 +21,10 @@ const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:[/?]|$)/
 const HEADERS = { 'x-content-type-options': 'nosniff', 'cross-origin-resource-policy': 'same-origin' }
 
 type Request = Pick<WebRequest, 'url' | 'header'>
-type Refusal = WebAnswer & { readonly body: string }
+type Refusal = WebResponse & { readonly body: string }
 
 /** Returns a function that answers like `answer`, but not to the pages of web sites. */
-export function refusePages<R extends Request, A extends WebAnswer>(
+export function refusePages<R extends Request, A extends WebResponse>(
   answer: (request: R) => Promise<A>,
   config: Config,
   needsLogin: () => Promise<boolean>,

@@ -253,7 +253,7 @@ function parseLog(text: string): LogLine[] {
 }
 
 /** Calls `run` for every item. At most `lanes` calls are in progress at the same time. */
-export async function inLanes<T>(
+export async function forEachConcurrently<T>(
   items: readonly T[],
   lanes: number,
   run: (item: T) => Promise<void>,

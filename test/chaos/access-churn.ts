@@ -6,7 +6,7 @@
  * that takes another rule with it is noticed.
  */
 import type { Address } from '../../src/base/network.ts'
-import { errorOf } from '../../src/client/error-answer.ts'
+import { errorOf } from '../../src/client/error-response.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import type { KafkaError } from '../../src/protocol/errors.ts'
 import { CreateAcls } from '../../src/protocol/messages/create-acls.ts'

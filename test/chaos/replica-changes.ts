@@ -7,7 +7,7 @@
  */
 import { rm } from 'node:fs/promises'
 import { sleep, until } from '../../compat-tests/support/process.ts'
-import { requireSuccess } from '../../src/client/error-answer.ts'
+import { requireSuccess } from '../../src/client/error-response.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { findMoving, reassignPartitions } from '../../src/client/reassignments.ts'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'

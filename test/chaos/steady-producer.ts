@@ -9,7 +9,7 @@
 import { sleep } from '../../compat-tests/support/process.ts'
 import type { Address } from '../../src/base/network.ts'
 import type { BrokerConnection } from '../../src/client/broker-connection.ts'
-import { requireSuccess } from '../../src/client/error-answer.ts'
+import { requireSuccess } from '../../src/client/error-response.ts'
 import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'

@@ -13,7 +13,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     breaks: 'an answer to an earlier question confirms a later read',
-    file: 'src/cluster/replica/read-barrier.ts',
+    file: 'src/cluster/replica/read-index.ts',
     text: 'replica.majorityRound < round.number',
     instead: 'replica.majorityRound < 1',
   },

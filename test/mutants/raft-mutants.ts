@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const group = 'src/cluster/raft/group.ts'
+const group = 'src/cluster/raft/raft-node.ts'
 const leadership = 'src/cluster/raft/leadership.ts'
 
 /** Each leaves out one rule of the consensus. The random walks must find that it is missing. */

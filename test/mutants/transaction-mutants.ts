@@ -15,7 +15,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a transaction begins in a partition although a marker has ended it meanwhile',
-    file: 'src/cluster/partitions/transaction-gate.ts',
+    file: 'src/cluster/partitions/transaction-verifier.ts',
     text: 'for (const agreed of [this.#admitted, this.#asked, this.#refused])',
     instead: 'for (const agreed of [this.#admitted, this.#refused])',
   },

@@ -38,22 +38,22 @@ export function delayFrames({ stalls }: Simulation, nodes: ClusterNodes, fault: 
   const receiver = nodes.all[fault.other - 1]!
   const third = nodes.all[NODES.findIndex(id => id !== sender.id && id !== receiver.id)]!
   const at = (ms: number, run: () => void) => clock.after(ms, run, 'delayed frames')
-  for (const node of nodes.all) handOver(node, { coordinators: sender, others: receiver })
+  for (const node of nodes.all) transferLeadership(node, { coordinators: sender, others: receiver })
   at(STALL_AT, () => stalls.begin(sender.host.name, receiver.host.name, endsAt - STALL_AT))
-  at(LEAVE_AT, () => handOver(receiver, { coordinators: sender, others: third }))
-  at(endsAt - RETURN_MS, () => handOver(third, { coordinators: sender, others: receiver }))
+  at(LEAVE_AT, () => transferLeadership(receiver, { coordinators: sender, others: third }))
+  at(endsAt - RETURN_MS, () => transferLeadership(third, { coordinators: sender, others: receiver }))
   return { sender, third, begun: pause(clock, REQUESTS_AT), ended: pause(clock, endsAt + RETURN_MS) }
 }
 
 /** Lets a broker hand over what it leads. It does so in a turn of its own, so not while it is paused. */
-function handOver(node: ClusterNode, to: { coordinators: ClusterNode; others: ClusterNode }): void {
+function transferLeadership(node: ClusterNode, to: { coordinators: ClusterNode; others: ClusterNode }): void {
   node.host.clock.soon(() => {
     if (!node.broker) return
     const { metadata, quorum } = node.broker.context.cluster
-    const { leaders, handOvers } = quorum!.replicas
+    const { leaders, transfers } = quorum!.replicas
     for (const claim of leaders.ledBy(node.id)) {
       const topic = metadata.findTopicById(claim.group.topicId.toString('base64url'))
-      handOvers.ask([claim], (topic?.name === TRANSACTION_TOPIC ? to.coordinators : to.others).id)
+      transfers.ask([claim], (topic?.name === TRANSACTION_TOPIC ? to.coordinators : to.others).id)
     }
   })
 }

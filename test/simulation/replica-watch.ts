@@ -108,7 +108,7 @@ export async function bytesFrom(log: PartitionLog, from: number): Promise<Buffer
   for (let offset = from; offset < log.committedEnd; ) {
     const slice = await log.read(offset, 1 << 20, log.committedEnd, true)
     parts.push(...slice.parts.map(part => Buffer.from(part)))
-    for (const lease of slice.leases) lease.release()
+    for (const ref of slice.refs) ref.release()
     if (slice.nextOffset <= offset) break
     offset = slice.nextOffset
   }

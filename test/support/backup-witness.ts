@@ -7,7 +7,7 @@
  * - Numbers that are drawn after a restore must be above all that were drawn before.
  */
 import { pause } from '../../src/base/clock.ts'
-import { errorOf, requireSuccess } from '../../src/client/error-answer.ts'
+import { errorOf, requireSuccess } from '../../src/client/error-response.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../src/client/offsets.ts'

@@ -14,8 +14,8 @@
  *     show
  */
 import { ClassicGroup } from '../../src/coordinator/groups/classic-group.ts'
-import type { GroupOutput } from '../../src/coordinator/groups/group-answers.ts'
 import type { JoinInput } from '../../src/coordinator/groups/group-input.ts'
+import type { GroupOutput } from '../../src/coordinator/groups/group-responses.ts'
 import { GROUP_SETTINGS, type GroupSettings } from '../../src/coordinator/groups/group-settings.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 

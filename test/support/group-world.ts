@@ -11,7 +11,7 @@
  */
 import { SeededRandom } from '../../src/base/random.ts'
 import { ClassicGroup } from '../../src/coordinator/groups/classic-group.ts'
-import type { GroupOutput } from '../../src/coordinator/groups/group-answers.ts'
+import type { GroupOutput } from '../../src/coordinator/groups/group-responses.ts'
 import { GROUP_SETTINGS } from '../../src/coordinator/groups/group-settings.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { subscription } from './group-script.ts'

@@ -267,7 +267,7 @@ export class LogModel {
       for (const offset of new Set([Math.max(log.startOffset, batch.baseOffset), batch.endOffset - 1])) {
         const slice = await log.read(offset, batch.bytes.length, limit, true)
         const isSame = Buffer.concat(slice.parts).equals(batch.bytes)
-        for (const lease of slice.leases) lease.release()
+        for (const ref of slice.refs) ref.release()
         if (!isSame) {
           throw new Error(`${this.name} returns another batch for offset ${offset}`)
         }
@@ -303,7 +303,7 @@ export async function readAll(log: PartitionLog, bytesMax = 1 << 20): Promise<Bu
     if (slice.nextOffset === offset)
       throw new Error(`${log.folder} returns nothing at ${offset} of ${log.endOffset}`)
     parts.push(Buffer.concat(slice.parts))
-    for (const lease of slice.leases) lease.release()
+    for (const ref of slice.refs) ref.release()
     offset = slice.nextOffset
   }
   return parts

@@ -4,7 +4,7 @@ import { SeededRandom } from '../../src/base/random.ts'
 import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import type { LimitValues } from '../../src/kv/limits.ts'
 import { Region, type RegionOptions } from '../../src/kv/region/region.ts'
-import { Store } from '../../src/kv/server/store.ts'
+import { KvStore } from '../../src/kv/server/kv-store.ts'
 import { StoreSpace } from '../../src/kv/server/store-space.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import { ManualClock } from './manual-clock.ts'
@@ -34,10 +34,10 @@ export function storeOf(
   clock: ManualClock,
   values: Partial<LimitValues> = {},
   level = NEWEST_LEVEL,
-): Store {
+): KvStore {
   const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
   const disk = { isDiskFull: () => false, onDiskFull: () => {} }
-  return new Store({
+  return new KvStore({
     region,
     limits,
     clock,

@@ -5,7 +5,7 @@ import { encodeCommand, type NewCommand } from '../../src/kv/machine/command.ts'
 import type { Session } from '../../src/kv/machine/sessions.ts'
 import { TxnRequest } from '../../src/kv/messages.ts'
 import type { Region } from '../../src/kv/region/region.ts'
-import type { Store } from '../../src/kv/server/store.ts'
+import type { KvStore } from '../../src/kv/server/kv-store.ts'
 import {
   decodeMessage,
   type EncodableMessage,
@@ -35,12 +35,12 @@ export function allOf(prefix = 'key/'): { readonly key: Buffer; readonly rangeEn
 }
 
 export class MemoryStore {
-  readonly store: Store
+  readonly store: KvStore
   readonly region: Region
   readonly clock: ManualClock
   readonly log: MemoryRegionLog
 
-  private constructor(store: Store, clock: ManualClock, log: MemoryRegionLog) {
+  private constructor(store: KvStore, clock: ManualClock, log: MemoryRegionLog) {
     this.store = store
     this.region = store.region
     this.clock = clock

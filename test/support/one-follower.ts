@@ -1,7 +1,7 @@
 /** Opens one replica of a log with three. The test sends it the messages of the others. */
 import { expect, vi } from 'vitest'
 import type { AppendRequest, Message } from '../../src/cluster/raft/message.ts'
-import { CatchUpPlaces } from '../../src/cluster/replica/catch-up-places.ts'
+import { CatchUpWindow } from '../../src/cluster/replica/catch-up-window.ts'
 import { Replica, type ReplicaNetwork } from '../../src/cluster/replica/replica.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { type OneLog, openOneLog } from './one-log.ts'
@@ -29,11 +29,11 @@ export async function openOneFollower(): Promise<OneFollower> {
   const one = await openOneLog()
   const sent: Message[] = []
   const network: ReplicaNetwork = {
-    places: new CatchUpPlaces(),
+    catchUp: new CatchUpWindow(),
     throttle: { read: (_log, _nodeId, read) => read() },
     send: (_replica, message, attachment) => {
       sent.push(message)
-      for (const lease of attachment?.leases ?? []) lease.release()
+      for (const ref of attachment?.refs ?? []) ref.release()
     },
     appended: replica => replica.replicate(),
     replicateSoon: replica => replica.replicate(),

@@ -2,10 +2,11 @@
  * Simulates a replica of a group, for random walks (`raft-walk.ts`) and transcripts (`raft-script.ts`). Its
  * log is a list in memory. Its disk syncs only when the test says so.
  */
-import { Group } from '../../src/cluster/raft/group.ts'
+
 import type { GroupLog } from '../../src/cluster/raft/log-matching.ts'
 import type { Message, TermStart } from '../../src/cluster/raft/message.ts'
 import type { HardState, Output } from '../../src/cluster/raft/output.ts'
+import { RaftNode } from '../../src/cluster/raft/raft-node.ts'
 import type { ReplicaId, Voters } from '../../src/cluster/raft/voters.ts'
 import { LeaderEpochs } from '../../src/storage/log/leader-epochs.ts'
 
@@ -35,7 +36,7 @@ interface DiskState {
 export class Replica {
   readonly id: ReplicaId
   log = new RecordList()
-  group: Group
+  group: RaftNode
   /** Messages that the group wants to send. */
   outbox: Packet[] = []
   /** Followers that wait for older records. */
@@ -50,7 +51,7 @@ export class Replica {
 
   constructor(id: ReplicaId, voters: Voters) {
     this.id = id
-    this.group = new Group(id, this.log, { term: 0, vote: null, voters })
+    this.group = new RaftNode(id, this.log, { term: 0, vote: null, voters })
   }
 
   /** Carries out what the group asks for, in the order that `Output` prescribes. */
@@ -118,7 +119,7 @@ export class Replica {
   /** Starts again with what the disk holds. */
   restart(disk: DiskState): void {
     this.log = disk.log.copy()
-    this.group = new Group(this.id, this.log, disk.hardState)
+    this.group = new RaftNode(this.id, this.log, disk.hardState)
     this.disk = { ...disk, truncations: 0 }
     this.#writing = null
     this.#change = 0

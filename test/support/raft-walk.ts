@@ -12,8 +12,8 @@
  * - Records whose deletion a majority has stored are never served again.
  */
 import { SeededRandom } from '../../src/base/random.ts'
-import type { Group } from '../../src/cluster/raft/group.ts'
 import type { Output } from '../../src/cluster/raft/output.ts'
+import type { RaftNode } from '../../src/cluster/raft/raft-node.ts'
 import type { ReplicaId, Voters } from '../../src/cluster/raft/voters.ts'
 import { type Packet, Replica as RaftReplica } from './raft-replica.ts'
 
@@ -551,7 +551,7 @@ export class RaftWalk {
     return leaders[this.#below(Math.max(leaders.length, 1))]
   }
 
-  #others({ id, voters }: Group): ReplicaId[] {
+  #others({ id, voters }: RaftNode): ReplicaId[] {
     return voters.members.filter(member => member !== id)
   }
 

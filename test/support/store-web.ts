@@ -1,9 +1,9 @@
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import type { WebAnswer } from '../../src/base/web.ts'
-import { Gate } from '../../src/kv/access/gate.ts'
-import { kvMethods } from '../../src/kv/etcd/kv-methods.ts'
-import { leaseMethods } from '../../src/kv/etcd/lease-methods.ts'
+import type { WebResponse } from '../../src/base/web.ts'
+import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
+import { kvMethods } from '../../src/kv/etcd/kv-service.ts'
+import { leaseMethods } from '../../src/kv/etcd/lease-service.ts'
 import type { EtcdMethods } from '../../src/kv/etcd/method.ts'
 import type { StoreNode } from '../../src/kv/etcd/store-node.ts'
 import { StoreWeb, type StoreWebOptions } from '../../src/kv/http/store-web.ts'
@@ -49,15 +49,15 @@ export async function openWeb(
     get leaderId() {
       return leaderId
     },
-    handOver: () => {},
+    transferLeadership: () => {},
     readiness: { reason: undefined, whenReady: Promise.resolve() },
     members: () =>
       [1, 2].map(id => ({ id, name: '', peerUrls: [], clientUrls: [`http://broker-${id}:2379`] })),
   }
   const accounts = new MemoryAccounts(clock)
-  const gate = new Gate(accounts)
+  const authorizer = new KvAuthorizer(accounts)
   const served = {
-    'etcdserverpb.KV': kvMethods(node, gate),
+    'etcdserverpb.KV': kvMethods(node, authorizer),
     'etcdserverpb.Lease': leaseMethods(node, random),
   }
   const web = new StoreWeb({
@@ -69,7 +69,7 @@ export async function openWeb(
     hasController: () => true,
     readiness: node.readiness,
     identity: node,
-    gate,
+    authorizer,
     clock,
     random,
     idleMs: 1_000,
@@ -78,7 +78,7 @@ export async function openWeb(
   /** Sends a request such as `PUT /kv/v1/keys/a`. Returns the status, the body and the ETag. */
   const ask = async (line: string, { headers = {}, body = '' }: Sent = {}) => {
     const [method, url] = line.split(' ') as [string, string]
-    let answer: WebAnswer | undefined
+    let answer: WebResponse | undefined
     const answering = web
       .answer({
         method,
@@ -117,7 +117,7 @@ export async function openWeb(
   }
 }
 
-export async function textOf({ body = '' }: WebAnswer): Promise<string> {
+export async function textOf({ body = '' }: WebResponse): Promise<string> {
   if (typeof body !== 'function') return Buffer.from(body as string).toString()
   let text = ''
   await body(async part => {

@@ -37,7 +37,7 @@ export async function moveLeader(cluster: SimulatedCluster, topic: string, succe
   const { replica } = partitions.require(topic, 0)
   await cluster.until(() => {
     const claim = quorum!.replicas.leaders.find(replica.identity)
-    if (claim) quorum!.replicas.handOvers.ask([claim], successor)
+    if (claim) quorum!.replicas.transfers.ask([claim], successor)
     return replica.isServing
   })
 }

@@ -7,7 +7,7 @@
  * fenced, or that its transaction is lost. Its owner should then go on with a new one.
  */
 import { ConnectionError } from '../../src/client/connection-error.ts'
-import { errorOf, requireSuccess } from '../../src/client/error-answer.ts'
+import { errorOf, requireSuccess } from '../../src/client/error-response.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { askLeaders } from '../../src/client/leader-requests.ts'
 import { byTopic, keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'

@@ -5,14 +5,14 @@
  * the whole.
  */
 import { CLIENT_HOST } from '../rpc.ts'
-import { type AnswerWeb, lengthHeaderOf, refusalOf, type WebAnswer, type WritePart } from '../web.ts'
+import { lengthHeaderOf, refusalOf, type WebHandler, type WebResponse, type WritePart } from '../web.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import type { Headers } from './header-decoder.ts'
 import { Http2Error } from './http2-frames.ts'
 import { type Http2Stream, REQUEST_WINDOW, SMALL_REQUEST_BYTES, type StreamEvents } from './http2-stream.ts'
 
 export interface WebOptions {
-  readonly answer: AnswerWeb
+  readonly answer: WebHandler
   readonly bodyBytesMax: number
 }
 
@@ -65,7 +65,7 @@ export class WebCall implements StreamEvents {
     return (name === 'host' ? this.#headers.get(':authority') : undefined) ?? this.#headers.get(name)
   }
 
-  async #run(answer: () => Promise<WebAnswer>): Promise<void> {
+  async #run(answer: () => Promise<WebResponse>): Promise<void> {
     if (this.hasBegun) return
     this.hasBegun = true
     try {
@@ -77,7 +77,7 @@ export class WebCall implements StreamEvents {
     this.#stream.release()
   }
 
-  async #send({ status, headers, body = '' }: WebAnswer): Promise<void> {
+  async #send({ status, headers, body = '' }: WebResponse): Promise<void> {
     const stream = this.#stream
     const begin = (length: object) => {
       const all = Object.entries({ ':status': status, ...length, ...headers })

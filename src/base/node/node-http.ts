@@ -9,7 +9,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer as createDoor, type Server as Door } from 'node:net'
-import type { DocumentLimits, Http, HttpAnswer, HttpRequest, Respond } from '../http.ts'
+import type { DocumentLimits, Http, HttpRequest, HttpResponse, Respond } from '../http.ts'
 import type { Address, AdmitConnection, Listener } from '../network.ts'
 import type { TlsServer } from '../tls.ts'
 import { admitSocket } from './admitted-socket.ts'
@@ -134,7 +134,7 @@ async function answer(request: IncomingMessage, response: ServerResponse, respon
   response.end(method === 'HEAD' ? undefined : bytes)
 }
 
-async function respondOr500(respond: Respond, request: HttpRequest): Promise<HttpAnswer> {
+async function respondOr500(respond: Respond, request: HttpRequest): Promise<HttpResponse> {
   try {
     return await respond(request)
   } catch {

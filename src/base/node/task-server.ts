@@ -11,14 +11,14 @@ import { GuardedDisk } from '../guarded-disk.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withOwnBuffers } from './own-buffers.ts'
-import type { TaskAnswer, TaskRequest, ThreadStart } from './task-thread.ts'
+import type { TaskRequest, TaskResponse, ThreadStart } from './task-thread.ts'
 
 export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
   const { syncs } = workerData as ThreadStart
   const nodeDisk = new NodeDisk({ syncs: new SharedCount(syncs), isBlocking: true })
   const clock = new NodeClock()
   const underWay = new Map<number, { aborted: AbortController; guard: RemoteGuard }>()
-  const answer = (message: TaskAnswer) => parentPort!.postMessage(message)
+  const answer = (message: TaskResponse) => parentPort!.postMessage(message)
   parentPort!.on('message', async (request: TaskRequest) => {
     const { id } = request
     if ('isAborted' in request) return underWay.get(id)?.aborted.abort()

@@ -25,7 +25,7 @@ export type TaskRequest =
  * may still change files. The properties of an error are sent as plain data, because an error object would
  * lose its class and code on the way.
  */
-export type TaskAnswer =
+export type TaskResponse =
   | { id: number; output: unknown }
   | { id: number; error: { name: string; message: string; code?: string; path?: string } }
   | { id: number; asksGuard: true }
@@ -121,7 +121,7 @@ export class TaskThread {
       name: 'loggerhead-disk',
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
     })
-    worker.on('message', (answer: TaskAnswer) => {
+    worker.on('message', (answer: TaskResponse) => {
       const waiting = this.#waiting.get(answer.id)!
       if ('asksGuard' in answer) {
         void refusalOf(waiting.guard).then(refusal =>

@@ -12,7 +12,7 @@ import type { Clock } from '../clock.ts'
 import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
 import { CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
-import { type AnswerWeb, lengthHeaderOf, refusalOf, type WebAnswer, type WritePart } from '../web.ts'
+import { lengthHeaderOf, refusalOf, type WebHandler, type WebResponse, type WritePart } from '../web.ts'
 import { NodeClock } from './node-clock.ts'
 
 export interface WebLimits {
@@ -42,7 +42,7 @@ const LIMITS: WebLimits = {
 }
 
 export class WebServer {
-  readonly #answer: AnswerWeb
+  readonly #answer: WebHandler
   readonly #bodyBytesMax: number
   readonly #limits: WebLimits
   readonly #parts: MemoryPool
@@ -51,7 +51,7 @@ export class WebServer {
   #bodyBytes = 0
 
   /** `bodyBytesMax` is the maximum size of a request's body. */
-  constructor(answer: AnswerWeb, bodyBytesMax: number, limits: Partial<WebLimits> = {}) {
+  constructor(answer: WebHandler, bodyBytesMax: number, limits: Partial<WebLimits> = {}) {
     this.#answer = answer
     this.#bodyBytesMax = bodyBytesMax
     this.#limits = { ...LIMITS, ...limits }
@@ -174,7 +174,7 @@ async function refuse(response: ServerResponse, status: Refusal): Promise<void> 
 
 async function send(
   response: ServerResponse,
-  { status, headers, body = '' }: WebAnswer,
+  { status, headers, body = '' }: WebResponse,
   write: WritePart,
   stalledMs: number,
 ): Promise<void> {

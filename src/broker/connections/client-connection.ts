@@ -21,7 +21,7 @@
  *   closed        the socket is closed: everything that the connection holds is released
  */
 import { AssertionError } from '../../base/assert.ts'
-import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
@@ -31,7 +31,7 @@ import type { ReceivedBytes } from '../../base/received-bytes.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { ANONYMOUS, type ClientSoftware, type Held, type LoginDialog, type Session } from '../context.ts'
 import type { LoginGate } from '../logins/login-gate.ts'
-import type { Answer, RequestDispatcher } from '../requests/dispatch.ts'
+import type { EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
 import type { Handler } from '../requests/handler.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
@@ -53,10 +53,13 @@ const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 /** A request, from its arrival until its response is sent. */
 interface Slot extends Held {
   frame: Buffer
-  /** The lease of the frame's memory. Null if the lease has been released, or if the frame never had one. */
-  lease: Lease | null
+  /**
+   * The reference to the frame's memory. Null if the reference has been released, or if the frame never had
+   * one.
+   */
+  ref: BufferRef | null
   handler: Handler | undefined
-  answer: Answer
+  answer: EncodedResponse
   receivedAt: number
   isDone: boolean
 }
@@ -217,11 +220,11 @@ export class ClientConnection implements Session, WatchedConnection {
   #accept(frame: Buffer): void {
     // An earlier request in the same chunk might have closed the connection.
     if (this.isClosed) return
-    const lease = this.#frameMemory.leaseOf(frame)
+    const ref = this.#frameMemory.refOf(frame)
     const handler = this.#options.dispatcher.handlerOf(frame)
     this.#slots.push({
       frame,
-      lease,
+      ref,
       handler,
       answer: null,
       isDone: false,
@@ -251,7 +254,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #start(slot: Slot): void {
     try {
-      const answer = this.#options.dispatcher.dispatch(slot.frame, this, slot.lease, slot)
+      const answer = this.#options.dispatcher.dispatch(slot.frame, this, slot.ref, slot)
       if (!slot.handler?.keepsFrame) releaseFrame(slot)
       if (isPromise(answer)) {
         answer.then(
@@ -270,7 +273,7 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#busySince = now
   }
 
-  #finish(slot: Slot, answer: Answer): void {
+  #finish(slot: Slot, answer: EncodedResponse): void {
     if (this.isClosed) {
       this.#responses.drop(slot)
       return
@@ -423,6 +426,6 @@ export class ClientConnection implements Session, WatchedConnection {
 }
 
 function releaseFrame(slot: Slot): void {
-  slot.lease?.release()
-  slot.lease = null
+  slot.ref?.release()
+  slot.ref = null
 }

@@ -2,7 +2,7 @@
  * Sends the responses of one connection. Counts the memory that the responses occupy until they are sent, and
  * the bytes that the client has not read yet.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { Connection } from '../../base/network.ts'
 import type { Held } from '../context.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
@@ -19,7 +19,7 @@ export interface ConnectionResponsesOptions {
 export class ConnectionResponses {
   readonly #options: ConnectionResponsesOptions
   #parts: Buffer[] = []
-  #held: Lease[] = []
+  #held: BufferRef[] = []
   #heldBytes = 0
   /** The number of bytes that the client had not read at the last call of `measureUnread`. */
   #unreadBytes = 0
@@ -101,6 +101,6 @@ export class ConnectionResponses {
   }
 }
 
-function releaseAll(leases: readonly Lease[]): void {
-  for (const lease of leases) lease.release()
+function releaseAll(refs: readonly BufferRef[]): void {
+  for (const ref of refs) ref.release()
 }

@@ -21,7 +21,7 @@ import { type Handler, handler } from '../requests/handler.ts'
 import { LimitHits } from '../requests/limit-hits.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { loadConfig } from '../settings/load.ts'
-import { Admission } from './admission.ts'
+import { ConnectionLimiter } from './connection-limiter.ts'
 import { Descriptors } from './descriptors.ts'
 import { ResponseMemory } from './response-memory.ts'
 import { Server } from './server.ts'
@@ -79,7 +79,7 @@ describe('connections', () => {
     const logins = new Logins({ config, clock, dispatcher, logger: silentLogger } as unknown as LoginsOptions)
     const descriptors = new Descriptors({ max: 100, reserve: 16, unopenedFiles: () => 20 })
     const logger = { ...silentLogger, limited: (_cause: string, fields: LogFields) => lines.push(fields) }
-    const admission = new Admission({ settings: config, clock, logger, limitHits, descriptors })
+    const limiter = new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors })
     const server = new Server({
       config,
       network: door,
@@ -90,7 +90,7 @@ describe('connections', () => {
       throttle: { connected },
       responses: new ResponseMemory(128 << 20),
       limitHits,
-      admission,
+      limiter,
       clock,
       logger,
     })

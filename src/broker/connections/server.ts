@@ -21,8 +21,8 @@ import type { Limit, LimitHits } from '../requests/limit-hits.ts'
 import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
-import type { Admission } from './admission.ts'
 import { ClientConnection } from './client-connection.ts'
+import type { ConnectionLimiter } from './connection-limiter.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
 import { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
@@ -49,7 +49,7 @@ export interface ServerOptions {
   throttle: Pick<Throttle, 'connected'>
   responses: ResponseMemory
   limitHits: LimitHits
-  admission: Admission
+  limiter: ConnectionLimiter
   /** Called if an assertion fails, after the server has closed all connections and stopped listening. */
   onBroken: (error: AssertionError) => void
 }
@@ -174,19 +174,19 @@ export class Server {
 
   #accept(connection: Connection, listener: ListenerConfig): ConnectionEvents {
     const { config, dispatcher, pool, clock, logger, throttle, responses, limitHits } = this.#options
-    const { admission } = this.#options
+    const { limiter } = this.#options
     const host = connection.remote.host
     const limit = this.#isClosing ? undefined : this.#findLimit(connection, listener.name)
     if (this.#isClosing || limit) {
       this.counters.refused++
-      if (limit) admission.refused(host, limit)
+      if (limit) limiter.refused(host, limit)
       connection.destroy()
       return { data: () => {}, drain: () => {}, close: () => {} }
     }
     const heldMs = throttle.connected(host)
     if (heldMs > 0) return this.#closeLater(connection, heldMs)
     this.counters.accepted++
-    admission.enter(host)
+    limiter.enter(host)
     const gate = this.#options.logins.gateFor(listener.name)
     const client = new ClientConnection({
       connection,
@@ -269,15 +269,15 @@ export class Server {
 
   /** Returns the limit that a new connection exceeds, or undefined if the connection may stay open. */
   #findLimit(connection: Connection, listener: string): Limit | undefined {
-    const { admission, logins } = this.#options
+    const { limiter, logins } = this.#options
     const { host } = connection.remote
     if (!isLoopbackIp(host) && logins.isFull(listener, host)) return 'loggerhead.logins.per.ip'
-    return admission.findLimit(connection)
+    return limiter.findLimit(connection)
   }
 
   #forget(client: ClientConnection, host: string): void {
     this.#connections.delete(client)
-    this.#options.admission.leave(host)
+    this.#options.limiter.leave(host)
     if (this.#connections.size === 0) this.#whenEmpty?.()
   }
 }

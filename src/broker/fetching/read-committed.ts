@@ -36,7 +36,7 @@ export function readCommitted(
       isComplete = partition.log === log && log.aborted.replacements === replacements
       if (isComplete) return withAborted(slice, aborted)
     } finally {
-      if (!isComplete) for (const lease of slice.leases) lease.release()
+      if (!isComplete) for (const ref of slice.refs) ref.release()
     }
     // Since the batches were read, compaction or retention has replaced segments. The log may have forgotten
     // the transactions in them.

@@ -4,7 +4,7 @@
  * Newer clients use IncrementalAlterConfigs instead.
  */
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
-import { alterEach } from '../requests/alteration-answers.ts'
+import { alterEach } from '../requests/alteration-responses.ts'
 import { handler } from '../requests/handler.ts'
 
 export const alterConfigs = handler(AlterConfigs, {

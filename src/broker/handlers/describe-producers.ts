@@ -21,9 +21,9 @@ export const describeProducers = handler(DescribeProducers, {
   },
 })
 
-type Answer = ResponseOf<typeof DescribeProducers>['topics'][number]['partitions'][number]
+type PartitionResponse = ResponseOf<typeof DescribeProducers>['topics'][number]['partitions'][number]
 
-function describe(topic: string, partitionIndex: number, { broker }: RequestContext): Answer {
+function describe(topic: string, partitionIndex: number, { broker }: RequestContext): PartitionResponse {
   try {
     const fault = findTopicNameFault(topic)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)

@@ -14,7 +14,7 @@
  * - v13: topics are identified by id (KIP-516).
  * - v15: the replica id is in another field. Only brokers send a replica id.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { IsolationLevel, type Partition, requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
@@ -62,7 +62,7 @@ export const fetch = handler(Fetch, {
       const throttleTimeMs = broker.throttle.fetched(context, bytesOf(fetched))
       if (throttleTimeMs > 0) return withoutRecords(plan, fetched, throttleTimeMs, context)
       for (const one of fetched) count(one)
-      context.holder.held = fetched.flatMap(({ leases }) => leases)
+      context.holder.held = fetched.flatMap(({ refs }) => refs)
       context.holder.heldBytes = bytesOf(fetched)
       return withEndpoints(answerOf(plan, fetched), context)
     } catch (error) {
@@ -77,7 +77,7 @@ interface Fetched {
   partition: SessionPartition
   result: FetchPartitionResult
   bytes: number
-  leases: readonly Lease[]
+  refs: readonly BufferRef[]
   /** The counters of the topic's traffic. They are updated if the result is sent. */
   traffic: TopicTraffic
 }
@@ -115,7 +115,7 @@ function bytesOf(fetched: readonly Fetched[]): number {
 }
 
 function releaseAll(fetched: readonly Fetched[], { broker }: RequestContext): void {
-  for (const { leases } of fetched) for (const lease of leases) lease.release()
+  for (const { refs } of fetched) for (const ref of refs) ref.release()
   broker.responses.add(-bytesOf(fetched))
 }
 
@@ -223,7 +223,7 @@ async function readOne(
     const obstacle = findObstacle(partition, wanted.request, rackId, broker)
     if (obstacle) {
       const result = { ...marks, ...obstacle, records: NOTHING }
-      return { partition: wanted, bytes: 0, leases: [], traffic, result }
+      return { partition: wanted, bytes: 0, refs: [], traffic, result }
     }
     const bytesMax = Math.max(0, Math.min(partitionMaxBytes, bytesLeft))
     const reading =
@@ -235,7 +235,7 @@ async function readOne(
     waitable.set(partition, marks.highWatermark)
     const records = slice.parts.length === 0 ? NOTHING : slice.parts
     const result = { ...marks, abortedTransactions, records }
-    return { partition: wanted, bytes: slice.bytes, leases: slice.leases, traffic, result }
+    return { partition: wanted, bytes: slice.bytes, refs: slice.refs, traffic, result }
   } catch (error) {
     const { errorCode: found } = wireErrorOf(error, broker)
     // Only the leader knows the range. After OFFSET_OUT_OF_RANGE, some clients would not ask it, but begin
@@ -245,7 +245,7 @@ async function readOne(
     const currentLeader = currentLeaderOf(errorCode, wanted, context)
     const leader = currentLeader && { currentLeader }
     const result = { ...NO_MARKS, partitionIndex: wanted.index, errorCode, records: NOTHING, ...leader }
-    return { partition: wanted, bytes: 0, leases: [], traffic, result }
+    return { partition: wanted, bytes: 0, refs: [], traffic, result }
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
-import { alterEach } from '../requests/alteration-answers.ts'
+import { alterEach } from '../requests/alteration-responses.ts'
 import { handler } from '../requests/handler.ts'
 
 export const incrementalAlterConfigs = handler(IncrementalAlterConfigs, {

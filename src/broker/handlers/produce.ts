@@ -10,7 +10,7 @@
  * Otherwise librdkafka would assume that the broker does not support compression (KAFKA-18659).
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { AppendAnswer, Partition } from '../../cluster/partitions/partition.ts'
+import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { ErrorCode, errorName, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
@@ -39,7 +39,7 @@ import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { admissionError } from '../transactions/admission-error.ts'
 
-type Answer = ResponseOf<typeof Produce>
+type ProduceResponse = ResponseOf<typeof Produce>
 
 export const produce = handler(Produce, {
   versions: [0, 13],
@@ -66,7 +66,7 @@ function answerWith(
   responses: ProduceTopicResult[],
   throttleTimeMs: number,
   context: RequestContext,
-): Answer {
+): ProduceResponse {
   const answer = throttleTimeMs > 0 ? { responses, throttleTimeMs } : { responses }
   if (context.version < LEADERS_SINCE) return answer
   const nodeEndpoints = endpointsOf(resultsIn(responses), context)
@@ -158,7 +158,7 @@ function append(
   requireCodecOf(context.version, records)
   const refusal = context.broker.refusesAppends(partition)
   if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
-  const finish = (answer: AppendAnswer) => {
+  const finish = (answer: AppendResponse) => {
     result.baseOffset = answer.baseOffset
     result.logAppendTimeMs = answer.logAppendTimeMs
     result.logStartOffset = answer.logStartOffset
@@ -175,11 +175,11 @@ function append(
   const { length: bytes } = records
   const count = recordCountOf(records, 0)
   const appendNow = () => {
-    const answer = partition.append(records, context.lease, acks)
+    const answer = partition.append(records, context.ref, acks)
     return isPromise(answer) ? answer.then(finish) : finish(answer)
   }
-  const admission = admit(partition, records, transactionalId, context)
-  return admission ? appendAfter(admission, context, appendNow) : appendNow()
+  const limiter = admit(partition, records, transactionalId, context)
+  return limiter ? appendAfter(limiter, context, appendNow) : appendNow()
 }
 
 /** The first version of Produce whose clients know TRANSACTION_ABORTABLE (KIP-890). */
@@ -199,14 +199,14 @@ function admit(
   requireTransactionRight(context, Operation.WRITE, transactionalId)
   const { version, broker } = context
   const addsPartition = version >= ADDS_PARTITION_SINCE
-  const admission = broker.participants.admit(
+  const limiter = broker.participants.admit(
     partition,
     transactionalId,
     producerOf(records, 0),
     addsPartition,
     baseSequenceOf(records, 0),
   )
-  return admission?.catch(error => {
+  return limiter?.catch(error => {
     const knowsAbortable = version >= ABORTABLE_SINCE
     throw admissionError(error, { addsPartition, knowsAbortable, whileAway: 'NOT_ENOUGH_REPLICAS' })
   })
@@ -214,16 +214,16 @@ function admit(
 
 /** Appends a batch later. Until then, the memory of the request must not be reused. */
 async function appendAfter(
-  admission: Promise<void>,
-  { lease }: RequestContext,
+  limiter: Promise<void>,
+  { ref }: RequestContext,
   appendNow: () => Promise<void> | undefined,
 ): Promise<void> {
-  lease?.retain()
+  ref?.retain()
   try {
-    await admission
+    await limiter
     await appendNow()
   } finally {
-    lease?.release()
+    ref?.release()
   }
 }
 

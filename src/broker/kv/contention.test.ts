@@ -2,14 +2,14 @@ import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Compare, CompareTarget, PutRequest, RangeRequest, RequestOp } from '../../kv/messages.ts'
-import type { Store } from '../../kv/server/store.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 
 const key = Buffer.from('counter')
 const read = completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })
 
 /** Returns the store for the next call of a client, and the caller that the store sees. */
-type Connect = () => readonly [Store, RpcCaller?]
+type Connect = () => readonly [KvStore, RpcCaller?]
 
 /** Adds one to a number, which takes the client some time, and returns how many attempts that has taken. */
 async function increment(connect: Connect, think: () => Promise<void>): Promise<number> {
@@ -30,7 +30,7 @@ async function increment(connect: Connect, think: () => Promise<void>): Promise<
 test('clients of three brokers that compete for a key take turns, and no broker waits for a heartbeat', () =>
   SimulatedCluster.play(async cluster => {
     const { clock } = cluster.client
-    const stores: Store[] = []
+    const stores: KvStore[] = []
     for (const { context } of cluster.brokers.values()) stores.push(await context.store.open())
     for (const store of stores) {
       await store.put({ key, value: Buffer.from('0') })

@@ -5,7 +5,7 @@ import { StoreBroker } from '../../../test/support/store-broker.ts'
 import { pause } from '../../base/clock.ts'
 import type { RpcHeaders } from '../../base/rpc.ts'
 import { bytesOf } from '../../base/rpc.ts'
-import { CompactionRequest } from '../../kv/etcd/kv-methods.ts'
+import { CompactionRequest } from '../../kv/etcd/kv-service.ts'
 import { Restore } from '../../kv/machine/restore.ts'
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { eventRange } from '../../kv/mvcc/keys.ts'
@@ -53,7 +53,7 @@ describe('the key-value store of three brokers', () => {
 
   test('is open on every broker as soon as it exists, and after a restart, although no client asks', () =>
     SimulatedCluster.play(async cluster => {
-      const isOpen = (nodeId: number) => cluster.brokers.get(nodeId)!.context.store.figures !== undefined
+      const isOpen = (nodeId: number) => cluster.brokers.get(nodeId)!.context.store.stats !== undefined
       await cluster.brokers.get(1)!.context.store.open()
       await cluster.pause(1_000)
       expect([1, 2, 3].filter(isOpen)).toEqual([1, 2, 3])
@@ -160,7 +160,7 @@ describe('the key-value store of three brokers', () => {
       await watch.create('key')
       watch.close()
       await cluster.pause(1_000)
-      expect(broker.context.store.figures!.watchers).toBe(0)
+      expect(broker.context.store.stats!.watchers).toBe(0)
     }))
 
   test('goes on when its leader dies', () =>
@@ -241,14 +241,14 @@ describe('a read by lease', () => {
     SimulatedCluster.play(async cluster => {
       await put(cluster, 1, 'key', 'first')
       const leader = leaderOf(cluster, 1)
-      const { barrier } = cluster.brokers.get(leader)!.context.cluster.quorum!.replicas
+      const { readIndex } = cluster.brokers.get(leader)!.context.cluster.quorum!.replicas
       expect(await get(cluster, leader, 'key', 'lease')).toBe('first')
-      const { rounds } = barrier
+      const { rounds } = readIndex
       for (let i = 0; i < 20; i++) {
         await put(cluster, 1, 'key', `${i}`)
         for (const reader of [1, 2, 3]) expect(await get(cluster, reader, 'key', 'lease')).toBe(`${i}`)
       }
-      expect(barrier.rounds - rounds).toBeLessThan(10)
+      expect(readIndex.rounds - rounds).toBeLessThan(10)
     }))
 
   test('is not answered by a leader that was paused and replaced', () =>

@@ -3,11 +3,11 @@
  * neither larger nor slower to start.
  */
 import type { RpcLimits, RpcMethods } from '../../base/rpc.ts'
-import type { WebAnswer, WebRequest } from '../../base/web.ts'
-import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
+import type { WebRequest, WebResponse } from '../../base/web.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
-import type { Store } from '../../kv/server/store.ts'
-import type { StoreFigures } from '../../kv/server/store-figures.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
+import type { StoreStats } from '../../kv/server/store-stats.ts'
 import type { Config } from '../settings/load.ts'
 import type { KeyValueStoreOptions, RunningStore } from './running-store.ts'
 
@@ -34,8 +34,8 @@ export class KeyValueStore {
   }
 
   /** The state of the store in numbers. Undefined until it is open. */
-  get figures(): StoreFigures | undefined {
-    return this.#running?.figures
+  get stats(): StoreStats | undefined {
+    return this.#running?.stats
   }
 
   /** The parts that the metrics read. Undefined until the store is used. */
@@ -44,7 +44,7 @@ export class KeyValueStore {
   }
 
   /** Returns the store for a program in this process. Opens it, and creates its topic, if necessary. */
-  async open(): Promise<Store> {
+  async open(): Promise<KvStore> {
     return (await this.#load()).open()
   }
 
@@ -77,13 +77,13 @@ export class KeyValueStore {
   }
 
   /** Answers a client that does not use gRPC. */
-  async answer(request: WebRequest): Promise<WebAnswer> {
+  async answer(request: WebRequest): Promise<WebResponse> {
     return (await this.#load()).web.answer(request)
   }
 
   /** Returns whether clients must log in. This does not open the store. */
   async needsLogin(): Promise<boolean> {
-    return !(await this.#load()).gate.isOpen
+    return !(await this.#load()).authorizer.isOpen
   }
 
   /**
@@ -102,12 +102,12 @@ export class KeyValueStore {
   }
 
   /** Serves a request of another broker, because this one leads the store. */
-  async serve(request: Forwarded): Promise<Answered> {
+  async serve(request: ForwardedRequest): Promise<ForwardedResponse> {
     return (await this.#load()).serve(request)
   }
 
   /** Changes users and roles for another broker, because this one is the controller. */
-  async changeAccess(request: Forwarded): Promise<Answered> {
+  async changeAccess(request: ForwardedRequest): Promise<ForwardedResponse> {
     return (await this.#load()).accounts.serve(request)
   }
 

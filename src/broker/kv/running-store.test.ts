@@ -31,5 +31,5 @@ test('a broker that starts again opens the store, so that leases end although no
   await first.grant(7n)
   await first.broker.close()
   const { broker } = await StoreBroker.start(settings, disk)
-  await vi.waitFor(() => expect(broker.context.store.figures?.leases).toBe(1), { timeout: 30_000 })
+  await vi.waitFor(() => expect(broker.context.store.stats?.leases).toBe(1), { timeout: 30_000 })
 })

@@ -12,11 +12,11 @@ import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { RpcMethod, RpcMethods } from '../../base/rpc.ts'
-import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { Gate } from '../../kv/access/gate.ts'
+import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
 import { CallCounts } from '../../kv/etcd/call-counts.ts'
-import { etcdServices, rpcMethodsOf } from '../../kv/etcd/etcd-methods.ts'
+import { etcdServices, rpcMethodsOf } from '../../kv/etcd/etcd-services.ts'
 import type { StoreNode } from '../../kv/etcd/store-node.ts'
 import { methodsOnceOpen } from '../../kv/etcd/store-opening.ts'
 import { type ServedStore, StoreWeb } from '../../kv/http/store-web.ts'
@@ -24,10 +24,10 @@ import type { Limits } from '../../kv/limits.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
-import { Store } from '../../kv/server/store.ts'
+import { KvStore } from '../../kv/server/kv-store.ts'
 import { StoreActivity } from '../../kv/server/store-activity.ts'
-import { figuresOf, type StoreFigures } from '../../kv/server/store-figures.ts'
 import { StoreSpace } from '../../kv/server/store-space.ts'
+import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { PasswordLogins } from '../../security/password-logins.ts'
 import { type EngineKind, KV_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
@@ -58,7 +58,7 @@ export interface KeyValueStoreOptions extends MemberOptions {
 
 interface OpenStore {
   readonly node: StoreNode
-  readonly store: Store
+  readonly store: KvStore
   readonly engine: KeyValueEngine
   readonly log: PartitionRegionLog
   readonly partition: Partition
@@ -71,7 +71,7 @@ export class RunningStore {
   readonly #limits: Limits
   /** The users of the cluster, who may use the store as their roles say. */
   readonly accounts: StoreAccounts
-  readonly gate: Gate
+  readonly authorizer: KvAuthorizer
   #opening: Promise<OpenStore> | undefined
   #serving: Promise<ServedStore> | undefined
   #node: StoreNode | undefined
@@ -101,10 +101,15 @@ export class RunningStore {
     this.#options = options
     this.#limits = storeLimitsOf(options.config, options.limitHits)
     this.accounts = new StoreAccounts(options)
-    this.gate = new Gate(this.accounts)
+    this.authorizer = new KvAuthorizer(this.accounts)
     const { cluster, config, clock } = options
     const hasController = () => cluster.controllerId >= 0
-    const opening = { ...options, gate: this.gate, identity: identityOfMember(cluster), hasController }
+    const opening = {
+      ...options,
+      authorizer: this.authorizer,
+      identity: identityOfMember(cluster),
+      hasController,
+    }
     this.calls = new CallCounts(clock)
     this.methods = methodsOnceOpen(opening, () => this.services())
     this.web = new StoreWeb({
@@ -116,7 +121,7 @@ export class RunningStore {
   }
 
   /** Returns the store for a program in this process. Opens it, and creates its topic, if necessary. */
-  async open(): Promise<Store> {
+  async open(): Promise<KvStore> {
     await this.#requirePartition()
     return (await this.#open()).store
   }
@@ -127,8 +132,8 @@ export class RunningStore {
   }
 
   /** The state of the store in numbers. Undefined until it is open. */
-  get figures(): StoreFigures | undefined {
-    return this.#node && figuresOf(this.#node.store)
+  get stats(): StoreStats | undefined {
+    return this.#node && statsOf(this.#node.store)
   }
 
   /** Returns the procedures for clients. Opens the store, and creates its topic, if necessary. */
@@ -149,7 +154,9 @@ export class RunningStore {
     await this.#requirePartition()
     const { node } = await this.#open()
     const progressMs = this.#options.config.value('loggerhead.kv.watch.progress.ms')
-    const services = this.calls.count(etcdServices(node, { ...this.#options, progressMs, gate: this.gate }))
+    const services = this.calls.count(
+      etcdServices(node, { ...this.#options, progressMs, authorizer: this.authorizer }),
+    )
     for (const [path, method] of rpcMethodsOf(services))
       this.#methods.set(path, this.calls.countBytes(method))
     return { node, services }
@@ -172,7 +179,7 @@ export class RunningStore {
   }
 
   /** Serves a request of another broker, because this one leads the store. */
-  async serve({ frame }: Forwarded): Promise<Answered> {
+  async serve({ frame }: ForwardedRequest): Promise<ForwardedResponse> {
     const partition = this.#options.cluster.partitions.find(KV_TOPIC, 0)
     if (!partition) throw new KafkaError('NOT_COORDINATOR')
     const { leaderEpoch } = partition
@@ -289,7 +296,7 @@ export class RunningStore {
       this.#syncLater(engine)
       const space = this.#watchSpace(region, partition)
       const featureLevel = () => cluster.metadata.featureLevel
-      const store = new Store({ ...this.#options, region, limits: this.#limits, space, featureLevel })
+      const store = new KvStore({ ...this.#options, region, limits: this.#limits, space, featureLevel })
       this.#node = storeNodeOf(store, partition, this.#options)
       region.observe(this.activity)
       const retention = retentionOf(config)

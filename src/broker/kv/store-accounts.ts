@@ -8,7 +8,7 @@ import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import {
   AccessCommand,
@@ -39,7 +39,7 @@ export interface StoreAccountsOptions {
 }
 
 /** The answer of the controller. Without an error, the change has taken effect. */
-const Answer = { error: string(1), detail: string(2) }
+const EncodedResponse = { error: string(1), detail: string(2) }
 
 const TIMEOUT_MS = 10_000
 /** Time to wait until the cluster has a controller. */
@@ -145,7 +145,7 @@ export class StoreAccounts implements Accounts {
   }
 
   /** Serves a command that another broker has passed on, because this one is the controller. */
-  async serve({ frame }: Forwarded): Promise<Answered> {
+  async serve({ frame }: ForwardedRequest): Promise<ForwardedResponse> {
     const { cluster } = this.#options
     if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
     let answer: { error: string; detail: string } = { error: '', detail: '' }
@@ -157,7 +157,7 @@ export class StoreAccounts implements Accounts {
       if (!(failure instanceof KvError)) throw failure
       answer = { error: failure.error, detail: failure.detail ?? '' }
     }
-    return { metadataEnd: cluster.metadataLog.replayedEnd, frame: encodeMessage(Answer, answer) }
+    return { metadataEnd: cluster.metadataLog.replayedEnd, frame: encodeMessage(EncodedResponse, answer) }
   }
 
   noteRefusal(user: string | undefined): void {
@@ -185,7 +185,7 @@ export class StoreAccounts implements Accounts {
     const nobody = { user: '', clientHost: '', clientPort: 0, listenerName: '' }
     const frame = Buffer.concat([ACCESS_REQUEST, encoded])
     const answer = await this.#options.cluster.forward({ ...nobody, frame }, TIMEOUT_MS)
-    const { error, detail } = decodeMessage(Answer, answer)
+    const { error, detail } = decodeMessage(EncodedResponse, answer)
     if (error !== '') throw new KvError(error as KvErrorName, detail || undefined)
   }
 }

@@ -8,7 +8,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { identityOf } from '../../cluster/partitions/partitions.ts'
 import type { NodeIdentity, NodeReadiness, StoreMember, StoreNode } from '../../kv/etcd/store-node.ts'
-import type { Store } from '../../kv/server/store.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
 import { KV_LISTENER } from '../cluster-options.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedStore, type StoreAddress } from '../settings/store-listeners.ts'
@@ -43,7 +43,7 @@ export function identityOfMember({ clusterId, nodeId }: Cluster): NodeIdentity {
 }
 
 /** Returns this broker as the services of etcd's API see it. `partition` is the log of the store. */
-export function storeNodeOf(store: Store, partition: Partition, options: MemberOptions): StoreNode {
+export function storeNodeOf(store: KvStore, partition: Partition, options: MemberOptions): StoreNode {
   const { cluster, config, readiness, storeListeners } = options
   const clientUrls = announcedStore(config, storeListeners).map(
     one => `${one.scheme}://${formatAddress(one)}`,
@@ -61,11 +61,11 @@ export function storeNodeOf(store: Store, partition: Partition, options: MemberO
       const nodeId = topic ? cluster.leadershipOf(topic, 0).leaderId : -1
       return nodeId < 0 ? 0 : memberIdOf(nodeId)
     },
-    handOver: successor => {
+    transferLeadership: successor => {
       const topic = findTopic()
-      const { leaders, handOvers } = cluster.quorum?.replicas ?? {}
+      const { leaders, transfers } = cluster.quorum?.replicas ?? {}
       const claim = topic && leaders?.find(identityOf(topic, 0))
-      if (claim) handOvers?.ask([claim], successor === MEMBER_OF_NODE_0 ? 0 : successor)
+      if (claim) transfers?.ask([claim], successor === MEMBER_OF_NODE_0 ? 0 : successor)
     },
     members: () =>
       membersOf(cluster.metadata.brokers, config, nodeId => cluster.quorum?.addressOf(nodeId)).map(member =>

@@ -87,7 +87,7 @@ test('a follower with a full disk does not stop the others, and catches up later
     await cluster.pause(3_000)
     await leader!.store.put('a', 'new')
     expect(await other!.store.get('a')).toBe('new')
-    const revisionOf = ({ store }: { store: StoreBroker }) => store.broker.context.store.figures!.revision
+    const revisionOf = ({ store }: { store: StoreBroker }) => store.broker.context.store.stats!.revision
     expect([revisionOf(leader!), revisionOf(follower!)]).toEqual([3, 2])
     cluster.hosts.get(follower!.id)!.disk.quotaBytes = Number.POSITIVE_INFINITY
     await cluster.pause(5_000)

@@ -10,7 +10,7 @@
  *
  * Connections to other listeners have no gate.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -23,8 +23,8 @@ import {
   type LoginExchange,
   type SaslMechanism,
 } from '../../security/sasl/mechanism.ts'
-import type { HandshakeAnswer, Held, LoginAnswer, LoginDialog, Session } from '../context.ts'
-import type { Answer, Dispatcher, RequestDispatcher } from '../requests/dispatch.ts'
+import type { HandshakeResponse, Held, LoginDialog, LoginResponse, Session } from '../context.ts'
+import type { Dispatcher, EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
 import type { Handler } from '../requests/handler.ts'
 import { rightOf } from '../requests/rights.ts'
 
@@ -138,16 +138,21 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     this.#options.dispatcher.note(handler, ms)
   }
 
-  dispatch(frame: Buffer, session: Session, lease: Lease | null, holder: Held): Answer | Promise<Answer> {
+  dispatch(
+    frame: Buffer,
+    session: Session,
+    ref: BufferRef | null,
+    holder: Held,
+  ): EncodedResponse | Promise<EncodedResponse> {
     const { dispatcher } = this.#options
     if (this.#session && !this.#exchange) {
-      if (this.#isValid(this.#session)) return this.#serve(this.#session, frame, session, lease, holder)
+      if (this.#isValid(this.#session)) return this.#serve(this.#session, frame, session, ref, holder)
       if (frame.readUInt16BE(0) !== SaslHandshake.key) throw new LoginRequired('the session has ended')
     }
     if (this.#isRaw) return this.#takeRaw(frame)
     const apiKey = frame.readUInt16BE(0)
     const isOpen = this.#exchange ? OPEN_DURING_LOGIN : OPEN_TO_ALL
-    if (isOpen.includes(apiKey)) return dispatcher.dispatch(frame, session, lease, holder)
+    if (isOpen.includes(apiKey)) return dispatcher.dispatch(frame, session, ref, holder)
     if (!this.#exchange || frame.length > REFUSED_BYTES_MAX)
       throw new LoginRequired('a request arrived before the login')
     // Some clients leave out the last message of a login, or do not wait for its answer.
@@ -160,8 +165,8 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
   #serve(
     { login }: ActiveSession,
     frame: Buffer,
-    ...others: [session: Session, lease: Lease | null, holder: Held]
-  ): Answer | Promise<Answer> {
+    ...others: [session: Session, ref: BufferRef | null, holder: Held]
+  ): EncodedResponse | Promise<EncodedResponse> {
     const { dispatcher } = this.#options
     const handler = this.handlerOf(frame)
     const answer = dispatcher.dispatch(frame, ...others)
@@ -172,7 +177,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     })
   }
 
-  async handshake(name: string, version: number): Promise<HandshakeAnswer> {
+  async handshake(name: string, version: number): Promise<HandshakeResponse> {
     const session = this.#session
     const mechanism = this.#options.mechanisms.get(name)
     const known = [...this.#options.mechanisms.keys()]
@@ -193,7 +198,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     return { errorCode: ErrorCode.NONE, mechanisms: known }
   }
 
-  async authenticate(message: Buffer): Promise<LoginAnswer> {
+  async authenticate(message: Buffer): Promise<LoginResponse> {
     if (!this.#exchange) {
       if (!this.#session) throw new LoginRequired('SaslAuthenticate arrived before SaslHandshake')
       const text = 'SaslAuthenticate request received after successful authentication'
@@ -211,7 +216,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
   }
 
   /** Takes a message of the login that came without Kafka's header. */
-  async #takeRaw(message: Buffer): Promise<Answer> {
+  async #takeRaw(message: Buffer): Promise<EncodedResponse> {
     const begun = this.#options.clock.mono()
     try {
       const { response, login } = await this.#exchange!.take(message)
@@ -272,6 +277,6 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
   }
 }
 
-function answerWith(errorCode: number, errorMessage: string, authBytes = NO_BYTES): LoginAnswer {
+function answerWith(errorCode: number, errorMessage: string, authBytes = NO_BYTES): LoginResponse {
   return { errorCode, errorMessage, authBytes, sessionLifetimeMs: 0 }
 }

@@ -19,7 +19,7 @@ import type { Authorizer } from '../../security/authorizer.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
 import type { TailCache } from '../../storage/log/tail-cache.ts'
-import type { Admission } from '../connections/admission.ts'
+import type { ConnectionLimiter } from '../connections/connection-limiter.ts'
 import type { ResponseMemory } from '../connections/response-memory.ts'
 import type { Server } from '../connections/server.ts'
 import type { FetchSessions } from '../fetching/fetch-sessions.ts'
@@ -58,7 +58,7 @@ export interface MeasuredParts {
   clock: Clock
   host: HostProcess
   server: Server
-  admission: Admission
+  limiter: ConnectionLimiter
   dispatcher: Dispatcher
   logins: Logins
   pool: BufferPool
@@ -104,7 +104,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
   registerHousekeepingMetrics(metrics, parts.housekeeping)
   registerAccessMetrics(metrics, parts)
   registerLimitMetrics(metrics, parts)
-  registerStoreMetrics(metrics, () => parts.store.figures)
+  registerStoreMetrics(metrics, () => parts.store.stats)
   registerPeerMetrics(metrics, parts.cluster)
   registerProcessMetrics(metrics, host)
   metrics.gauge('loggerhead_timers', 'Active timers.', () => parts.clock.timers)
@@ -124,13 +124,13 @@ function addressOf(config: Config, server: Server): string {
   return `${host || bound?.host}:${port || (bound?.port ?? port)}`
 }
 
-function registerConnections(metrics: Metrics, { settings, server, admission }: MeasuredParts): void {
+function registerConnections(metrics: Metrics, { settings, server, limiter }: MeasuredParts): void {
   const { counters } = server
   metrics.gauge('loggerhead_connections', 'Open connections of Kafka clients.', () => server.connectionCount)
   metrics.gauge(
     'loggerhead_kv_connections',
     'Open connections to the key-value store.',
-    () => admission.ofStore,
+    () => limiter.ofStore,
   )
   metrics.gauge('loggerhead_connections_max', 'The setting max.connections.', () =>
     settings.value('max.connections'),

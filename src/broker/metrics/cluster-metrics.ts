@@ -8,7 +8,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { takeCensus } from '../../cluster/leadership/leader-census.ts'
+import { countLeaders } from '../../cluster/leadership/leader-counts.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { ScrapeRate } from './scrape-rate.ts'
 
@@ -48,13 +48,13 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterPar
   gauge('globaltopiccount', 'Topics in the cluster.', () => metadata.topicCount)
   gauge('globalpartitioncount', 'Partitions in the cluster.', () => metadata.partitionCount)
   gauge('offlinepartitionscount', 'Partitions without a leader.', () => {
-    if (quorum) return takeCensus(metadata, quorum.replicas.leaders).leaderless
+    if (quorum) return countLeaders(metadata, quorum.replicas.leaders).leaderless
     let count = 0
     for (const partition of partitions) if (isOffline(partition)) count++
     return count
   })
   gauge('preferredreplicaimbalancecount', 'Partitions whose leader is not the preferred replica.', () =>
-    quorum ? takeCensus(metadata, quorum.replicas.leaders).displaced : 0,
+    quorum ? countLeaders(metadata, quorum.replicas.leaders).displaced : 0,
   )
   metrics.counter(
     'kafka_controller_controllerstats_leaderelectionrateandtimems_count',

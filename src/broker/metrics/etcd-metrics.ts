@@ -6,10 +6,10 @@ import type { Histogram, Metrics, Sample } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { PeerTraffic } from '../../cluster/links/peer-links.ts'
 import type { CallCount } from '../../kv/etcd/call-counts.ts'
-import { ETCD_VERSION } from '../../kv/etcd/maintenance-methods.ts'
+import { ETCD_VERSION } from '../../kv/etcd/maintenance-service.ts'
 import type { StoreNode } from '../../kv/etcd/store-node.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
-import type { StoreFigures } from '../../kv/server/store-figures.ts'
+import type { StoreStats } from '../../kv/server/store-stats.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { KeyValueStore } from '../kv/key-value-store.ts'
 import { memberIdOf } from '../kv/store-members.ts'
@@ -21,15 +21,15 @@ export interface EtcdParts {
 }
 
 type Measured = NonNullable<KeyValueStore['measured']>
-type Open = Pick<Measured, 'calls' | 'activity'> & StoreNode & { readonly figures: StoreFigures }
+type Open = Pick<Measured, 'calls' | 'activity'> & StoreNode & { readonly stats: StoreStats }
 type Read = (pick: (open: Open) => number | boolean) => () => Sample[]
 
 export function registerEtcdMetrics(metrics: Metrics, parts: EtcdParts): void {
   let open: Open | undefined
   metrics.beforeReading(() => {
-    const { measured, figures } = parts.store
+    const { measured, stats } = parts.store
     open = measured?.node &&
-      figures && { ...measured.node, calls: measured.calls, activity: measured.activity, figures }
+      stats && { ...measured.node, calls: measured.calls, activity: measured.activity, stats }
   })
   const read: Read = pick => () => (open ? [{ labels: {}, value: Number(pick(open)) }] : [])
   registerServer(metrics, read)
@@ -61,27 +61,27 @@ function registerServer(metrics: Metrics, read: Read): void {
   metrics.gauge(
     'etcd_server_proposals_committed_total',
     'End of the committed part of the log of the key-value store.',
-    read(({ figures }) => figures.committedOffset),
+    read(({ stats }) => stats.committedOffset),
   )
   metrics.gauge(
     'etcd_server_proposals_applied_total',
     'End of the part of this log that is applied.',
-    read(({ figures }) => figures.appliedOffset),
+    read(({ stats }) => stats.appliedOffset),
   )
   metrics.gauge(
     'etcd_server_proposals_pending',
     'Writes through this broker that are not applied yet.',
-    read(({ figures }) => figures.proposalsPending),
+    read(({ stats }) => stats.proposalsPending),
   )
   metrics.counter(
     'etcd_server_proposals_failed_total',
     'Writes through this broker that were not confirmed in time, or had no leader.',
-    read(({ figures }) => figures.proposalsFailed),
+    read(({ stats }) => stats.proposalsFailed),
   )
   metrics.gauge(
     'etcd_server_quota_backend_bytes',
     'The setting loggerhead.kv.quota.bytes.',
-    read(({ figures }) => figures.quotaBytes),
+    read(({ stats }) => stats.quotaBytes),
   )
 }
 
@@ -89,12 +89,12 @@ function registerState(metrics: Metrics, read: Read): void {
   metrics.gauge(
     'etcd_mvcc_db_total_size_in_bytes',
     'Size of the key-value store on this broker.',
-    read(({ figures }) => figures.diskBytes),
+    read(({ stats }) => stats.diskBytes),
   )
   metrics.gauge(
     'etcd_mvcc_db_total_size_in_use_in_bytes',
     'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
-    read(({ figures }) => figures.bytes),
+    read(({ stats }) => stats.bytes),
   )
   metrics.counter(
     'etcd_mvcc_put_total',
@@ -109,22 +109,22 @@ function registerState(metrics: Metrics, read: Read): void {
   metrics.gauge(
     'etcd_debugging_mvcc_current_revision',
     'Newest revision of the key-value store.',
-    read(({ figures }) => figures.revision),
+    read(({ stats }) => stats.revision),
   )
   metrics.gauge(
     'etcd_debugging_mvcc_compact_revision',
     'Revision of the last compaction.',
-    read(({ figures }) => figures.compactedRevision),
+    read(({ stats }) => stats.compactedRevision),
   )
   metrics.gauge(
     'etcd_debugging_mvcc_watcher_total',
     'Watches of the key-value store on this broker.',
-    read(({ figures }) => figures.watchers),
+    read(({ stats }) => stats.watchers),
   )
   metrics.gauge(
     'etcd_debugging_mvcc_slow_watcher_total',
     'Watches that are behind, and read older changes.',
-    read(({ figures }) => figures.slowWatchers),
+    read(({ stats }) => stats.slowWatchers),
   )
 }
 

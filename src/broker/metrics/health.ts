@@ -6,7 +6,7 @@
  * make the node unready: it may well serve the others, and no other node could serve these either.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { takeCensus } from '../../cluster/leadership/leader-census.ts'
+import { countLeaders } from '../../cluster/leadership/leader-counts.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Server } from '../connections/server.ts'
@@ -88,7 +88,7 @@ export function checksOf({
 function clusterHealthOf({ cluster, readiness }: ClusterParts): ClusterHealth | undefined {
   const { quorum, metadata, isRegistered, controllerId } = cluster
   if (!quorum) return undefined
-  const { leaderless } = takeCensus(metadata, quorum.replicas.leaders)
+  const { leaderless } = countLeaders(metadata, quorum.replicas.leaders)
   return {
     hasController: controllerId >= 0,
     isRegistered,

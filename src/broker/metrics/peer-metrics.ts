@@ -45,6 +45,6 @@ export function registerPeerMetrics(metrics: Metrics, { quorum }: Cluster): void
   metrics.counter(
     'loggerhead_read_barrier_rounds_total',
     'How often this broker has asked the others whether it still leads, so that no read is stale.',
-    ofAll(({ replicas }) => replicas.barrier.rounds),
+    ofAll(({ replicas }) => replicas.readIndex.rounds),
   )
 }

@@ -1,13 +1,13 @@
 /** Registers the metrics of the key-value store. They have no samples until the store is open. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { StoreFigures } from '../../kv/server/store-figures.ts'
+import type { StoreStats } from '../../kv/server/store-stats.ts'
 
-export function registerStoreMetrics(metrics: Metrics, figures: () => StoreFigures | undefined): void {
-  const read = (pick: (figures: StoreFigures) => number | boolean) => () => {
-    const now = figures()
+export function registerStoreMetrics(metrics: Metrics, stats: () => StoreStats | undefined): void {
+  const read = (pick: (stats: StoreStats) => number | boolean) => () => {
+    const now = stats()
     return now ? [{ labels: {}, value: Number(pick(now)) }] : []
   }
-  const gauge = (name: string, help: string, pick: (figures: StoreFigures) => number | boolean) =>
+  const gauge = (name: string, help: string, pick: (stats: StoreStats) => number | boolean) =>
     metrics.gauge(`loggerhead_kv_${name}`, help, read(pick))
 
   gauge('leading', '1 on the broker that leads the key-value store.', one => one.isLeading)
@@ -52,7 +52,7 @@ export function registerStoreMetrics(metrics: Metrics, figures: () => StoreFigur
   registerWatches(gauge)
 }
 
-type Gauge = (name: string, help: string, pick: (figures: StoreFigures) => number) => void
+type Gauge = (name: string, help: string, pick: (stats: StoreStats) => number) => void
 
 function registerWatches(gauge: Gauge): void {
   gauge('watchers', 'Watches of the key-value store on this broker.', one => one.watchers)

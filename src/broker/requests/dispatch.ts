@@ -6,7 +6,7 @@
  * unsupported version of ApiVersions, it gets UNSUPPORTED_VERSION in the format of version 0. So a newer
  * client learns which versions the broker supports.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { decodeLeading } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -24,7 +24,7 @@ class RefusedRequest extends Error {
 }
 
 /** An encoded response, or null if the client expects none. */
-export type Answer = Buffer[] | null
+export type EncodedResponse = Buffer[] | null
 
 const API_KEYS_MAX = 100
 
@@ -40,7 +40,12 @@ export interface RequestDispatcher {
   /** Returns the handler for a frame. Decodes only the API key. */
   handlerOf(frame: Buffer): Handler | undefined
   /** Serves one request. Throws or rejects if the connection must be closed. */
-  dispatch(frame: Buffer, session: Session, lease: Lease | null, holder: Held): Answer | Promise<Answer>
+  dispatch(
+    frame: Buffer,
+    session: Session,
+    ref: BufferRef | null,
+    holder: Held,
+  ): EncodedResponse | Promise<EncodedResponse>
   /** Counts a request that was answered `ms` milliseconds after its arrival. */
   note(handler: Handler | undefined, ms: number): void
 }
@@ -86,7 +91,12 @@ export class Dispatcher implements RequestDispatcher {
     return this.#handlers[frame.readUInt16BE(0)]
   }
 
-  dispatch(frame: Buffer, session: Session, lease: Lease | null, holder: Held): Answer | Promise<Answer> {
+  dispatch(
+    frame: Buffer,
+    session: Session,
+    ref: BufferRef | null,
+    holder: Held,
+  ): EncodedResponse | Promise<EncodedResponse> {
     const reader = new Reader(frame, 0, frame.length, this.#decodeLimits)
     const header = readRequestHeader(reader, this.#flexibleSince)
     const { apiKey, apiVersion, correlationId, clientId } = header
@@ -103,7 +113,7 @@ export class Dispatcher implements RequestDispatcher {
       correlationId,
       clientId,
       bytes: frame.length,
-      lease,
+      ref,
       holder,
     })
   }
@@ -111,7 +121,7 @@ export class Dispatcher implements RequestDispatcher {
   /**
    * Answers a request with an error in the form of its API, without serving it. Throws if the API is unknown.
    */
-  refuse(frame: Buffer, error: WireError): Answer {
+  refuse(frame: Buffer, error: WireError): EncodedResponse {
     const reader = new Reader(frame, 0, frame.length, this.#decodeLimits)
     const { apiKey, apiVersion: version, correlationId } = readRequestHeader(reader, this.#flexibleSince)
     const handler = this.#handlers[apiKey]
@@ -122,7 +132,7 @@ export class Dispatcher implements RequestDispatcher {
     return encodeResponse(api, version, correlationId, refuseAll(api, request, { version }, error))
   }
 
-  #refuseApiVersions(correlationId: number): Answer {
+  #refuseApiVersions(correlationId: number): EncodedResponse {
     const response = { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys: this.#broker.apis() }
     return encodeResponse(ApiVersions, 0, correlationId, response)
   }

@@ -1,14 +1,19 @@
 /** Serves requests that other brokers have passed on, or have sent on their own behalf. */
-import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext, ClientSoftware, Held, Session } from '../context.ts'
-import type { Answer } from './dispatch.ts'
+import type { EncodedResponse } from './dispatch.ts'
 
 const SIZE_BYTES = 4
 const nothing = () => {}
 
 interface RequestDispatcher {
-  dispatch(frame: Buffer, session: Session, lease: null, holder: Held): Answer | Promise<Answer>
+  dispatch(
+    frame: Buffer,
+    session: Session,
+    ref: null,
+    holder: Held,
+  ): EncodedResponse | Promise<EncodedResponse>
 }
 
 /**
@@ -18,8 +23,8 @@ interface RequestDispatcher {
 export async function serveForwarded(
   context: BrokerContext,
   dispatcher: RequestDispatcher,
-  request: Forwarded,
-): Promise<Answered> {
+  request: ForwardedRequest,
+): Promise<ForwardedResponse> {
   if (!context.cluster.isController) throw new KafkaError('NOT_CONTROLLER')
   return serveAnywhere(context, dispatcher, request)
 }
@@ -28,8 +33,8 @@ export async function serveForwarded(
 export async function serveAnywhere(
   { cluster }: Pick<BrokerContext, 'cluster'>,
   dispatcher: RequestDispatcher,
-  { frame, ...client }: Forwarded,
-): Promise<Answered> {
+  { frame, ...client }: ForwardedRequest,
+): Promise<ForwardedResponse> {
   const session: Session = {
     ...client,
     software: UNKNOWN,

@@ -7,10 +7,10 @@ import { decodeLeading } from '../../protocol/codec.ts'
 import { encodeResponse } from '../../protocol/header.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
-import type { Answering, AnyBody, BrokerContext, RequestContext } from '../context.ts'
+import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '../context.ts'
 import { hasRules } from './access.ts'
+import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
-import { guard } from './guard.ts'
 import type { ApiWithRight } from './rights.ts'
 
 /** The handler of one API. */
@@ -100,7 +100,8 @@ function answerTo<Request extends Fields, Response extends Fields>(
 ): Served<Response> {
   const { interceptor } = context.broker
   if (interceptor === undefined) return serveHere(api, parts, request, context)
-  const handle = (body: AnyBody) => serveHere(api, parts, body as Decoded<Request>, context) as Answering
+  const handle = (body: AnyBody) =>
+    serveHere(api, parts, body as Decoded<Request>, context) as PendingResponse
   return interceptor.serve({ api, request, context, handle }) as Served<Response>
 }
 
@@ -112,8 +113,9 @@ function serveHere<Request extends Fields, Response extends Fields>(
   context: RequestContext,
 ): Served<Response> {
   if (!hasRules(context.broker)) return serveAllowed(api, parts, request, context)
-  const handle = (body: AnyBody) => serveAllowed(api, parts, body as Decoded<Request>, context) as Answering
-  return guard(api, request, context, handle) as Served<Response>
+  const handle = (body: AnyBody) =>
+    serveAllowed(api, parts, body as Decoded<Request>, context) as PendingResponse
+  return authorize(api, request, context, handle) as Served<Response>
 }
 
 /** Serves a request on this broker, or lets the controller serve it. */
@@ -128,7 +130,7 @@ function serveAllowed<Request extends Fields, Response extends Fields>(
   const isControllers =
     typeof isForController === 'function' ? isForController(request, context) : isForController
   if (!isControllers || !cluster.hasOthers) return parts.handle(request, context)
-  const handle = async () => parts.handle(request, context) as Answering
+  const handle = async () => parts.handle(request, context) as PendingResponse
   return (
     cluster.isController ? serveConfirmed(api, request, context, handle) : forward(api, request, context)
   ) as Served<Response>

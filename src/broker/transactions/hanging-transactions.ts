@@ -15,7 +15,7 @@
  */
 import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Answered, Forwarded } from '../../cluster/links/forwarding.ts'
+import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -69,7 +69,7 @@ export class HangingTransactions {
   }
 
   /** Answers the question of another broker. Returns undefined if the request is something else. */
-  serve({ frame }: Forwarded): Promise<Answered> | undefined {
+  serve({ frame }: ForwardedRequest): Promise<ForwardedResponse> | undefined {
     if (!frame.subarray(0, PREFIX.length).equals(PREFIX)) return undefined
     const found = this.#findKnown(decode(FindTransactions, 0, frame.subarray(PREFIX.length)))
     return found.then(known => ({ metadataEnd: -1, frame: encode(FoundTransactions, 0, { known }) }))

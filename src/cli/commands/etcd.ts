@@ -53,7 +53,7 @@ export function register(program: Command, terminal: Terminal): void {
 
 /** Prints the version in the form in which scripts look for it. */
 async function printVersion(terminal: Terminal): Promise<void> {
-  const { ETCD_VERSION } = await import('../../kv/etcd/maintenance-methods.ts')
+  const { ETCD_VERSION } = await import('../../kv/etcd/maintenance-service.ts')
   await terminal.write(`etcd Version: ${ETCD_VERSION}\nServed by Loggerhead\n`)
 }
 

@@ -1,12 +1,12 @@
 /** The output of `auth`, `user` and `role`. */
 import { PermissionKind } from '../../kv/access/key-rights.ts'
-import type { ChangeAnswer, PermissionView, StatusAnswer } from './auth-procedures.ts'
+import type { ChangeResponse, PermissionView, StatusResponse } from './auth-procedures.ts'
 import { quote } from './go-text.ts'
 import { type Header, headerFields, headerJson } from './header-view.ts'
 import { type KeyRange, prefixRange } from './key-range.ts'
 import type { View } from './output.ts'
 
-export function changeView(text: string, { header }: ChangeAnswer, isHex: boolean): View {
+export function changeView(text: string, { header }: ChangeResponse, isHex: boolean): View {
   return {
     simple: () => [text],
     fields: () => headerFields(header, isHex),
@@ -14,7 +14,7 @@ export function changeView(text: string, { header }: ChangeAnswer, isHex: boolea
   }
 }
 
-export function statusView({ header, enabled, authRevision }: StatusAnswer): View {
+export function statusView({ header, enabled, authRevision }: StatusResponse): View {
   return {
     simple: () => [`Authentication Status: ${enabled}`, `AuthRevision: ${authRevision}`],
     json: () => ({ header: headerJson(header), enabled: enabled || undefined, authRevision }),
@@ -29,12 +29,12 @@ export function namesView(key: 'users' | 'roles', header: Header, names: readonl
   }
 }
 
-interface RoleAnswer {
+interface RoleResponse {
   readonly header: Header
   readonly perm: readonly PermissionView[]
 }
 
-export function roleView(role: string, { header, perm }: RoleAnswer, isHex: boolean): View {
+export function roleView(role: string, { header, perm }: RoleResponse, isHex: boolean): View {
   const allowed = (other: number) =>
     perm.filter(({ permType }) => permType !== other).map(range => `\t${rangeText(range)}`)
   return {

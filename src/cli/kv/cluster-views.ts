@@ -1,7 +1,7 @@
 /** The output of `member`, `endpoint` and `alarm`. */
 import type { AlarmResponse } from '../../kv/etcd/alarm-method.ts'
-import type { MemberListResponse } from '../../kv/etcd/cluster-methods.ts'
-import { type MoveLeaderResponse, StatusResponse } from '../../kv/etcd/maintenance-methods.ts'
+import type { MemberListResponse } from '../../kv/etcd/cluster-service.ts'
+import { type MoveLeaderResponse, StatusResponse } from '../../kv/etcd/maintenance-service.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { HashResponse } from './etcd-client.ts'
 import { quote } from './go-text.ts'

@@ -6,8 +6,8 @@
 import { type CallHeaders, RpcClient, RpcError } from '../../base/node/rpc-client.ts'
 import type { TlsClient } from '../../base/tls.ts'
 import { AlarmRequest, AlarmResponse } from '../../kv/etcd/alarm-method.ts'
-import { MemberListRequest, MemberListResponse } from '../../kv/etcd/cluster-methods.ts'
-import { CompactionRequest, CompactionResponse } from '../../kv/etcd/kv-methods.ts'
+import { MemberListRequest, MemberListResponse } from '../../kv/etcd/cluster-service.ts'
+import { CompactionRequest, CompactionResponse } from '../../kv/etcd/kv-service.ts'
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -17,14 +17,14 @@ import {
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-} from '../../kv/etcd/lease-methods.ts'
+} from '../../kv/etcd/lease-service.ts'
 import {
   DefragmentResponse,
   MoveLeaderRequest,
   MoveLeaderResponse,
   StatusResponse,
-} from '../../kv/etcd/maintenance-methods.ts'
-import { RestoreResponse } from '../../kv/etcd/restore-methods.ts'
+} from '../../kv/etcd/maintenance-service.ts'
+import { RestoreResponse } from '../../kv/etcd/restore-service.ts'
 import { WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
 import { Restore } from '../../kv/machine/restore.ts'
 import {

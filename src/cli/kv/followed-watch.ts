@@ -15,7 +15,7 @@ import { type Conversation, type EtcdClient, procedures } from './etcd-client.ts
 import type { KvSession } from './kv-session.ts'
 
 export type WatchCreate = NonNullable<EncodableMessage<typeof WatchRequest>['create']>
-export type WatchAnswer = DecodedMessage<typeof WatchResponse>
+export type DecodedWatchResponse = DecodedMessage<typeof WatchResponse>
 
 const NO_LEADER = new KvError('NO_LEADER').message
 
@@ -35,7 +35,7 @@ export class FollowedWatch {
   }
 
   /** Yields the answers. Ends after an answer that cancels the watch, and when the session is closed. */
-  async *answers(): AsyncGenerator<WatchAnswer> {
+  async *answers(): AsyncGenerator<DecodedWatchResponse> {
     let client: EtcdClient | undefined = await this.#session.connect()
     while (!this.#session.isClosed) {
       try {
@@ -65,7 +65,7 @@ export class FollowedWatch {
     this.#conversation?.send({ progress: {} })
   }
 
-  #advance({ created, header, events }: WatchAnswer): void {
+  #advance({ created, header, events }: DecodedWatchResponse): void {
     const last = events.at(-1)?.kv?.modRevision
     if (last !== undefined) this.#startRevision = last + 1
     else if (created && this.#startRevision === 0) this.#startRevision = (header?.revision ?? 0) + 1

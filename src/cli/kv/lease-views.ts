@@ -5,7 +5,7 @@ import type {
   LeaseLeasesResponse,
   LeaseRevokeResponse,
   LeaseTimeToLiveResponse,
-} from '../../kv/etcd/lease-methods.ts'
+} from '../../kv/etcd/lease-service.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { quote } from './go-text.ts'
 import { headerFields, headerJson, leaseText } from './header-view.ts'

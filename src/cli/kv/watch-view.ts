@@ -1,6 +1,6 @@
 /** The output of `watch`. */
 import { Event, EventType } from '../../kv/messages.ts'
-import type { WatchAnswer } from './followed-watch.ts'
+import type { DecodedWatchResponse } from './followed-watch.ts'
 import { headerFields, headerJson } from './header-view.ts'
 import { type KeyValueStyle, keyValueFields, keyValueLines } from './key-value-views.ts'
 import { messageJson } from './message-json.ts'
@@ -10,7 +10,7 @@ export function eventName(type: number): string {
   return type === EventType.PUT ? 'PUT' : 'DELETE'
 }
 
-export function watchView(answer: WatchAnswer, style: KeyValueStyle): View {
+export function watchView(answer: DecodedWatchResponse, style: KeyValueStyle): View {
   const { header, events } = answer
   return {
     *simple() {

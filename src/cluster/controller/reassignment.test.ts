@@ -4,7 +4,7 @@ import { SeededRandom } from '../../base/random.ts'
 import { isReassigning, nodesOf, replicasOf } from '../metadata/metadata.ts'
 import { newPartition, type PartitionImage, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { replicaIdOf } from '../replica/replica-id.ts'
-import { mustHandOver, nextStep, reassign, replaceLost } from './reassignment.ts'
+import { mustTransferLeadership, nextStep, reassign, replaceLost } from './reassignment.ts'
 
 const BROKERS = [1, 2, 3, 4, 5]
 const RUNS = 100
@@ -58,7 +58,7 @@ test('replicas are replaced one by one, and none too early', () => {
       image = replaceLost(image)
       const healthy = image.voters.filter(one => !directories.isLost(one))
       const leaderId = (healthy.find(({ nodeId }) => wanted.includes(nodeId)) ?? healthy[0]!).nodeId
-      expect(mustHandOver(image, leaderId)).toBe(false)
+      expect(mustTransferLeadership(image, leaderId)).toBe(false)
       const caughtUp = BROKERS.filter(() => random.below(2) === 0)
       const next = nextStep(image, { leaderId, caughtUp, isLost: directories.isLost, directoryOn })
       if (!next) continue

@@ -129,7 +129,10 @@ export function abandonLost(
  * Returns whether the leader is the only replica that still has to leave. It can do so only after another one
  * leads.
  */
-export function mustHandOver({ voters, learners, wanted }: PartitionImage, leaderId: number): boolean {
+export function mustTransferLeadership(
+  { voters, learners, wanted }: PartitionImage,
+  leaderId: number,
+): boolean {
   const isWantedWithout = voters.every(({ nodeId }) => nodeId === leaderId || wanted.includes(nodeId))
   return learners.length === 0 && !wanted.includes(leaderId) && isWantedWithout
 }

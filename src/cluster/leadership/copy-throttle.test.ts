@@ -5,7 +5,7 @@ import { CopyThrottle } from './copy-throttle.ts'
 
 const { TOPIC, BROKER } = ConfigResource
 const log = { topic: 't', identity: { topicId: Buffer.alloc(16), partition: 3, incarnation: 0 } }
-const slice = { parts: [], leases: [], bytes: 1_000, nextOffset: 1 }
+const slice = { parts: [], refs: [], bytes: 1_000, nextOffset: 1 }
 
 /** Lets broker 1 fill a replica on broker 2 for ten seconds, and returns how many thousand bytes it gets. */
 async function fill(

@@ -9,7 +9,7 @@
  * Only older records for replicas that do not vote yet are limited. Producers may wait for all others.
  */
 import { type Clock, pause } from '../../base/clock.ts'
-import { Lanes } from '../../base/lanes.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
@@ -34,7 +34,7 @@ export class CopyThrottle implements CopyLimits {
   readonly #options: CopyThrottleOptions
   readonly #bucket = new TokenBucket(BURST_MS)
   /** Reads that are limited take turns, so that all of them together keep to the rate. */
-  readonly #turns = new Lanes(1)
+  readonly #turns = new Semaphore(1)
   #isClosed = false
 
   constructor(options: CopyThrottleOptions) {

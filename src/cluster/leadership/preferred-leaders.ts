@@ -58,7 +58,7 @@ export class PreferredLeaders {
       const batch = due.slice(at, at + BATCH)
       for (const [preferred, some] of Map.groupBy(batch, one => one.preferred)) {
         const wanted = some.map(({ claim }) => claim)
-        this.#options.replicas.handOvers.ask(wanted, preferred)
+        this.#options.replicas.transfers.ask(wanted, preferred)
       }
       await this.#whenLed(batch)
     }

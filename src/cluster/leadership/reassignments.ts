@@ -10,7 +10,7 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { mustHandOver } from '../controller/reassignment.ts'
+import { mustTransferLeadership } from '../controller/reassignment.ts'
 import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
 import { VotersReady } from '../links/peer-messages.ts'
 import type { Quorum } from '../membership/quorum.ts'
@@ -102,10 +102,10 @@ export class Reassignments {
     const image = topic.partitions[index]!
     const replica = partitions.findById(topic.topicId, index)?.replica
     if (!replica?.isServing || replica.voters.version !== image.votersVersion) return undefined
-    if (mustHandOver(image, nodeId)) {
+    if (mustTransferLeadership(image, nodeId)) {
       const successor = image.wanted.find(id => replica.inSync.includes(id))
       const claim = quorum.replicas.leaders.find(identityOf(topic, index))
-      if (successor !== undefined && claim) quorum.replicas.handOvers.ask([claim], successor)
+      if (successor !== undefined && claim) quorum.replicas.transfers.ask([claim], successor)
       return undefined
     }
     if (!replica.isReadyForNextVoters) return undefined

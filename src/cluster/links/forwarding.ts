@@ -23,13 +23,13 @@ import { ErrorCode, errorCodeOf, errorName, KafkaError } from '../../protocol/er
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { type LinkLoad, SMALL_FRAME_BYTES } from './outbox.ts'
 import { encodeMessage, type Frame, type FrameKind } from './peer-frame.ts'
-import { ForwardedRequest, ForwardedResponse } from './peer-messages.ts'
+import { ForwardedRequest as RequestMessage, ForwardedResponse as ResponseMessage } from './peer-messages.ts'
 
-type Request = DecodedOf<typeof ForwardedRequest>
-type Response = DecodedOf<typeof ForwardedResponse>
+type Request = DecodedOf<typeof RequestMessage>
+type Response = DecodedOf<typeof ResponseMessage>
 
-export type Forwarded = Omit<Request, 'id' | 'clockId' | 'deadline'>
-export type Answered = Pick<Response, 'metadataEnd' | 'frame'>
+export type ForwardedRequest = Omit<Request, 'id' | 'clockId' | 'deadline'>
+export type ForwardedResponse = Pick<Response, 'metadataEnd' | 'frame'>
 
 export interface ForwardingOptions {
   /** The kinds of the frames that carry these requests and responses. */
@@ -39,7 +39,7 @@ export interface ForwardingOptions {
   clock: Clock
   random: Random
   /** Serves a request that another broker has forwarded. */
-  serve: (request: Forwarded) => Promise<Answered>
+  serve: (request: ForwardedRequest) => Promise<ForwardedResponse>
 }
 
 /**
@@ -60,7 +60,7 @@ const ID_MAX = 0x7fff_ffff
 /** The clock id in messages of builds without deadlines, and in a request whose sender has no reading. */
 const NO_CLOCK = 0
 const UNREAD_CLOCK = -1
-const NO_ANSWER: Answered = { metadataEnd: -1, frame: Buffer.alloc(0) }
+const NO_ANSWER: ForwardedResponse = { metadataEnd: -1, frame: Buffer.alloc(0) }
 
 /** The clock of another broker, according to its last response. */
 interface ClockReading extends Pick<Response, 'clockId' | 'time'> {
@@ -72,8 +72,8 @@ interface ClockReading extends Pick<Response, 'clockId' | 'time'> {
 /** A request without an answer. All times are on this broker's clock. */
 interface Pending {
   readonly nodeId: number
-  readonly request: Forwarded
-  readonly promise: PromiseWithResolvers<Answered>
+  readonly request: ForwardedRequest
+  readonly promise: PromiseWithResolvers<ForwardedResponse>
   readonly timeoutAt: number
   resendUntil: number
   sentAt: number
@@ -98,7 +98,7 @@ export class Forwarding {
   }
 
   /** Sends a request to a broker. Rejects with REQUEST_TIMED_OUT if there is no answer. */
-  ask(nodeId: number, request: Forwarded, timeoutMs: number): Promise<Answered> {
+  ask(nodeId: number, request: ForwardedRequest, timeoutMs: number): Promise<ForwardedResponse> {
     const { clock } = this.#options
     this.#lastId = (this.#lastId + 1) & ID_MAX
     const id = this.#lastId
@@ -120,9 +120,8 @@ export class Forwarding {
 
   /** Takes in a frame with a request or a response. */
   receive(nodeId: number, { kind, reader }: Frame): void {
-    if (kind === this.#options.kinds.request)
-      void this.#serve(nodeId, decodeFrom(reader, ForwardedRequest, 0))
-    else this.#answered(nodeId, decodeFrom(reader, ForwardedResponse, 0))
+    if (kind === this.#options.kinds.request) void this.#serve(nodeId, decodeFrom(reader, RequestMessage, 0))
+    else this.#answered(nodeId, decodeFrom(reader, ResponseMessage, 0))
   }
 
   /** Lets all requests fail that wait for an answer of a broker, each as soon as its deadline has passed. */
@@ -156,7 +155,7 @@ export class Forwarding {
     pending.expiresAt = Math.min(pending.sentAt + Math.min(transitMs, TRANSIT_MS_MAX), timeoutAt)
     const clockId = reading?.clockId ?? UNREAD_CLOCK
     const deadline = reading ? earliestTime(reading, pending.expiresAt) : 0
-    const frame = encodeMessage(kinds.request, ForwardedRequest, { ...request, id, clockId, deadline })
+    const frame = encodeMessage(kinds.request, RequestMessage, { ...request, id, clockId, deadline })
     if (!send(nodeId, frame, stream)) this.#fail(id, 'cannot be reached')
   }
 
@@ -175,7 +174,7 @@ export class Forwarding {
     const response = { ...answer, id, errorCode, isExpired, clockId: this.#clockId, time }
     send(
       nodeId,
-      encodeMessage(kinds.response, ForwardedResponse, response),
+      encodeMessage(kinds.response, ResponseMessage, response),
       streamOf(kinds.response, answer.frame),
     )
   }
@@ -220,7 +219,7 @@ function streamOf(kind: FrameKind, body: Buffer): string {
 }
 
 /** Returns the time that a request needs on a slow link, after those that wait before it in its stream. */
-function transferMsOf({ frame }: Forwarded, link?: LinkLoad, stream = ''): number {
+function transferMsOf({ frame }: ForwardedRequest, link?: LinkLoad, stream = ''): number {
   const measured = link ? link.windowBytes / link.roundTripMs : Infinity
   return (frame.length + (link?.waitingBytesOf(stream) ?? 0)) / Math.min(BYTES_PER_MS, measured)
 }

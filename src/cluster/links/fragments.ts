@@ -6,7 +6,7 @@
  * The fragments of one frame arrive in order and on one connection. Those of several frames may alternate.
  * The joined frame has its own checksums.
  */
-import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Writer } from '../../protocol/writer.ts'
 import { encodeFrame, type Frame, FrameKind, frameBytes, openFrame, SIZE_BYTES } from './peer-frame.ts'
@@ -53,7 +53,7 @@ export class Fragmenter {
 }
 
 interface Unfinished {
-  readonly lease: Lease
+  readonly ref: BufferRef
   readonly size: number
   filledBytes: number
 }
@@ -72,26 +72,26 @@ export class Reassembly {
   }
 
   /**
-   * Takes in a fragment. If it is the last one, calls `deliver` with the whole frame. Its lease ends after
-   * the call, unless it is retained. Throws CorruptionError if the fragment does not fit.
+   * Takes in a fragment. If it is the last one, calls `deliver` with the whole frame. Its reference ends
+   * after the call, unless it is retained. Throws CorruptionError if the fragment does not fit.
    */
-  add({ reader, records }: Frame, deliver: (frame: Frame, lease: Lease) => void): void {
+  add({ reader, records }: Frame, deliver: (frame: Frame, ref: BufferRef) => void): void {
     const id = reader.uint32('id')
     const size = reader.uint32('size')
     const frame = this.#unfinished.get(id) ?? this.#begin(id, size)
     if (frame.filledBytes + records.length > frame.size) throw misfit('a fragment goes beyond its frame')
-    frame.lease.buffer.set(records, frame.filledBytes)
+    frame.ref.buffer.set(records, frame.filledBytes)
     frame.filledBytes += records.length
     if (frame.filledBytes < frame.size) return
     this.#unfinished.delete(id)
     this.#bytes -= frame.size
-    deliver(openFrame(frame.lease.buffer.subarray(SIZE_BYTES, frame.size)), frame.lease)
-    frame.lease.release()
+    deliver(openFrame(frame.ref.buffer.subarray(SIZE_BYTES, frame.size)), frame.ref)
+    frame.ref.release()
   }
 
   /** Discards the unfinished frames. */
   clear(): void {
-    for (const { lease } of this.#unfinished.values()) lease.release()
+    for (const { ref } of this.#unfinished.values()) ref.release()
     this.#unfinished.clear()
     this.#bytes = 0
   }
@@ -99,7 +99,7 @@ export class Reassembly {
   #begin(id: number, size: number): Unfinished {
     if (this.#bytes + size > this.#bytesMax)
       throw misfit(`unfinished frames have more than ${this.#bytesMax} bytes`)
-    const frame = { lease: this.#pool.acquire(size), size, filledBytes: 0 }
+    const frame = { ref: this.#pool.acquire(size), size, filledBytes: 0 }
     this.#unfinished.set(id, frame)
     this.#bytes += size
     return frame

@@ -6,7 +6,7 @@
  *
  * - Two brokers with data need the same cluster id and the same cluster UUID.
  * - A *new* broker has no data. It may be connected with brokers of several clusters, and takes part in no
- *   group until one of them has made it a voter or a learner (`founding`).
+ *   group until one of them has made it a voter or a learner (`bootstrap`).
  * - A folder from before the cluster got its UUID has none. It belongs to the cluster if the voters of the
  *   metadata name it, because that name is random too.
  *

@@ -1,5 +1,5 @@
 /** The kinds of requests that brokers send each other, each with the `Forwarding` that carries it. */
-import { type Forwarded, Forwarding, type ForwardingOptions } from './forwarding.ts'
+import { type ForwardedRequest, Forwarding, type ForwardingOptions } from './forwarding.ts'
 import type { Frame, FrameKind } from './peer-frame.ts'
 
 /** Sends a request to a broker, and returns its response; see `Forwarding.ask`. */
@@ -45,5 +45,5 @@ export class PeerCalls {
 
 /** Turns a function from bytes to bytes into one that serves requests. */
 export function serving(answer: (request: Buffer) => Buffer | Promise<Buffer>): ForwardingOptions['serve'] {
-  return async ({ frame }: Forwarded) => ({ metadataEnd: -1, frame: await answer(frame) })
+  return async ({ frame }: ForwardedRequest) => ({ metadataEnd: -1, frame: await answer(frame) })
 }

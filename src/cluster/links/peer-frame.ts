@@ -9,7 +9,7 @@
  * A frame of kind GROUPS has the messages of many groups. Their header is written by hand, because these
  * messages carry all records; the other kinds use schemas (`peer-messages`).
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { encoderOf } from '../../protocol/codec.ts'
@@ -32,7 +32,7 @@ export const FrameKind = {
   CONFIRMED: 9,
   REQUEST: 10,
   RESPONSE: 11,
-  HAND_OVER: 12,
+  TRANSFER_LEADERSHIP: 12,
   STORE_REQUEST: 13,
   STORE_RESPONSE: 14,
   VOTERS_READY: 15,
@@ -55,8 +55,8 @@ export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 /** Bytes that belong to a message: record batches, or the state at the beginning of a log. */
 export interface Attachment {
   readonly parts: readonly Buffer[]
-  /** Leases on the memory of `parts`, which are released when the bytes have been sent. */
-  readonly leases: readonly Lease[]
+  /** References to the memory of `parts`, which are released when the bytes have been sent. */
+  readonly refs: readonly BufferRef[]
 }
 
 /** A message of one group on its way to another broker. */

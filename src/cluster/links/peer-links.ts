@@ -13,7 +13,7 @@
  * - No frame of an older connection reaches `received` after one of a newer connection.
  */
 import { AssertionError } from '../../base/assert.ts'
-import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
@@ -25,10 +25,10 @@ import { ReceivedBytes } from '../../base/received-bytes.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { Reassembly } from './fragments.ts'
 import type { LinkLoad } from './outbox.ts'
+import { PeerEventLog } from './peer-event-log.ts'
 import { encodeFrame, type Frame, FrameKind, openFrame } from './peer-frame.ts'
 import { Handshake } from './peer-handshake.ts'
 import { HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUTS, type OwnIdentity, PeerLink } from './peer-link.ts'
-import { PeerNews } from './peer-news.ts'
 
 /**
  * Largest frame that another broker may send, whole or in fragments. It must have room for the largest record
@@ -66,9 +66,9 @@ export interface PeerEvents {
   connected(nodeId: number): void
   lost(nodeId: number): void
   /**
-   * Takes in a frame. `lease` is the lease on its memory, which ends after the call unless it is retained.
+   * Takes in a frame. `ref` is the reference to its memory, which ends after the call unless it is retained.
    */
-  received(nodeId: number, frame: Frame, lease: Lease | null): void
+  received(nodeId: number, frame: Frame, ref: BufferRef | null): void
 }
 
 /** Another broker, as far as this one knows it. */
@@ -110,7 +110,7 @@ export class PeerLinks {
   readonly #links: PeerLink[]
   readonly #peers = new Map<number, Peer>()
   readonly #listeners: Listener[] = []
-  readonly #news: PeerNews
+  readonly #eventLog: PeerEventLog
   #acceptedCount = 0
   #timer: Timer | undefined
   #isClosed = false
@@ -119,7 +119,7 @@ export class PeerLinks {
     this.#options = options
     this.#events = events
     this.#received = new ReceivedBytes(options.pool)
-    this.#news = new PeerNews(options.clock, options.logger)
+    this.#eventLog = new PeerEventLog(options.clock, options.logger)
     const { own, servers, network, clock, random, timeoutMs } = options
     this.#links = servers
       .filter(({ nodeId }) => nodeId !== own.nodeId)
@@ -166,7 +166,7 @@ export class PeerLinks {
 
   /** Reports no more brokers as lost. Called before this broker stops, because others may stop as well. */
   expectEnd(): void {
-    this.#news.end()
+    this.#eventLog.end()
   }
 
   async close(): Promise<void> {
@@ -313,7 +313,7 @@ export class PeerLinks {
   #meet(peer: Peer): void {
     if (this.#isClosed || !peer.link?.isReady || !peer.incoming) return
     peer.heardAt = this.#options.clock.mono()
-    if (!peer.isAlive) this.#news.connected(peer.nodeId, peer.link.address)
+    if (!peer.isAlive) this.#eventLog.connected(peer.nodeId, peer.link.address)
     peer.isAlive = true
     peer.isMet = true
     this.#events.connected(peer.nodeId)
@@ -323,13 +323,13 @@ export class PeerLinks {
     if (this.#isClosed) return
     const peer = link.nodeId === null ? undefined : this.#peers.get(link.nodeId)
     if (peer?.isAlive) this.#lose(peer, reason)
-    else this.#news.unreachable(link.nodeId, link.address, reason, isRefusal)
+    else this.#eventLog.unreachable(link.nodeId, link.address, reason, isRefusal)
   }
 
   #lose(peer: Peer, reason: string): void {
     peer.isAlive = false
     peer.timesLost++
-    this.#news.lost(peer.nodeId, peer.link!.address, reason)
+    this.#eventLog.lost(peer.nodeId, peer.link!.address, reason)
     this.#events.lost(peer.nodeId)
   }
 
@@ -349,9 +349,9 @@ export class PeerLinks {
       allocate: bytes => memory.allocate(bytes),
       keep: (chunk, start) => this.#received.keep(chunk, start),
       deliver: bytes => {
-        const lease = memory.leaseOf(bytes)
+        const ref = memory.refOf(bytes)
         const frame = openFrame(bytes)
-        if (peer) this.#take(peer, connection, fragments, frame, lease)
+        if (peer) this.#take(peer, connection, fragments, frame, ref)
         else {
           const nodeId = handshake.take(frame)
           if (nodeId !== undefined) {
@@ -360,7 +360,7 @@ export class PeerLinks {
             peer = this.#welcome(nodeId, connection, number)
           }
         }
-        lease?.release()
+        ref?.release()
       },
     })
     return {
@@ -409,14 +409,20 @@ export class PeerLinks {
     return peer
   }
 
-  #take(peer: Peer, connection: Connection, fragments: Reassembly, frame: Frame, lease: Lease | null): void {
+  #take(
+    peer: Peer,
+    connection: Connection,
+    fragments: Reassembly,
+    frame: Frame,
+    ref: BufferRef | null,
+  ): void {
     if (peer.incoming !== connection || this.#isClosed) return
     if (frame.kind === FrameKind.FRAGMENT) {
-      fragments.add(frame, (whole, itsLease) => this.#take(peer, connection, fragments, whole, itsLease))
+      fragments.add(frame, (whole, itsRef) => this.#take(peer, connection, fragments, whole, itsRef))
       return
     }
     peer.receivedFrames++
     if (frame.kind === FrameKind.PING) connection.send(PONG)
-    else if (frame.kind !== FrameKind.HEARTBEAT) this.#events.received(peer.nodeId, frame, lease)
+    else if (frame.kind !== FrameKind.HEARTBEAT) this.#events.received(peer.nodeId, frame, ref)
   }
 }

@@ -42,7 +42,7 @@ function define<F extends Fields>(name: string, fields: F): Message<F> {
 
 const group = { topicId: uuid, partition: int32, incarnation: int32, term: int32 }
 
-type Group = DecodedOf<typeof HandOver>['groups'][number]
+type Group = DecodedOf<typeof TransferLeadership>['groups'][number]
 
 /** Returns the fields that name a group in a message. */
 export function groupFields({ topicId, partition, incarnation }: LogIdentity, term: number): Group {
@@ -151,7 +151,7 @@ export const Confirmed = define('Confirmed', {
   refused: arrayOf(int32),
 })
 
-export const HandOver = define('HandOver', {
+export const TransferLeadership = define('HandOver', {
   /** Id of the broker that shall lead the groups. */
   successor: int32,
   groups: arrayOf(group),

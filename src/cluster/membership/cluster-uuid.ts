@@ -1,5 +1,5 @@
 /**
- * Gives a UUID to the clusters that `founding` does not begin.
+ * Gives a UUID to the clusters that `bootstrap` does not begin.
  *
  * - A single broker draws one by itself. It draws another one when it becomes the first node of a cluster, so
  *   that an earlier copy of its folder is foreign to this cluster.

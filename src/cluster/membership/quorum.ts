@@ -6,7 +6,7 @@
  *
  * This file is long because every frame of another broker arrives here.
  */
-import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -19,7 +19,12 @@ import { ForeignFolderError } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { ClusterId } from '../links/cluster-id.ts'
-import type { Answered, Forwarded, Forwarding, ForwardingOptions } from '../links/forwarding.ts'
+import type {
+  ForwardedRequest,
+  ForwardedResponse,
+  Forwarding,
+  ForwardingOptions,
+} from '../links/forwarding.ts'
 import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
 import { type Call, PeerCalls, serving } from '../links/peer-calls.ts'
 import { decodeGroups, encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
@@ -36,9 +41,9 @@ import type { CopyLimits } from '../replica/recent-records.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 import { Replicas } from '../replica/replicas.ts'
+import { decideBootstrap, firstLevelOf, type Member } from './bootstrap.ts'
 import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
-import { decideFounding, firstLevelOf, type Member } from './founding.ts'
-import { QuorumNews } from './quorum-news.ts'
+import { QuorumEventLog } from './quorum-event-log.ts'
 import { Rollbacks } from './rollbacks.ts'
 
 export interface QuorumOptions
@@ -100,7 +105,7 @@ export interface Introduced extends Member {
 export class Quorum {
   readonly replicas: Replicas
   readonly patchPeers: PatchPeers
-  readonly news: QuorumNews
+  readonly events: QuorumEventLog
   readonly rollbacks: Rollbacks
   readonly admission: PeerAdmission
   /** Sends a command or a question to the broker that leads the key-value store. */
@@ -162,7 +167,7 @@ export class Quorum {
       {
         connected: other => this.#connected(other),
         lost: other => this.#lost(other),
-        received: (other, frame, lease) => this.#received(other, frame, lease),
+        received: (other, frame, ref) => this.#received(other, frame, ref),
       },
     )
     const send = (other: number, parts: readonly Buffer[], stream?: string) =>
@@ -199,7 +204,7 @@ export class Quorum {
     void this.replicas.campaigns.holdSoleVoters(this.#heard.promise)
     const reach = () => ({ reached: 1 + this.#links.alive.length, all: options.servers.length })
     const hasJoined = () => (this.#metadata?.voters.members.length ?? 0) > 0
-    this.news = new QuorumNews({ ...options, leaders: this.replicas.leaders, reach, hasJoined })
+    this.events = new QuorumEventLog({ ...options, leaders: this.replicas.leaders, reach, hasJoined })
   }
 
   /**
@@ -270,15 +275,15 @@ export class Quorum {
    * Hands over everything that this broker leads, before it stops. The log no longer reports lost brokers,
    * because the others may stop as well.
    */
-  async handOver(): Promise<void> {
-    this.news.stops(this.replicas.neededForMajority())
+  async transferLeadership(): Promise<void> {
+    this.events.stops(this.replicas.neededForMajority())
     this.#links.expectEnd()
-    await this.replicas.handOver()
+    await this.replicas.transferLeadership()
     this.rollbacks.tell()
   }
 
   async close(): Promise<void> {
-    this.news.end()
+    this.events.end()
     this.#abstention?.cancel()
     this.replicas.close()
     await this.#links.close()
@@ -339,7 +344,7 @@ export class Quorum {
   }
 
   /** Passes a client's request to the broker that was the controller a moment ago. That may be this one. */
-  forward(nodeId: number, request: Forwarded, timeoutMs: number): Promise<Answered> {
+  forward(nodeId: number, request: ForwardedRequest, timeoutMs: number): Promise<ForwardedResponse> {
     if (nodeId === this.#options.nodeId) return this.#options.serve(request)
     return this.#forwarding.ask(nodeId, request, timeoutMs)
   }
@@ -369,10 +374,10 @@ export class Quorum {
     const led = this.replicas.leaders.ledBy(nodeId).map(({ group }) => group)
     this.replicas.lost(nodeId)
     this.patchPeers.lost(nodeId)
-    this.news.lost(nodeId, led)
+    this.events.lost(nodeId, led)
   }
 
-  #received(nodeId: number, frame: Frame, lease: Lease | null): void {
+  #received(nodeId: number, frame: Frame, ref: BufferRef | null): void {
     if (this.#calls.receive(nodeId, frame)) return
     if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
@@ -380,7 +385,7 @@ export class Quorum {
     else if (frame.kind === FrameKind.VOTERS_READY) this.onVotersReady(nodeId, frame)
     else if (frame.kind === FrameKind.GROUPS && !this.admission.isMember(nodeId))
       this.#findInvitation(nodeId, frame)
-    else this.replicas.receive(nodeId, frame, lease)
+    else this.replicas.receive(nodeId, frame, ref)
   }
 
   /** Looks whether a cluster has added this new broker. The messages themselves are dropped. */
@@ -461,8 +466,8 @@ export class Quorum {
     const own = { nodeId, replica: metadata.id, newestLevel, cluster, hasLostMetadata: this.#hasLostMetadata }
     const outvoted = [...this.#introduced.keys()].filter(other => admission.isOutvoted(other))
     const others = new Map([...this.#introduced].filter(([other]) => !outvoted.includes(other)))
-    const decision = decideFounding(own, others, [...missing, ...outvoted.map(other => `node ${other}`)])
-    this.news.waitsFor(decision.type === 'wait' ? decision.reason : undefined)
+    const decision = decideBootstrap(own, others, [...missing, ...outvoted.map(other => `node ${other}`)])
+    this.events.waitsFor(decision.type === 'wait' ? decision.reason : undefined)
     if (decision.type === 'wait') return
     if (admission.isNew && !clusterId.is(decision.cluster)) this.#storeIdentity(decision.cluster)
     else this.#join(decision.voters)

@@ -14,7 +14,7 @@ import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import type { MetadataPlace } from '../../storage/log/replica-checkpoint.ts'
+import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { Replica } from '../replica/replica.ts'
 import { decodeChange, encodeChange, type MetadataChange } from './metadata-records.ts'
 
@@ -28,7 +28,7 @@ const READ_BYTES = 1 << 20
  * Applies the changes of one batch, of which `place` is the last record. The returned promise resolves when
  * this broker has carried out what follows from the changes, such as opening the partitions of a topic.
  */
-export type Replay = (changes: readonly MetadataChange[], place: MetadataPlace) => Promise<void> | undefined
+export type Replay = (changes: readonly MetadataChange[], place: OffsetAndEpoch) => Promise<void> | undefined
 
 /** A change that this broker has appended, and that it will replay when it is committed. */
 interface OwnChange {
@@ -85,7 +85,7 @@ export class MetadataLog {
   }
 
   /** Whether the log contains a record that another broker, or an earlier run, has seen at this place. */
-  includes({ term, offset }: MetadataPlace): boolean {
+  includes({ term, offset }: OffsetAndEpoch): boolean {
     const { startOffset, epochs } = this.#replica.log
     return offset < startOffset || (offset < this.#replayedEnd && epochs.epochAt(offset) === term)
   }
@@ -182,7 +182,7 @@ export class MetadataLog {
         for (const part of slice.parts) {
           for (let at = 0; at < part.length; at += batchBytesOf(part, at)) this.#replayBatch(part, at, note)
         }
-        for (const lease of slice.leases) lease.release()
+        for (const ref of slice.refs) ref.release()
         if (slice.nextOffset === this.#replayedEnd) break
         this.#replayedEnd = slice.nextOffset
         this.#wake()

@@ -10,7 +10,7 @@ import { Acls } from '../../security/acls.ts'
 import { Credentials } from '../../security/credentials.ts'
 import { DelegationTokens } from '../../security/delegation-tokens.ts'
 import { StoreAccess } from '../../security/store-access.ts'
-import type { MetadataPlace } from '../../storage/log/replica-checkpoint.ts'
+import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { AccessChange } from './access-records.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { FeatureLevel, LEVEL_FEATURE } from './feature-level.ts'
@@ -78,8 +78,8 @@ export class Metadata {
   /** The `lostReplicas` of the brokers that have any, by `reportKey`. */
   readonly #reported = new Map<number, ReadonlyMap<string, 'lost' | 'damaged'>>()
   /** The newest replayed record of the metadata log. Undefined if there is none. */
-  place: MetadataPlace | undefined
-  /** The replicas of the metadata log. Undefined while they are the first ones; see `founding`. */
+  place: OffsetAndEpoch | undefined
+  /** The replicas of the metadata log. Undefined while they are the first ones; see `bootstrap`. */
   quorum: PartitionImage | undefined
   /** The UUID that the cluster got in an upgrade; see `cluster-uuid`. */
   clusterUuid: string | undefined

@@ -12,7 +12,7 @@
  *   time. This limits the memory, and leaves threads for disk operations.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { Lanes } from '../../base/lanes.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import {
   Compression,
   compress,
@@ -46,7 +46,7 @@ const OWN_OUTPUT_BYTES_MAX = 256 << 10
 const THREADS = 2
 
 export class BatchValidator {
-  readonly #threads = new Lanes(THREADS)
+  readonly #threads = new Semaphore(THREADS)
 
   /**
    * Checks the records of a batch whose header `checkBatch` has accepted, and returns the batch in the form

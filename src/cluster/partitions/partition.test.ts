@@ -67,10 +67,10 @@ test('the bytes of a request are kept until its batch is validated', async () =>
   const { one, partition } = await openPartition()
   const pool = new BufferPool()
   const batch = largeBatch('a')
-  const lease = pool.acquire(batch.length)
-  batch.copy(lease.buffer)
-  const answer = partition.append(lease.buffer.subarray(0, batch.length), lease)
-  lease.release() // the client has disconnected
+  const ref = pool.acquire(batch.length)
+  batch.copy(ref.buffer)
+  const answer = partition.append(ref.buffer.subarray(0, batch.length), ref)
+  ref.release() // the client has disconnected
   pool.acquire(batch.length).buffer.fill(0)
   await (await answer).done
   expect(await keysOf(one)).toEqual(['a'])

@@ -11,10 +11,10 @@
  * - Batches are appended in the order in which they arrive, even if another thread validates some of them.
  * - Clients read only below the high watermark.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
-import { Lanes } from '../../base/lanes.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { ErrorCode, type ErrorName, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
 import {
   baseSequenceOf,
@@ -41,7 +41,7 @@ import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, type StorageRules } from './batch-validator.ts'
 import { skipLostOffsets } from './offset-jump.ts'
 import { TopicTraffic } from './topic-traffic.ts'
-import { TransactionGate } from './transaction-gate.ts'
+import { TransactionVerifier } from './transaction-verifier.ts'
 
 /** A topic's settings that apply to appended batches. */
 export interface PartitionRules extends StorageRules {
@@ -49,7 +49,7 @@ export interface PartitionRules extends StorageRules {
   readonly minInsyncReplicas: number
 }
 
-export interface AppendAnswer {
+export interface AppendResponse {
   baseOffset: number
   /** Append time in milliseconds, or −1 if the records keep the producer's timestamps. */
   logAppendTimeMs: number
@@ -97,9 +97,9 @@ export class Partition {
    * Runs appends one at a time, in order of arrival. A batch that another thread validates therefore keeps
    * its place in the order.
    */
-  readonly #appends = new Lanes(1)
+  readonly #appends = new Semaphore(1)
   readonly #watchers = new Set<() => void>()
-  readonly #gate = new TransactionGate()
+  readonly #verifier = new TransactionVerifier()
   readonly replica: Replica
   /** Resolves when what depends on this partition is ready, after this broker has begun to lead it. */
   ready: Promise<void> = READY
@@ -225,7 +225,7 @@ export class Partition {
    * Usually returns the answer itself. Returns a promise if another thread validates this batch or an earlier
    * one, or if the partition is moving to another directory.
    */
-  append(records: Buffer, lease: Lease | null, acks = ALL): AppendAnswer | Promise<AppendAnswer> {
+  append(records: Buffer, ref: BufferRef | null, acks = ALL): AppendResponse | Promise<AppendResponse> {
     const { rules, log } = this
     log.requireUsable()
     if (acks === ALL && this.replica.isReplicated) {
@@ -237,9 +237,9 @@ export class Partition {
       throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
     }
     const valid = this.#validator.validate(records, rules, log.inflateLimits, now)
-    if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, lease, acks)
+    if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, ref, acks)
     try {
-      return this.#appendNow(valid, rules, valid === records ? lease : null, acks)
+      return this.#appendNow(valid, rules, valid === records ? ref : null, acks)
     } catch (error) {
       return this.#refuse(error)
     }
@@ -257,31 +257,31 @@ export class Partition {
   }
 
   /**
-   * Appends a batch after all earlier ones. While the batch waits, the lease on the request's bytes is
+   * Appends a batch after all earlier ones. While the batch waits, the reference to the request's bytes is
    * retained. Otherwise, the bytes could be reused if the client disconnected.
    */
   async #appendInTurn(
     valid: Buffer | Promise<Buffer>,
     records: Buffer,
-    lease: Lease | null,
+    ref: BufferRef | null,
     acks: number,
-  ): Promise<AppendAnswer> {
+  ): Promise<AppendResponse> {
     const { rules } = this
-    lease?.retain()
+    ref?.retain()
     try {
       return await this.#appends.run(async () => {
         const batch = await valid
         this.replica.requireServing() // otherwise the state of the producer may be that of an old leader
-        return this.#appendNow(batch, rules, batch === records ? lease : null, acks)
+        return this.#appendNow(batch, rules, batch === records ? ref : null, acks)
       })
     } catch (error) {
       return this.#refuse(error)
     } finally {
-      lease?.release()
+      ref?.release()
     }
   }
 
-  #appendNow(batch: Buffer, rules: PartitionRules, lease: Lease | null, acks: number): AppendAnswer {
+  #appendNow(batch: Buffer, rules: PartitionRules, ref: BufferRef | null, acks: number): AppendResponse {
     const { log } = this
     if (this.replica.jump) skipLostOffsets(this.replica, this.#clock)
     if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
@@ -302,7 +302,7 @@ export class Partition {
     }
     const now = rules.stampsAppendTime ? this.#clock.wall() : -1
     if (rules.stampsAppendTime) stampLogAppendTime(batch, 0, now)
-    const { baseOffset, flight } = this.replica.append(batch, lease)
+    const { baseOffset, flight } = this.replica.append(batch, ref)
     const { endOffset } = log
     const done = acks === ALL ? this.#whenAcked(flight.committed, endOffset, rules) : flight.landed
     return { baseOffset, logAppendTimeMs: now, logStartOffset: log.startOffset, done }
@@ -329,19 +329,19 @@ export class Partition {
     if (!isTransactional(batch, 0) || producers.isInTransaction(producer)) return
     // If the producer has written here before, its sequence was checked already.
     const sequence = producers.has(producer.producerId) ? 0 : baseSequenceOf(batch, 0)
-    this.#gate.enter(producer, this.leaderEpoch, sequence)
+    this.#verifier.enter(producer, this.leaderEpoch, sequence)
   }
 
   /**
    * Returns a promise if a producer must wait before it can write to its transaction here. `ask` lets the
    * coordinator add the partition to the transaction, and rejects if that is impossible. For `sequence`, see
-   * `TransactionGate.admit`.
+   * `TransactionVerifier.admit`.
    */
   admit(producer: Producer, ask: () => Promise<void>, sequence = 0): Promise<void> | undefined {
     this.replica.requireServing()
     if (this.log.producers.isInTransaction(producer)) return undefined
-    if (this.#gate.isAdmitted(producer, this.leaderEpoch)) return undefined
-    return this.#gate.admit(producer, this.leaderEpoch, ask, sequence)
+    if (this.#verifier.isAdmitted(producer, this.leaderEpoch)) return undefined
+    return this.#verifier.admit(producer, this.leaderEpoch, ask, sequence)
   }
 
   /**
@@ -358,7 +358,7 @@ export class Partition {
       throw error
     }
     const isIn = 'isCommit' in entry || producers.isInTransaction(entry)
-    return isIn ? undefined : this.#gate.findRefusal(entry, this.leaderEpoch)
+    return isIn ? undefined : this.#verifier.findRefusal(entry, this.leaderEpoch)
   }
 
   /**
@@ -371,7 +371,7 @@ export class Partition {
       this.replica.requireServing()
       const present = this.log.producers.checkEnd(end)
       // Even if the same marker is there, a transaction without records may have ended since.
-      this.#gate.end(end)
+      this.#verifier.end(end)
       if (present !== undefined) return { present }
       return this.replica.append(buildEndTransactionMarker(end, this.#clock.wall()))
     }

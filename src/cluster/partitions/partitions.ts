@@ -14,7 +14,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { isSystemError } from '../../base/disk.ts'
-import { inLanes } from '../../base/lanes.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -51,7 +51,7 @@ export interface ReplicaFilter {
 }
 
 /** Maximum number of logs that are recovered at the same time. */
-const OPEN_LANES = 16
+const CONCURRENT_OPENS = 16
 
 /** All partitions of this node. */
 export class Partitions {
@@ -182,7 +182,7 @@ export class Partitions {
     const missing = topics.flatMap(topic => topic.partitions.map((_, index) => ({ topic, index })))
     const opened = new Map<TopicImage, (Partition | undefined)[]>(topics.map(topic => [topic, []]))
     const leading: Promise<void>[] = []
-    await inLanes(OPEN_LANES, missing, async ({ topic, index }) => {
+    await forEachConcurrently(CONCURRENT_OPENS, missing, async ({ topic, index }) => {
       const partition = await this.#openPartition(topic, index)
       opened.get(topic)![index] = partition
       if (!partition) return
@@ -341,7 +341,7 @@ export class Partitions {
     if (missing.length === 0) return
     const opened: (Partition | undefined)[] = []
     const failures: unknown[] = []
-    await inLanes(OPEN_LANES, missing, async index => {
+    await forEachConcurrently(CONCURRENT_OPENS, missing, async index => {
       try {
         const partition = await this.#openPartition(topic, index)
         if (partition) await this.#begin(partition)

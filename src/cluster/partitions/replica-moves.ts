@@ -12,7 +12,7 @@ import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { CopyStoppedError, type ReplicaCopy } from '../../storage/directory/replica-copy.ts'
-import type { MetadataPlace } from '../../storage/log/replica-checkpoint.ts'
+import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { Partition } from './partition.ts'
 
 /** The move of a partition to another log directory. The move is queued or in progress. */
@@ -29,7 +29,7 @@ export interface ReplicaMovesOptions {
   directories: readonly LogDirectory[]
   logger: Logger
   /** Returns the place of the newest record in the metadata log. */
-  newestRecord: () => MetadataPlace | undefined
+  newestRecord: () => OffsetAndEpoch | undefined
   /**
    * Records in the metadata log that the partition has moved from one directory to another. Rejects with
    * `UnknownOutcomeError` if it is unknown whether this record was stored.

@@ -12,8 +12,8 @@
  * - If nobody has a good copy, nothing is removed. The attempts go on, at longer intervals.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
-import { Lanes } from '../../base/lanes.ts'
 import type { Logger } from '../../base/logger.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogEnvironment } from '../../storage/log/log-environment.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
@@ -56,24 +56,24 @@ interface Repair {
   logged?: string
   attempts: number
   timer?: Timer
-  handOvers: number
-  nextHandOverAt: number
+  transfers: number
+  nextTransferAt: number
 }
 
 /** The pauses between two attempts, and between two hand-overs, double from this time on. */
 const BACKOFF_MS = 100
 const RETRY_MS_MAX = 5_000
-const HAND_OVER_MS_MAX = 60_000
+const TRANSFER_MS_MAX = 60_000
 /** Time after which damage that is left is looked at again. The disk may have failed only for a while. */
 const VERIFY_MS = 600_000
 /** The first attempts can fail because brokers are still connecting. Only later failures count. */
 const QUIET_ATTEMPTS = 5
-const LANES = 2
+const CONCURRENCY = 2
 
 export class SegmentRepairs {
   readonly #options: SegmentRepairsOptions
   readonly #repairs = new Map<Segment, Repair>()
-  readonly #lanes = new Lanes(LANES)
+  readonly #semaphore = new Semaphore(CONCURRENCY)
   readonly #running = new Set<Promise<void>>()
   #isClosed = false
   /** Number of batches that were restored from peers since the start. */
@@ -107,12 +107,12 @@ export class SegmentRepairs {
     if (!log || this.#isClosed) return
     for (const segment of log.damagedSegments) {
       const repair = this.#repairs.get(segment) ?? this.#begin(environment, log, segment)
-      if (segment.baseOffset === baseOffset) this.#handOver(repair)
+      if (segment.baseOffset === baseOffset) this.#transferLeadership(repair)
     }
   }
 
   #begin(environment: LogEnvironment, log: PartitionLog, segment: Segment): Repair {
-    const repair = { log, segment, environment, verifiedAt: 0, attempts: 0, handOvers: 0, nextHandOverAt: 0 }
+    const repair = { log, segment, environment, verifiedAt: 0, attempts: 0, transfers: 0, nextTransferAt: 0 }
     this.#repairs.set(segment, repair)
     this.#announce()
     this.#schedule(repair, 0)
@@ -130,10 +130,10 @@ export class SegmentRepairs {
   }
 
   /** Hands over, unless the other replicas have just failed to read the same batch. */
-  #handOver(repair: Repair): void {
+  #transferLeadership(repair: Repair): void {
     const { clock, quorum } = this.#options
     const replica = this.#replicaOf(repair)
-    const isDue = repair.obstacle !== 'no copy' && clock.mono() >= repair.nextHandOverAt
+    const isDue = repair.obstacle !== 'no copy' && clock.mono() >= repair.nextTransferAt
     if (!quorum || !replica?.isServing || !isDue) return
     const { identity: group, term, inSync, log } = replica
     const damaged = quorum.patchPeers.damagedIn(group)
@@ -142,14 +142,14 @@ export class SegmentRepairs {
     const nodeId = nodeOf(replica.id)
     const successor = ready.find(id => !damaged.includes(id)) ?? ready.find(id => id > nodeId) ?? ready[0]
     if (successor === undefined) return
-    repair.nextHandOverAt = clock.mono() + backoffMs(repair.handOvers++, HAND_OVER_MS_MAX)
-    quorum.replicas.handOvers.ask([{ group, nodeId, term, inSync }], successor)
+    repair.nextTransferAt = clock.mono() + backoffMs(repair.transfers++, TRANSFER_MS_MAX)
+    quorum.replicas.transfers.ask([{ group, nodeId, term, inSync }], successor)
   }
 
   #schedule(repair: Repair, delayMs: number): void {
     if (this.#isClosed) return
     const run = () => {
-      const running = this.#lanes.run(() => this.#attempt(repair))
+      const running = this.#semaphore.run(() => this.#attempt(repair))
       this.#running.add(running)
       void running.finally(() => this.#running.delete(running))
     }
@@ -208,7 +208,7 @@ export class SegmentRepairs {
     const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
     if (obstacle === 'no fit' && isLastResort) {
       this.#options.replace(replica)
-      this.#handOver(repair) // a leader cannot leave the voters
+      this.#transferLeadership(repair) // a leader cannot leave the voters
     }
     return this.#postpone(repair, obstacle)
   }

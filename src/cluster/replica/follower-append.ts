@@ -6,7 +6,7 @@
  * has no records, as Kafka's own cleaner leaves them, so that its log has every offset. Its own compaction
  * removes these batches later.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -46,14 +46,14 @@ export function appendReceived(
   { terms }: AppendRequest,
   bytes: Buffer,
   from: number,
-  lease: Lease | null,
+  ref: BufferRef | null,
 ): void {
   for (let at = 0; at < bytes.length; ) {
     const end = at + batchBytesOf(bytes, at)
     const baseOffset = baseOffsetOf(bytes, at)
     if (baseOffset >= from) {
       fillGap(log, baseOffset, terms)
-      log.appendCopy(bytes.subarray(at, end), lease)
+      log.appendCopy(bytes.subarray(at, end), ref)
     }
     at = end
   }
@@ -81,7 +81,7 @@ export function baseOf(log: PartitionLog, logStart: number): Attachment {
     voters: Buffer.alloc(0),
     producers: log.producers.entriesAt(log.committedEnd).filter(({ lastOffset }) => lastOffset < logStart),
   })
-  return { parts: [base], leases: [] }
+  return { parts: [base], refs: [] }
 }
 
 /** Begins a follower's log again at the place of a received Base. */

@@ -20,12 +20,12 @@ import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import { type Attachment, groupKey } from '../links/peer-frame.ts'
-import type { Group } from '../raft/group.ts'
 import type { AppendRequest } from '../raft/message.ts'
 import type { Output } from '../raft/output.ts'
 import type { Progress } from '../raft/progress.ts'
+import type { RaftNode } from '../raft/raft-node.ts'
 import type { ReplicaId } from '../raft/voters.ts'
-import type { CatchUpPlaces, FreePlace } from './catch-up-places.ts'
+import type { CatchUpWindow, FreeSlot } from './catch-up-window.ts'
 import { baseOf } from './follower-append.ts'
 import { type FollowerState, FollowerWatch } from './follower-watch.ts'
 import type { LogView } from './log-view.ts'
@@ -34,14 +34,14 @@ import { nodeOf } from './replica-id.ts'
 
 /** The parts of the leading replica that this class uses. */
 export interface FollowersOptions {
-  group: Group
+  group: RaftNode
   view: LogView
   isAlive: (nodeId: number) => boolean
   loadOf: (nodeId: number) => LinkLoad | undefined
   /** Limits how fast new replicas are filled. */
   throttle: Pick<CopyLimits, 'read'>
   /** Limits how many older records are on their way. */
-  places: CatchUpPlaces
+  catchUp: CatchUpWindow
   /** Whether the log has places of its own. */
   isUrgent: () => boolean
   /** Whether events wait at the moment, because the log is being changed. */
@@ -64,7 +64,7 @@ interface OlderRecords {
   readonly follower: ReplicaId
   /** The follower has the records when its log ends here. Infinity until they are read. */
   endOffset: number
-  readonly freePlace: FreePlace
+  readonly freeSlot: FreeSlot
 }
 
 const NO_NODES: readonly number[] = []
@@ -93,7 +93,7 @@ export class Followers {
     this.#options = options
   }
 
-  get #group(): Group {
+  get #group(): RaftNode {
     return this.#options.group
   }
 
@@ -316,14 +316,14 @@ export class Followers {
 
   /** Called after each event. Lets callers go on whose followers have come far enough. */
   settle(): void {
-    if (this.#older.size > 0) this.#freePlaces()
+    if (this.#older.size > 0) this.#freeSlots()
     if (this.#waiters.length === 0) return
     for (const { isDone, promise } of this.#waiters) if (isDone()) promise.resolve()
     this.#waiters = this.#waiters.filter(({ isDone }) => !isDone())
   }
 
   /** Gives up the places of records that followers have stored, or that they will not get. */
-  #freePlaces(): void {
+  #freeSlots(): void {
     for (const older of this.#older) {
       const progress = this.#group.isLeader ? this.#group.followers.get(older.follower) : undefined
       const isOnTheWay = progress && !progress.isProbing && progress.matchEnd < older.endOffset
@@ -333,7 +333,7 @@ export class Followers {
 
   #free(older: OlderRecords): void {
     this.#older.delete(older)
-    older.freePlace()
+    older.freeSlot()
   }
 
   /** Rejects what callers wait for, because the leader has resigned. */
@@ -387,15 +387,15 @@ export class Followers {
   /** Reads the next records for a follower. A new replica may have to wait for them. */
   #readFor(follower: ReplicaId, from: number): Promise<LogSlice> {
     const { throttle } = this.#options
-    const read = () => this.#readInPlace(follower, from)
+    const read = () => this.#readInWindow(follower, from)
     const isNew = this.#group.voters.learners.includes(follower)
     return isNew ? throttle.read(this.#log, nodeOf(follower), read) : read()
   }
 
-  async #readInPlace(follower: ReplicaId, from: number): Promise<LogSlice> {
-    const { places, isUrgent, loadOf } = this.#options
-    const freePlace = await places.take(nodeOf(follower), isUrgent())
-    const older = { follower, endOffset: Infinity, freePlace }
+  async #readInWindow(follower: ReplicaId, from: number): Promise<LogSlice> {
+    const { catchUp, isUrgent, loadOf } = this.#options
+    const freeSlot = await catchUp.take(nodeOf(follower), isUrgent())
+    const older = { follower, endOffset: Infinity, freeSlot }
     this.#older.add(older)
     try {
       // On a slow link, small parts arrive one after another, where large ones would all arrive late.

@@ -77,10 +77,10 @@ export class GroupFrames {
   }
 
   #send(nodeId: number, messages: readonly Outgoing[], stream?: string): void {
-    const leases = messages.flatMap(({ attachment }) => attachment?.leases ?? [])
+    const refs = messages.flatMap(({ attachment }) => attachment?.refs ?? [])
     const { sender } = messages[0]!
     const onSent = () => {
-      for (const lease of leases) lease.release()
+      for (const ref of refs) ref.release()
       if (stream !== undefined && !sender.isLeader) this.#repeatResignation(sender)
     }
     this.#links.send(nodeId, encodeGroups(messages), onSent, stream)

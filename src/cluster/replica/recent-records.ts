@@ -21,10 +21,10 @@ const CATCH_UP_BYTES = 1 << 20
 
 /**
  * Returns the records from an offset to the end of the log, or undefined if some of them are not in memory.
- * The caller releases the leases.
+ * The caller releases the references.
  */
 export function recentRecords(log: PartitionLog, from: number): LogSlice | undefined {
-  const slice: LogSlice = { parts: [], leases: [], bytes: 0, nextOffset: from }
+  const slice: LogSlice = { parts: [], refs: [], bytes: 0, nextOffset: from }
   if (from < log.durableEnd) {
     const landed = log.read(from, Number.MAX_SAFE_INTEGER, log.durableEnd, true)
     if (isPromise(landed)) {
@@ -37,15 +37,15 @@ export function recentRecords(log: PartitionLog, from: number): LogSlice | undef
     release(slice)
     return undefined
   }
-  const { parts, leases } = log.unlandedFrom(slice.nextOffset)
+  const { parts, refs } = log.unlandedFrom(slice.nextOffset)
   const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-  addTo(slice, { parts, leases, bytes, nextOffset: log.endOffset })
+  addTo(slice, { parts, refs, bytes, nextOffset: log.endOffset })
   return slice
 }
 
 /**
  * Reads the next records for a follower that catches up: at least one batch, and otherwise no more than
- * `bytesMax`. The caller releases the leases.
+ * `bytesMax`. The caller releases the references.
  */
 export async function recordsToCatchUp(
   log: PartitionLog,
@@ -60,13 +60,13 @@ export async function recordsToCatchUp(
   return slice
 }
 
-export function release({ leases }: LogSlice): void {
-  for (const lease of leases) lease.release()
+export function release({ refs }: LogSlice): void {
+  for (const ref of refs) ref.release()
 }
 
 function addTo(slice: LogSlice, more: LogSlice): void {
   slice.parts.push(...more.parts)
-  slice.leases.push(...more.leases)
+  slice.refs.push(...more.refs)
   slice.bytes += more.bytes
   slice.nextOffset = more.nextOffset
 }

@@ -18,7 +18,7 @@
  *
  * A replica without others has no network: its records are committed in the step in which they land.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -26,12 +26,12 @@ import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { Appended, PartitionLog } from '../../storage/log/partition-log.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import type { Attachment } from '../links/peer-frame.ts'
-import { Group } from '../raft/group.ts'
 import { contradictsCommitted } from '../raft/log-matching.ts'
 import type { AppendRequest, Message, TermStart } from '../raft/message.ts'
 import type { Output } from '../raft/output.ts'
+import { RaftNode } from '../raft/raft-node.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
-import type { CatchUpPlaces } from './catch-up-places.ts'
+import type { CatchUpWindow } from './catch-up-window.ts'
 import { appendReceived, hasWholeBatches, restartAtBase } from './follower-append.ts'
 import { Followers, leaderChanged } from './followers.ts'
 import { isForced, type PlannedJump, planForcedJump, planJump } from './jump.ts'
@@ -44,7 +44,7 @@ export interface ReplicaNetwork {
   /** Limits how fast new replicas are filled. */
   readonly throttle: Pick<CopyLimits, 'read'>
   /** Limits how many older records are on their way to each other broker. */
-  readonly places: CatchUpPlaces
+  readonly catchUp: CatchUpWindow
   /** The moment on the monotonic clock since which a follower must have caught up to be in sync. */
   readonly lagLimit: number
   /** Sends a message at the end of this turn of the event loop. */
@@ -58,7 +58,7 @@ export interface ReplicaNetwork {
   isAlive(nodeId: number): boolean
   /** Returns how busy the link to a broker is, or undefined while there is none. */
   loadOf(nodeId: number): LinkLoad | undefined
-  /** Resolves when this replica has led after the call; see `ReadBarrier`. */
+  /** Resolves when this replica has led after the call; see `ReadIndex`. */
   confirm(replica: Replica, wantsLease: boolean): Promise<void>
   /** Returns whether this replica certainly leads now; see `ReadLeases`. */
   hasReadLease(replica: Replica): boolean
@@ -76,11 +76,11 @@ interface Waiting {
 interface Received {
   readonly message: Message
   readonly bytes: Buffer
-  readonly lease: Lease | null
+  readonly ref: BufferRef | null
 }
 
 export class Replica {
-  readonly #group: Group
+  readonly #group: RaftNode
   readonly #view: LogView
   readonly #network: ReplicaNetwork | undefined
   /** The other replicas, as this one serves them while it leads. Null if there is no network. */
@@ -131,7 +131,7 @@ export class Replica {
     this.#termStart = hardState.termStart
     this.#network = network
     log.isFollowing = network !== undefined
-    this.#group = new Group(id, this.#view, {
+    this.#group = new RaftNode(id, this.#view, {
       term: hardState.term,
       vote: hardState.vote,
       voters: hardState.voters.version >= voters.version ? hardState.voters : voters,
@@ -150,7 +150,7 @@ export class Replica {
       isAlive: nodeId => network.isAlive(nodeId),
       loadOf: nodeId => network.loadOf(nodeId),
       throttle: network.throttle,
-      places: network.places,
+      catchUp: network.catchUp,
       isUrgent: () => this.tellsCommits,
       isHeld: () => this.#waiting !== undefined,
       step: event => this.#step(event),
@@ -255,7 +255,7 @@ export class Replica {
     return true
   }
 
-  /** True if this replica leads, and the metadata may change the voters; see `Group`. */
+  /** True if this replica leads, and the metadata may change the voters; see `RaftNode`. */
   get isReadyForNextVoters(): boolean {
     return this.#group.isReadyForNextVoters
   }
@@ -282,7 +282,7 @@ export class Replica {
    * Hands leadership to a follower on another broker. From now on, clients are sent away. Call `keepLeading`
    * if the follower has not taken over after some time.
    */
-  handOver(nodeId: number): void {
+  transferLeadership(nodeId: number): void {
     const successor = [...this.#group.followers.keys()].find(id => nodeOf(id) === nodeId)
     if (successor === undefined) return
     this.#isHandingOver = true
@@ -290,7 +290,7 @@ export class Replica {
     this.#step(() => this.#group.transferTo(successor))
   }
 
-  /** Serves clients again after `handOver`, because the follower has not taken over. */
+  /** Serves clients again after `transferLeadership`, because the follower has not taken over. */
   keepLeading(): void {
     this.#isHandingOver = false
     this.#step(() => this.#group.transferTo(this.id))
@@ -309,9 +309,9 @@ export class Replica {
   }
 
   /** Appends a checked batch in the current term; see `PartitionLog.append`. */
-  append(batch: Buffer, lease: Lease | null = null): Appended {
+  append(batch: Buffer, ref: BufferRef | null = null): Appended {
     this.requireServing()
-    const appended = this.log.append(batch, this.#group.term, lease)
+    const appended = this.log.append(batch, this.#group.term, ref)
     this.#network?.appended(this)
     return appended
   }
@@ -323,14 +323,14 @@ export class Replica {
   }
 
   /** Takes in a message of another replica. `bytes` are the records that came with it. */
-  receive(message: Message, bytes: Buffer, lease: Lease | null): void {
+  receive(message: Message, bytes: Buffer, ref: BufferRef | null): void {
     if (message.type === 'append response') this.followers?.answered(message.from)
     else if (message.type === 'append request' && message.term > this.#firstAppend.term)
       this.#firstAppend = { term: message.term, committedEnd: message.committedEnd }
     // The sender repeats what is dropped here.
     if (bytes.length > 0 && (!this.log.isWritable || !hasWholeBatches(message, bytes))) return
     this.#jumpIfForced(this.voters, message.voters)
-    this.#step(() => this.#group.receive(message), { message, bytes, lease })
+    this.#step(() => this.#group.receive(message), { message, bytes, ref })
     const isNew = message.type === 'append response' && !this.inSync.includes(nodeOf(message.from))
     if (isNew && this.#group.isLeader) this.followers?.findInSync(this.#network!.lagLimit)
   }
@@ -346,17 +346,17 @@ export class Replica {
     return contradictsCommitted(this.#view, message, this.log.committedEnd) ? 'leader' : undefined
   }
 
-  /** Notes that another broker knows no newer term than this leader's; see `Group.heard`. */
+  /** Notes that another broker knows no newer term than this leader's; see `RaftNode.heard`. */
   heard(nodeId: number, round: number): void {
     for (const id of this.#group.followers.keys()) if (nodeOf(id) === nodeId) this.#group.heard(id, round)
   }
 
-  /** End of what a linearizable read must see; see `Group.majorityEnd`. */
+  /** End of what a linearizable read must see; see `RaftNode.majorityEnd`. */
   get majorityEnd(): number {
     return this.#group.majorityEnd
   }
 
-  /** Notes how far the leader of a term has committed the log; see `Group.heardCommitted`. */
+  /** Notes how far the leader of a term has committed the log; see `RaftNode.heardCommitted`. */
   heardCommitted(term: number, committedEnd: number): void {
     this.#step(() => this.#group.heardCommitted(term, committedEnd))
   }
@@ -474,7 +474,7 @@ export class Replica {
 
   #step(event: () => Output | null, received: Received | null = null): void {
     if (this.#waiting) {
-      received?.lease?.retain()
+      received?.ref?.retain()
       this.#waiting.push({ event, received })
       this.#tryAgain?.()
       return
@@ -513,7 +513,7 @@ export class Replica {
       return
     }
     this.#waiting = []
-    received?.lease?.retain()
+    received?.ref?.retain()
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#held = promise
     const attempt = () => {
@@ -530,7 +530,7 @@ export class Replica {
             this.#tryAgain = attempt
             return
           }
-          received?.lease?.release()
+          received?.ref?.release()
           resolve()
         },
       )
@@ -554,7 +554,7 @@ export class Replica {
   /** Continues after records were removed: carries out the rest, then the events that had to wait. */
   #resume(output: Output, received: Received | null): void {
     this.#carryOutRest(output, received)
-    received?.lease?.release()
+    received?.ref?.release()
     this.#continue()
   }
 
@@ -565,20 +565,14 @@ export class Replica {
     this.#step(() => this.#group.landed(this.log.durableEnd, this.#group.truncations))
     for (const one of waiting) {
       this.#step(one.event, one.received)
-      one.received?.lease?.release()
+      one.received?.ref?.release()
     }
   }
 
   #carryOutRest(output: Output, received: Received | null): void {
     const { appendFrom, termStart, change, messages, deleteBelow, lagging } = output
     if (appendFrom !== null)
-      appendReceived(
-        this.log,
-        received!.message as AppendRequest,
-        received!.bytes,
-        appendFrom,
-        received!.lease,
-      )
+      appendReceived(this.log, received!.message as AppendRequest, received!.bytes, appendFrom, received!.ref)
     if (termStart) {
       this.#termStart = termStart
       this.followers?.noteSent()

@@ -10,7 +10,7 @@
  *
  * This file is long because every message of every group passes through it, in both directions.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
@@ -22,19 +22,19 @@ import {
   Committed,
   Confirm,
   Confirmed,
-  HandOver,
   Leaders as LeadersMessage,
   Readers,
+  TransferLeadership,
 } from '../links/peer-messages.ts'
 import type { Message } from '../raft/message.ts'
 import type { ReplicaId } from '../raft/voters.ts'
 import { Campaigns } from './campaigns.ts'
-import { CatchUpPlaces } from './catch-up-places.ts'
+import { CatchUpWindow } from './catch-up-window.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { GroupFrames } from './group-frames.ts'
-import { HandOvers } from './hand-overs.ts'
 import { LeaderCounters } from './leader-counters.ts'
-import { ReadBarrier } from './read-barrier.ts'
+import { LeadershipTransfers } from './leadership-transfers.ts'
+import { ReadIndex } from './read-index.ts'
 import { ReadLeases } from './read-leases.ts'
 import type { CopyLimits } from './recent-records.ts'
 import type { Replica, ReplicaNetwork } from './replica.ts'
@@ -66,10 +66,10 @@ export interface ReplicasOptions {
 }
 
 const NUDGE_MS = 200
-const HAND_OVER_MS = 1_000
+const TRANSFER_MS = 1_000
 /** A hand-over asks the successor, which asks for votes, sends its first append and makes itself known. */
-const HAND_OVER_ROUND_TRIPS = 4
-const HAND_OVER_STEP_MS = 10
+const TRANSFER_ROUND_TRIPS = 4
+const TRANSFER_STEP_MS = 10
 /** Time after which an answer of a follower is overdue. */
 const PATIENCE_MS = 1_000
 /** Maximum number of vote requests that wait until their replica is open. */
@@ -77,13 +77,13 @@ const EARLY_MAX = 20_000
 
 export class Replicas implements ReplicaNetwork {
   readonly leaders = new Leaders()
-  readonly barrier: ReadBarrier
+  readonly readIndex: ReadIndex
   readonly counters = new LeaderCounters(nodeId => this.isAlive(nodeId))
   readonly readLeases: ReadLeases
-  readonly handOvers: HandOvers
+  readonly transfers: LeadershipTransfers
   readonly campaigns: Campaigns
   readonly followerReads: FollowerReads
-  readonly places = new CatchUpPlaces()
+  readonly catchUp = new CatchUpWindow()
   readonly #options: ReplicasOptions
   readonly #replicas = new Map<string, Replica>()
   readonly #frames: GroupFrames
@@ -109,7 +109,7 @@ export class Replicas implements ReplicaNetwork {
     this.#lastWatch = options.clock.mono()
     this.#frames = new GroupFrames(options.links, replica => this.#noteChange(replica))
     this.readLeases = new ReadLeases(options.clock)
-    this.barrier = new ReadBarrier({ ...options, leases: this.readLeases })
+    this.readIndex = new ReadIndex({ ...options, leases: this.readLeases })
     this.campaigns = new Campaigns({
       ...options,
       isAlive: nodeId => this.isAlive(nodeId),
@@ -117,7 +117,7 @@ export class Replicas implements ReplicaNetwork {
       roundTripMs: () => this.roundTripMs,
     })
     const find = (key: string) => this.#replicas.get(key)
-    this.handOvers = new HandOvers({ ...options, find })
+    this.transfers = new LeadershipTransfers({ ...options, find })
     this.followerReads = new FollowerReads({ ...options, leaders: this.leaders, find })
     this.#watch()
   }
@@ -170,9 +170,9 @@ export class Replicas implements ReplicaNetwork {
    * Hands over everything that this broker leads to followers that are in sync. Resolves when this broker
    * knows who leads instead, so that it can tell its clients, or after some time.
    */
-  async handOver(): Promise<void> {
+  async transferLeadership(): Promise<void> {
     const { clock, nodeId: own } = this.#options
-    const deadline = clock.mono() + HAND_OVER_MS + HAND_OVER_ROUND_TRIPS * this.roundTripMs
+    const deadline = clock.mono() + TRANSFER_MS + TRANSFER_ROUND_TRIPS * this.roundTripMs
     const handed = new Map<Replica, { term: number; successor: number }>()
     // A replica that leads again was handed back by a broker that stops too.
     const isBack = (replica: Replica) => (handed.get(replica)?.term ?? replica.term) !== replica.term
@@ -190,14 +190,14 @@ export class Replicas implements ReplicaNetwork {
         // A successor ignores the request if it has not heard of this leader yet, so the request is repeated.
         const successor = others.find(id => id === last) ?? others[index % others.length]!
         handed.set(replica, { term, successor })
-        replica.handOver(successor)
+        replica.transferLeadership(successor)
       }
-      await pause(clock, Math.max(HAND_OVER_STEP_MS, this.roundTripMs / 2), 'hand-over')
+      await pause(clock, Math.max(TRANSFER_STEP_MS, this.roundTripMs / 2), 'hand-over')
     }
     const isAwaited = (replica: Replica) =>
       !replica.isLeader && this.campaigns.hasMajority(replica) && !this.leaders.find(replica.identity)
     while ([...handed.keys()].some(isAwaited) && clock.mono() < deadline)
-      await pause(clock, HAND_OVER_STEP_MS, 'hand-over')
+      await pause(clock, TRANSFER_STEP_MS, 'hand-over')
   }
 
   close(): void {
@@ -205,7 +205,7 @@ export class Replicas implements ReplicaNetwork {
     this.campaigns.close()
     this.#nudges?.cancel()
     this.#options.throttle.close()
-    this.barrier.close()
+    this.readIndex.close()
   }
 
   isAlive(nodeId: number): boolean {
@@ -222,7 +222,7 @@ export class Replicas implements ReplicaNetwork {
   }
 
   confirm(replica: Replica, wantsLease: boolean): Promise<void> {
-    return this.barrier.wait(replica, wantsLease)
+    return this.readIndex.wait(replica, wantsLease)
   }
 
   hasReadLease(replica: Replica): boolean {
@@ -289,13 +289,13 @@ export class Replicas implements ReplicaNetwork {
   // --- Receiving
 
   /** Takes in a frame, unless it is of a kind that replicas do not know. */
-  receive(nodeId: number, frame: Frame, lease: Lease | null): void {
+  receive(nodeId: number, frame: Frame, ref: BufferRef | null): void {
     const { reader } = frame
     if (frame.kind === FrameKind.GROUPS) {
       for (const { key, message, bytes } of decodeGroups(frame)) {
         const replica = this.#replicas.get(key)
         if (nodeOf(message.from) !== nodeId) continue
-        if (replica) this.#deliver(replica, message, bytes, lease)
+        if (replica) this.#deliver(replica, message, bytes, ref)
         else if (message.type === 'vote request' && this.#early.size < EARLY_MAX)
           this.#early.set(key, message)
       }
@@ -309,11 +309,11 @@ export class Replicas implements ReplicaNetwork {
         if (replica) this.#findResigned(replica, nodeId)
       }
     } else if (frame.kind === FrameKind.CONFIRM) {
-      this.barrier.answer(nodeId, decodeFrom(reader, Confirm, 0), key => this.#replicas.get(key))
+      this.readIndex.answer(nodeId, decodeFrom(reader, Confirm, 0), key => this.#replicas.get(key))
     } else if (frame.kind === FrameKind.CONFIRMED) {
-      this.barrier.confirmed(nodeId, decodeFrom(reader, Confirmed, 0))
-    } else if (frame.kind === FrameKind.HAND_OVER) {
-      this.handOvers.receive(decodeFrom(reader, HandOver, 0))
+      this.readIndex.confirmed(nodeId, decodeFrom(reader, Confirmed, 0))
+    } else if (frame.kind === FrameKind.TRANSFER_LEADERSHIP) {
+      this.transfers.receive(decodeFrom(reader, TransferLeadership, 0))
     } else if (frame.kind === FrameKind.READERS) {
       this.followerReads.asked(nodeId, decodeFrom(reader, Readers, 0))
     } else if (frame.kind === FrameKind.COMMITTED) {
@@ -328,7 +328,7 @@ export class Replicas implements ReplicaNetwork {
     this.campaigns.awaitLeader(replica)
   }
 
-  #deliver(replica: Replica, message: Message, bytes: Buffer, lease: Lease | null): void {
+  #deliver(replica: Replica, message: Message, bytes: Buffer, ref: BufferRef | null): void {
     const { leaderId, term } = replica
     // The candidate asks again.
     if (message.type === 'vote request' && !message.isTransfer && this.#mustNotVote(replica)) return
@@ -336,7 +336,7 @@ export class Replicas implements ReplicaNetwork {
     if (forgetful === 'follower') this.onForgotten(replica, nodeOf(message.from))
     else if (forgetful === 'leader') this.onDiverged(replica)
     if (replica.isSuspended) return
-    replica.receive(message, bytes, lease)
+    replica.receive(message, bytes, ref)
     if (replica.term > term && replica.leaderId === -1 && replica.votedFor !== -1)
       this.campaigns.awaitElection(replica)
     if (replica.leaderId === leaderId) return
@@ -383,7 +383,7 @@ export class Replicas implements ReplicaNetwork {
         this.campaigns.awaitLeader(replica)
       }
     }
-    this.barrier.lost(nodeId)
+    this.readIndex.lost(nodeId)
   }
 
   changed(replica: Replica): void {

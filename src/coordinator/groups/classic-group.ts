@@ -18,14 +18,12 @@
  * - A rebalance ends within the rebalance timeout if at least one member joins.
  *
  * This file is long because every transition uses the same dozen fields. The following parts are in other
- * files: the members (`membership`), the checks before a join (`admission`), the initial delay (`gathering`)
- * and the stored form (`group-record`).
+ * files: the members (`membership`), the checks before a join (`admission`), the initial delay
+ * (`initialDelay`) and the stored form (`group-record`).
  */
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { admit } from './admission.ts'
-import { Gathering } from './gathering.ts'
-import { acceptedJoin, type GroupOutput, type JoinAnswer, refusedJoin, refusedSync } from './group-answers.ts'
 import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './group-input.ts'
 import { type GroupMember, metadataOf, NO_BYTES, newMember, offersSame } from './group-member.ts'
 import {
@@ -36,12 +34,20 @@ import {
   toMemberRecord,
 } from './group-record.ts'
 import {
+  acceptedJoin,
+  type GroupOutput,
+  type JoinResponse,
+  refusedJoin,
+  refusedSync,
+} from './group-responses.ts'
+import {
   type GroupSettings,
   NEW_MEMBER_JOIN_TIMEOUT_MS,
   PENDING_MEMBERS_PER_MEMBER,
   REJOIN_WAIT_MS_MIN,
 } from './group-settings.ts'
 import type { GroupState } from './group-state.ts'
+import { InitialRebalanceDelay } from './initial-rebalance-delay.ts'
 import { Membership } from './membership.ts'
 import { subscribedTopics } from './subscription.ts'
 
@@ -63,7 +69,7 @@ export class ClassicGroup {
   #joinDeadline = Number.POSITIVE_INFINITY
   #syncDeadline = Number.POSITIVE_INFINITY
   /** The initial delay of a group's first generation. Null at all other times. */
-  #gathering: Gathering | null = null
+  #initialDelay: InitialRebalanceDelay | null = null
   #now: Now
   #output = NO_OUTPUT
   /**
@@ -300,8 +306,8 @@ export class ClassicGroup {
     const deadline = this.#now.mono + input.sessionTimeoutMs
     pending.set(input.newMemberId, deadline)
     this.#wake(deadline)
-    this.#gathering?.idWasGiven(this.#now.mono)
-    this.#followGathering()
+    this.#initialDelay?.idWasGiven(this.#now.mono)
+    this.#followInitialDelay()
     this.#answerJoin(input.requestId, refusedJoin(ErrorCode.MEMBER_ID_REQUIRED, input.newMemberId))
   }
 
@@ -310,8 +316,8 @@ export class ClassicGroup {
     const member = newMember(id, input)
     this.#members.add(member)
     this.#extendSession(member, NEW_MEMBER_JOIN_TIMEOUT_MS)
-    this.#gathering?.memberCame(this.#now.mono)
-    this.#followGathering()
+    this.#initialDelay?.memberCame(this.#now.mono)
+    this.#followInitialDelay()
     this.#rebalanceOrCompleteJoin(`${id} joins (${input.reason ?? 'no reason given'})`)
   }
 
@@ -468,7 +474,7 @@ export class ClassicGroup {
    * delay ends its join phase.
    */
   #completeJoinIfAllJoined(): void {
-    if (this.#gathering === null && this.#members.haveAllJoined) this.#completeJoin()
+    if (this.#initialDelay === null && this.#members.haveAllJoined) this.#completeJoin()
   }
 
   #prepareRebalance(reason: string): void {
@@ -479,18 +485,23 @@ export class ClassicGroup {
     this.#transition('PreparingRebalance')
     this.#note(`rebalance after generation ${this.#generation}: ${reason}`)
     if (isFirst) {
-      this.#gathering = new Gathering(this.#settings, this.#members.rebalanceTimeoutMs, this.#now.mono)
-      this.#followGathering()
+      this.#initialDelay = new InitialRebalanceDelay(
+        this.#settings,
+        this.#members.rebalanceTimeoutMs,
+        this.#now.mono,
+      )
+      this.#followInitialDelay()
     } else if (this.#members.haveAllJoined) this.#completeJoin()
     else this.#setJoinDeadline(this.#now.mono + this.#members.rebalanceTimeoutMs)
   }
 
-  #followGathering(): void {
-    if (this.#gathering !== null) this.#setJoinDeadline(this.#gathering.deadline)
+  #followInitialDelay(): void {
+    if (this.#initialDelay !== null) this.#setJoinDeadline(this.#initialDelay.deadline)
   }
 
   #endJoin(): void {
-    if (this.#gathering?.isOver(this.#now.mono, this.#members.pending.size) === false) this.#followGathering()
+    if (this.#initialDelay?.isOver(this.#now.mono, this.#members.pending.size) === false)
+      this.#followInitialDelay()
     else this.#completeJoin()
   }
 
@@ -510,7 +521,7 @@ export class ClassicGroup {
       this.#setJoinDeadline(this.#now.mono + Math.max(this.#members.rebalanceTimeoutMs, REJOIN_WAIT_MS_MIN))
       return
     }
-    this.#gathering = null
+    this.#initialDelay = null
     this.#generation = Math.max(this.#generation + 1, this.#settings.generationMin ?? 0)
     this.#members.pendingSync.clear()
     if (this.#members.size === 0) this.#becomeEmpty()
@@ -564,12 +575,12 @@ export class ClassicGroup {
     }
   }
 
-  #generationFor(member: GroupMember): JoinAnswer {
+  #generationFor(member: GroupMember): JoinResponse {
     const generation = { id: this.#generation, type: this.#protocolType, protocol: this.#protocolName }
     return acceptedJoin(member, this.#members, generation)
   }
 
-  #answerJoin(requestId: number, response: JoinAnswer): void {
+  #answerJoin(requestId: number, response: JoinResponse): void {
     this.#output.answers.push({ type: 'join', requestId, response })
   }
 

@@ -18,14 +18,14 @@ import type { Sleeper } from '../deadlines.ts'
 import type { RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import { ClassicGroup } from './classic-group.ts'
+import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './group-input.ts'
 import {
   type GroupOutput,
-  type JoinAnswer,
+  type JoinResponse,
   refusedJoin,
   refusedSync,
-  type SyncAnswer,
-} from './group-answers.ts'
-import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './group-input.ts'
+  type SyncResponse,
+} from './group-responses.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { groupRecord } from './record-codec.ts'
@@ -92,7 +92,7 @@ export class GroupPartition implements PartitionCoordinator {
     groupId: string,
     input: Omit<JoinInput, 'requestId' | 'newMemberId'>,
     sizeElsewhere: number,
-  ): Promise<JoinAnswer> {
+  ): Promise<JoinResponse> {
     this.#requireRoom()
     const known = this.#groups.get(groupId)
     if (known === undefined) {
@@ -125,7 +125,7 @@ export class GroupPartition implements PartitionCoordinator {
     return false
   }
 
-  sync(groupId: string, input: Omit<SyncInput, 'requestId'>): Promise<SyncAnswer> {
+  sync(groupId: string, input: Omit<SyncInput, 'requestId'>): Promise<SyncResponse> {
     this.#requireRoom()
     const entry = this.#groups.get(groupId)
     if (entry === undefined) return Promise.resolve(refusedSync(ErrorCode.UNKNOWN_MEMBER_ID))
@@ -280,7 +280,7 @@ export class GroupPartition implements PartitionCoordinator {
       throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
   }
 
-  #park<A extends JoinAnswer | SyncAnswer>(
+  #park<A extends JoinResponse | SyncResponse>(
     type: Parked['type'],
     memberId: string,
     run: (requestId: number) => void,
@@ -349,7 +349,7 @@ export class GroupEntry implements Sleeper {
 interface Parked {
   type: 'join' | 'sync'
   memberId: string
-  resolve: (answer: JoinAnswer | SyncAnswer) => void
+  resolve: (answer: JoinResponse | SyncResponse) => void
 }
 
 /**

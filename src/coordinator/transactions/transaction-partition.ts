@@ -13,8 +13,8 @@
  * This file is long because all changes of a transaction share its turns, its timeout and its markers.
  */
 import { type Clock, pause, withinTime } from '../../base/clock.ts'
-import { Lanes } from '../../base/lanes.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { NO_PRODUCER_ID, type Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
@@ -381,7 +381,7 @@ function sizeOf(state: TransactionState | undefined): number {
 class Entry implements Sleeper {
   readonly id: string
   readonly #partition: TransactionPartition
-  readonly turns = new Lanes(1)
+  readonly turns = new Semaphore(1)
   state: TransactionState | undefined
   isLoaded = false
   /** Number of requests that wait for their turn, or are being served. */

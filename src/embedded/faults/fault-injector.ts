@@ -13,7 +13,14 @@
  * rely on the order.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { Answering, AnyBody, BrokerContext, Call, Interceptor, Session } from '../../broker/context.ts'
+import type {
+  AnyBody,
+  BrokerContext,
+  Call,
+  Interceptor,
+  PendingResponse,
+  Session,
+} from '../../broker/context.ts'
 import { depthOf } from '../../broker/requests/error-depth.ts'
 import type { Handler } from '../../broker/requests/handler.ts'
 import { isNamed, putIn, type Refusal, takeOut, writeOver } from '../../broker/requests/refusal.ts'
@@ -83,7 +90,7 @@ export class FaultInjector implements Faults, Interceptor {
     for (const fault of [...this.#faults, ...this.#delaying]) fault.remove()
   }
 
-  serve(call: Call): Answering {
+  serve(call: Call): PendingResponse {
     const { api, context } = call
     const shape = this.#shapeOf(api, context.version)
     const request =
@@ -144,7 +151,7 @@ export class FaultInjector implements Faults, Interceptor {
       response && errorsOf(after, shape).reduce((body, refusal) => writeOver(refusal, body), response)
     await this.#applyDelays(after, session)
     if (!after.some(drops) && !session.isClosed) return changed
-    for (const lease of holder.held ?? []) lease.release()
+    for (const ref of holder.held ?? []) ref.release()
     holder.held = null
     throw new DroppedConnection(`a fault drops the connection after ${call.api.name}`)
   }
@@ -161,7 +168,7 @@ export class FaultInjector implements Faults, Interceptor {
     call: Call,
     faults: readonly LiveFault[],
     shape: ResponseShape,
-  ): Promise<{ response: Answering }> {
+  ): Promise<{ response: PendingResponse }> {
     const { session } = call.context
     const earlier = this.#turns.get(session)
     if (!earlier && !faults.some(({ effect }) => effect.kind === 'delay')) {
@@ -212,7 +219,7 @@ function errorsOf(faults: readonly LiveFault[], shape: ResponseShape): Refusal[]
  * Drops the connection or returns errors, as the faults with `when: 'before'` require. If a part of the
  * request remains to be handled, the handler gets this part in the same turn of the event loop.
  */
-function responseTo(call: Call, faults: readonly LiveFault[], shape: ResponseShape): Answering {
+function responseTo(call: Call, faults: readonly LiveFault[], shape: ResponseShape): PendingResponse {
   const { api, request } = call
   if (faults.some(drops)) throw new DroppedConnection(`a fault drops the connection before ${api.name}`)
   const written: Refusal[] = []

@@ -1,5 +1,5 @@
 /** Empties the key-value store for the next test. */
-import type { Store } from '../../kv/server/store.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { Nodes } from '../nodes.ts'
 import { rangeOf } from './entry.ts'
 import { revokeLease } from './lease.ts'
@@ -14,7 +14,7 @@ export async function emptyStore(nodes: Nodes): Promise<void> {
   if (access.exists) await access.repeat(empty)
 }
 
-async function empty(store: Store): Promise<void> {
+async function empty(store: KvStore): Promise<void> {
   const { region } = store
   await region.whenCurrent()
   await Promise.all(region.leases.ids.map(lease => revokeLease(store, lease)))

@@ -3,7 +3,7 @@
 import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { KvError } from '../../kv/errors.ts'
-import type { Store } from '../../kv/server/store.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreAccess } from './store-access.ts'
 
 export interface KvLeaseOptions {
@@ -95,7 +95,7 @@ export function grantLease(access: StoreAccess, seconds: number): Promise<bigint
 }
 
 /** Ends a lease and deletes its keys, unless it has already ended. */
-export async function revokeLease({ region }: Store, lease: bigint): Promise<void> {
+export async function revokeLease({ region }: KvStore, lease: bigint): Promise<void> {
   try {
     await region.propose({ revoke: { lease } })
   } catch (error) {

@@ -4,7 +4,7 @@
 import type { Timer } from '../../base/clock.ts'
 import { KvError, type KvErrorName } from '../../kv/errors.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
-import type { Store } from '../../kv/server/store.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { isTemporaryError, type Node, type Nodes } from '../nodes.ts'
 
@@ -16,7 +16,7 @@ const POLL_MS = 50
 
 /** The store of the broker that leads. */
 export interface OpenStore {
-  readonly store: Store
+  readonly store: KvStore
   /**
    * Returns the result of the broker's work. Rejects with LEADER_CHANGED if the broker dies first, or if
    * another one leads, because the broker may be cut off from it.
@@ -57,7 +57,7 @@ export class StoreAccess {
   }
 
   /** Carries out an operation that may be repeated, even if it may have taken effect. */
-  repeat<T>(operation: (store: Store) => Promise<T>): Promise<T> {
+  repeat<T>(operation: (store: KvStore) => Promise<T>): Promise<T> {
     return this.nodes.retrying(
       () => this.#attempt(operation),
       error => isTemporary(error) || isUnsure(error),
@@ -65,7 +65,7 @@ export class StoreAccess {
   }
 
   /** Carries out an operation, which is only repeated if it has certainly not taken effect. */
-  once<T>(operation: (store: Store) => Promise<T>): Promise<T> {
+  once<T>(operation: (store: KvStore) => Promise<T>): Promise<T> {
     return this.nodes.retrying(() => this.#attempt(operation), isTemporary)
   }
 
@@ -75,7 +75,7 @@ export class StoreAccess {
     for (const one of this.running) one.end()
   }
 
-  async #attempt<T>(operation: (store: Store) => Promise<T>): Promise<T> {
+  async #attempt<T>(operation: (store: KvStore) => Promise<T>): Promise<T> {
     const { store, whileLeading } = await this.open()
     return whileLeading(operation(store))
   }

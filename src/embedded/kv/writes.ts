@@ -6,7 +6,7 @@
  * get lost.
  */
 import type { Session } from '../../kv/machine/sessions.ts'
-import type { Store } from '../../kv/server/store.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
 import { grantLease, hasEnded } from './lease.ts'
 import type { StoreAccess } from './store-access.ts'
 
@@ -26,7 +26,7 @@ export class Writes {
     this.#access = access
   }
 
-  async run<T>(write: (store: Store, session?: Session) => Promise<T>): Promise<T> {
+  async run<T>(write: (store: KvStore, session?: Session) => Promise<T>): Promise<T> {
     if (!this.#access.nodes.isCluster) return this.#access.once(write)
     for (;;) {
       const { usableUntil, lease, sequence } = this.#takeFree() ?? (await this.#open())

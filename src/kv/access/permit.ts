@@ -6,10 +6,10 @@
  * a check compares two numbers.
  */
 import type { RpcHeaders } from '../../base/rpc.ts'
-import type { ClientRights, Gate } from './gate.ts'
+import type { ClientRights, KvAuthorizer } from './kv-authorizer.ts'
 
 export interface PermitOptions {
-  readonly gate: Gate
+  readonly authorizer: KvAuthorizer
   readonly headers: RpcHeaders
   /** Whether everyone may make the request now. */
   readonly isOpen: () => boolean
@@ -30,14 +30,14 @@ export class Permit {
 
   /** Rejects if the client has no right to the next answer. Returns undefined if nothing has changed. */
   check(): Promise<void> | undefined {
-    return this.#changes === this.#options.gate.changes ? undefined : this.#ask()
+    return this.#changes === this.#options.authorizer.changes ? undefined : this.#ask()
   }
 
   async #ask(): Promise<void> {
-    const { gate, headers, isOpen, require } = this.#options
-    const { changes } = gate
+    const { authorizer, headers, isOpen, require } = this.#options
+    const { changes } = authorizer
     if (!isOpen()) {
-      this.#rights ??= await gate.rightsOf(headers)
+      this.#rights ??= await authorizer.rightsOf(headers)
       await require(this.#rights)
     }
     this.#changes = changes

@@ -48,9 +48,9 @@ async function openStore() {
   return { machine, propose, put, remove, entries }
 }
 
-type Store = Awaited<ReturnType<typeof openStore>>
+type KvStore = Awaited<ReturnType<typeof openStore>>
 
-async function save({ machine }: Store, partBytes?: number): Promise<File> {
+async function save({ machine }: KvStore, partBytes?: number): Promise<File> {
   const file = await new MemoryDisk().open('/snapshot', { mode: 'create' })
   await machine.atOnce(async (engine, { revision, compactedRevision, appliedEnd }) => {
     const leases = (await Array.fromAsync(machine.readLeases(engine))).flat()
@@ -67,12 +67,12 @@ async function save({ machine }: Store, partBytes?: number): Promise<File> {
   return file
 }
 
-async function restore(file: File, store: Store, replaces = false): Promise<void> {
+async function restore(file: File, store: KvStore, replaces = false): Promise<void> {
   await restoreSnapshot(await SnapshotReader.open(file), { propose: store.propose, replaces })
 }
 
 /** Changes keys at random. Some commands fail, as those of clients do. */
-async function change(store: Store, random: SeededRandom, commands: number): Promise<void> {
+async function change(store: KvStore, random: SeededRandom, commands: number): Promise<void> {
   const key = () => `key ${random.below(40)}${random.below(5) === 0 ? '\0' : ''}`
   for (let i = 0; i < commands; i++) {
     const lease = BigInt(random.below(4))

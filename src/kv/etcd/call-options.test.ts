@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
-import { Gate } from '../access/gate.ts'
+import { KvAuthorizer } from '../access/kv-authorizer.ts'
 import { readingOf, sessionOf } from './call-options.ts'
 
 test('a session belongs to its user, once users must log in and all brokers know of it', async () => {
   const accounts = new MemoryAccounts(new ManualClock())
   accounts.decide({ addUser: { name: 'alice', credentials: await accounts.credentialsOf('pw') } })
   const sent = { token: accounts.tokens.issue('alice'), 'client-id': 'a', sequence: '7' }
-  const session = () => sessionOf(name => sent[name as 'token'], new Gate(accounts))
+  const session = () => sessionOf(name => sent[name as 'token'], new KvAuthorizer(accounts))
   expect(await session()).toEqual({ lease: 10n, sequence: 7 })
   accounts.needsLogin = true
   expect(await session()).toEqual({ lease: 10n, sequence: 7, user: 'alice' })
@@ -17,9 +17,9 @@ test('a session belongs to its user, once users must log in and all brokers know
 })
 
 test('headers take any lease and any revision, but no sequence that would be rounded', async () => {
-  const gate = new Gate(new MemoryAccounts(new ManualClock()))
+  const authorizer = new KvAuthorizer(new MemoryAccounts(new ManualClock()))
   const session = (client: string, sequence = '1') =>
-    sessionOf(name => (name === 'sequence' ? sequence : client), gate)
+    sessionOf(name => (name === 'sequence' ? sequence : client), authorizer)
   for (const id of ['-000000000000005', 'fffffffffffffffb']) expect((await session(id))?.lease).toBe(-5n)
   await expect(session('a', '9007199254740993')).rejects.toThrow('sequence is at most 9007199254740991')
   const reading = readingOf(name => (name === 'min-revision' ? '9223372036854775807' : undefined), false)

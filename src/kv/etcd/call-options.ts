@@ -8,7 +8,7 @@
  *     sequence: 7                         the number of a write; the same number is carried out once
  */
 import type { RpcHeaders } from '../../base/rpc.ts'
-import type { Gate } from '../access/gate.ts'
+import type { KvAuthorizer } from '../access/kv-authorizer.ts'
 import { KvError } from '../errors.ts'
 import type { Session } from '../machine/sessions.ts'
 import type { Reading, ReadLevel } from '../region/reads.ts'
@@ -26,7 +26,7 @@ export function readingOf(headers: RpcHeaders, isSerializable: boolean): Reading
 }
 
 /** Returns the session in which a write is sent, if the client has one. It belongs to the client's user. */
-export async function sessionOf(headers: RpcHeaders, gate: Gate): Promise<Session | undefined> {
+export async function sessionOf(headers: RpcHeaders, authorizer: KvAuthorizer): Promise<Session | undefined> {
   const client = headers('client-id')
   const sequence = numberOf(headers, 'sequence')
   if (client === undefined && sequence === undefined) return undefined
@@ -37,8 +37,8 @@ export async function sessionOf(headers: RpcHeaders, gate: Gate): Promise<Sessio
   // Two larger numbers could be rounded to the same one, and the second write would be skipped.
   if (!Number.isSafeInteger(sequence))
     throw new KvError('INVALID_HEADER', `sequence is at most ${Number.MAX_SAFE_INTEGER}`)
-  const hasUser = !gate.isOpen && gate.accounts.hasUserSessions
-  const user = hasUser ? await gate.userOf(headers) : undefined
+  const hasUser = !authorizer.isOpen && authorizer.accounts.hasUserSessions
+  const user = hasUser ? await authorizer.userOf(headers) : undefined
   return { lease, sequence, ...(user !== undefined && { user }) }
 }
 

@@ -128,7 +128,7 @@ export function rpcMethodOf(method: EtcdMethod): RpcMethod {
       response instanceof StreamedMessage
         ? encodeStreamed(responseFields, response)
         : encodeMessage(responseFields, response)
-    // A function that awaits would keep the decoded request in memory; see `Admission`.
+    // A function that awaits would keep the decoded request in memory; see `RequestLimiter`.
     return {
       unary: async (request, headers, caller) =>
         method.unary(decodeMessage(requestFields, request), headers, caller).then(encode),

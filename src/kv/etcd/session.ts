@@ -6,14 +6,14 @@
  */
 import type { Random } from '../../base/random.ts'
 import { KvError, Status } from '../errors.ts'
-import type { Store } from '../server/store.ts'
-import { grantLease } from './lease-methods.ts'
+import type { KvStore } from '../server/kv-store.ts'
+import { grantLease } from './lease-service.ts'
 
 /** Time to live of a lease that the client leaves to the server, in seconds. */
 const TTL = 60
 
 /** Returns the lease of a client, or a new one if it has none. */
-export async function leaseOf(store: Store, random: Random, lease: bigint): Promise<bigint> {
+export async function leaseOf(store: KvStore, random: Random, lease: bigint): Promise<bigint> {
   return lease === 0n ? (await grantLease(store, random, { ttl: TTL })).id : lease
 }
 

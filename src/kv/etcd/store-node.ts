@@ -1,7 +1,7 @@
 /** The node that serves the services of etcd's API. */
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { ResponseHeader } from '../messages.ts'
-import type { Store } from '../server/store.ts'
+import type { KvStore } from '../server/kv-store.ts'
 
 /** A broker of the cluster, as clients of etcd see it. */
 export interface StoreMember {
@@ -27,13 +27,13 @@ export interface NodeIdentity {
 }
 
 export interface StoreNode extends NodeIdentity {
-  readonly store: Store
+  readonly store: KvStore
   /** Term of the region's leader. */
   readonly term: number
   /** Id of the member that leads the region; 0 if there is none. */
   readonly leaderId: number
   /** Asks the leader to let another member lead the region. It does so only if that one is in sync. */
-  readonly handOver: (successor: number) => void
+  readonly transferLeadership: (successor: number) => void
   readonly members: () => readonly StoreMember[]
   readonly readiness: NodeReadiness
 }

@@ -4,7 +4,7 @@ import { post } from '../../../test/support/store-gateway.ts'
 import { bytesOf, type RpcMethods } from '../../base/rpc.ts'
 import { decodeMessage, encodeMessage, int64 } from '../../protocol/protobuf/protobuf-message.ts'
 import { PutRequest, PutResponse } from '../messages.ts'
-import { StatusResponse } from './maintenance-methods.ts'
+import { StatusResponse } from './maintenance-service.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
 const PUT = encodeMessage(PutRequest, { key: Buffer.from('a') })

@@ -7,17 +7,17 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { RpcHeaders, RpcMethod, RpcMethods, RpcStream } from '../../base/rpc.ts'
-import type { Gate } from '../access/gate.ts'
+import type { KvAuthorizer } from '../access/kv-authorizer.ts'
 import { KvError } from '../errors.ts'
-import { rpcMethodsOf } from './etcd-methods.ts'
-import { healthMethods } from './health-methods.ts'
-import { ETCD_VERSION, StatusResponse } from './maintenance-methods.ts'
+import { rpcMethodsOf } from './etcd-services.ts'
+import { healthMethods } from './health-service.ts'
+import { ETCD_VERSION, StatusResponse } from './maintenance-service.ts'
 import { type EtcdMethods, unary } from './method.ts'
 import type { NodeIdentity, NodeReadiness } from './store-node.ts'
 
 export interface OpeningOptions {
   readonly clock: Clock
-  readonly gate: Gate
+  readonly authorizer: KvAuthorizer
   readonly identity: NodeIdentity
   readonly readiness: NodeReadiness
   /** Whether the cluster could create the store now. */
@@ -90,9 +90,9 @@ function problemOf({ hasController }: OpeningOptions): KvError {
 
 /** Returns the procedures that can do without the store, by service. */
 export function servicesWithoutStore(options: OpeningOptions): Readonly<Record<string, EtcdMethods>> {
-  const { gate, identity } = options
+  const { authorizer, identity } = options
   const Status = unary({}, StatusResponse, async (_, headers) => {
-    if (!gate.isOpen) (await gate.rightsOf(headers)).requireLogin()
+    if (!authorizer.isOpen) (await authorizer.rightsOf(headers)).requireLogin()
     const errors = [problemOf(options).message]
     return {
       header: identity,

@@ -3,15 +3,15 @@
  *
  * The table of paths names procedures that the store may lack. They are answered as unimplemented.
  */
-import type { WebAnswer, WebRequest, WritePart } from '../../base/web.ts'
+import type { WebRequest, WebResponse, WritePart } from '../../base/web.ts'
 import { messageFromJson, messageToJson } from '../../protocol/protobuf/json-message.ts'
 import { JsonError, JsonParser } from '../../protocol/protobuf/json-parser.ts'
 import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, StreamedMessage, streamJson } from '../../protocol/protobuf/streamed-message.ts'
 import { KvError, Status } from '../errors.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from '../etcd/method.ts'
-import { failureOf, httpStatusOf, json } from './answers.ts'
 import { callerOf } from './caller.ts'
+import { failureOf, httpStatusOf, json } from './responses.ts'
 
 type Streaming = Extract<EtcdMethod, { readonly stream: unknown }>
 
@@ -101,7 +101,7 @@ export async function answerGateway(
   path: string,
   request: WebRequest,
   open: OpenServices,
-): Promise<WebAnswer> {
+): Promise<WebResponse> {
   const route = routes.get(path)
   if (!route) return json(404, { code: Status.NOT_FOUND, message: 'Not Found' })
   if (request.method !== 'POST')
@@ -132,7 +132,7 @@ function answerWith(
   fields: ProtobufFields,
   response: AnyMessage<ProtobufFields>,
   gone: AbortSignal,
-): WebAnswer {
+): WebResponse {
   if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
   // A piece of the body may take long, and nobody needs it if the client has gone.
   if (gone.aborted) response.release()
@@ -166,7 +166,7 @@ async function answerStream(
   text: string,
   { header, signal }: WebRequest,
   hasManyAnswers: boolean,
-): Promise<WebAnswer> {
+): Promise<WebResponse> {
   // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
   for (const _ of messagesOf(method, text));
   const serve = (send: MessageStream['send']) =>
@@ -192,7 +192,7 @@ async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
 async function answerInLines(
   method: Streaming,
   serve: (send: MessageStream['send']) => Promise<void>,
-): Promise<WebAnswer> {
+): Promise<WebResponse> {
   const writer = Promise.withResolvers<WritePart>()
   const started = Promise.withResolvers<void>()
   const served = serve(async response => {

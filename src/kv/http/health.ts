@@ -1,9 +1,9 @@
 /** Answers `/health`, `/livez`, `/readyz` and `/version`, as etcd does. */
-import type { WebAnswer } from '../../base/web.ts'
-import { ETCD_VERSION } from '../etcd/maintenance-methods.ts'
+import type { WebResponse } from '../../base/web.ts'
+import { ETCD_VERSION } from '../etcd/maintenance-service.ts'
 import type { NodeReadiness, StoreNode } from '../etcd/store-node.ts'
 import { AlarmType, nameOfAlarm } from '../machine/alarms.ts'
-import { json, text } from './answers.ts'
+import { json, text } from './responses.ts'
 
 const NO_LEADER = 'RAFT NO LEADER'
 /** The key that is read. It need not exist. */
@@ -22,7 +22,7 @@ export interface HealthSources {
  * replica. `?exclude=NOSPACE` ignores an alarm. A store that nobody has used yet is healthy if the cluster
  * could create it.
  */
-export async function answerHealth(query: URLSearchParams, sources: HealthSources): Promise<WebAnswer> {
+export async function answerHealth(query: URLSearchParams, sources: HealthSources): Promise<WebResponse> {
   const serializable = query.get('serializable') === 'true'
   const findFault = async () => {
     const alarm = await findAlarm(sources, name => !query.getAll('exclude').includes(name))
@@ -89,7 +89,7 @@ export async function answerProbe(
   path: string,
   query: URLSearchParams,
   sources: HealthSources,
-): Promise<WebAnswer | undefined> {
+): Promise<WebResponse | undefined> {
   const [, probe = '', name, ...rest] = path.split('/')
   const checks = Object.hasOwn(probes, probe) ? Object.entries(probes[probe]!) : []
   const excluded = name === undefined ? query.getAll('exclude') : []
@@ -106,6 +106,6 @@ export async function answerProbe(
   return text(200, `${query.has('verbose') ? lines.join('') : ''}ok\n`)
 }
 
-export function answerVersion(): WebAnswer {
+export function answerVersion(): WebResponse {
   return json(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION })
 }

@@ -2,7 +2,7 @@
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { RangeRequest } from '../messages.ts'
 import type { Reading } from '../region/reads.ts'
-import type { Store } from '../server/store.ts'
+import type { KvStore } from '../server/kv-store.ts'
 
 export interface Item {
   readonly key: Buffer
@@ -23,7 +23,7 @@ export interface Items {
 const PAGE_BYTES = 4 << 20
 
 export async function readItems(
-  store: Store,
+  store: KvStore,
   range: Partial<RangeRequest>,
   reading: Reading,
 ): Promise<Items> {

@@ -7,12 +7,12 @@
  */
 
 import type { Clock } from '../../base/clock.ts'
-import type { WebAnswer, WebRequest } from '../../base/web.ts'
+import type { WebRequest, WebResponse } from '../../base/web.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../storage/lsm/table/key-order.ts'
-import type { ClientRights, Gate } from '../access/gate.ts'
+import type { ClientRights, KvAuthorizer } from '../access/kv-authorizer.ts'
+import { checkPut } from '../etcd/authorize.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../etcd/call-options.ts'
-import { checkPut } from '../etcd/guard.ts'
 import {
   Compare,
   CompareResult,
@@ -23,10 +23,10 @@ import {
   RequestOp,
 } from '../messages.ts'
 import { spanOf } from '../mvcc/keys.ts'
-import type { Store } from '../server/store.ts'
-import { json, RequestError } from './answers.ts'
+import type { KvStore } from '../server/kv-store.ts'
 import { callerOf } from './caller.ts'
 import { endOfPrefix, type Item, readItems } from './items.ts'
+import { json, RequestError } from './responses.ts'
 import type { Transaction } from './transaction.ts'
 
 export const KEYS_PATH = '/kv/v1/keys'
@@ -41,16 +41,16 @@ const WAIT_MS = 60_000
 export interface KeyRequest {
   readonly request: WebRequest
   readonly query: URLSearchParams
-  readonly store: Store
+  readonly store: KvStore
   readonly clock: Clock
-  readonly gate: Gate
+  readonly authorizer: KvAuthorizer
   readonly rights: ClientRights
   /** The transaction to which the request belongs. */
   readonly transaction: Transaction | undefined
 }
 
 /** Answers a request. `path` is the part of the path after `KEYS_PATH`. */
-export async function answerKeys(path: string, one: KeyRequest): Promise<WebAnswer> {
+export async function answerKeys(path: string, one: KeyRequest): Promise<WebResponse> {
   const { method } = one.request
   const isList = path === '' || path === '/'
   const key = keyOf(path)
@@ -71,7 +71,7 @@ function keyOf(path: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-async function get(key: Buffer, { request, query, store, transaction }: KeyRequest): Promise<WebAnswer> {
+async function get(key: Buffer, { request, query, store, transaction }: KeyRequest): Promise<WebResponse> {
   const found = transaction
     ? await transaction.get(key)
     : (
@@ -90,7 +90,7 @@ async function get(key: Buffer, { request, query, store, transaction }: KeyReque
 const freshnessOf = ({ header }: WebRequest, query: URLSearchParams) =>
   readingOf(header, query.get('serializable') === 'true')
 
-function show(item: Item): WebAnswer {
+function show(item: Item): WebResponse {
   const headers = { 'content-type': 'application/octet-stream', ...headersOf(item) }
   return { status: 200, headers, body: item.value }
 }
@@ -106,8 +106,8 @@ const etagOf = ({ revision }: Pick<Item, 'revision'>) =>
 /** Answers with the first change of a key after the revision in `?wait=`. */
 async function wait(
   key: Buffer,
-  { request, query, store, clock, gate, transaction }: KeyRequest,
-): Promise<WebAnswer> {
+  { request, query, store, clock, authorizer, transaction }: KeyRequest,
+): Promise<WebResponse> {
   if (transaction) throw new RequestError('a transaction sees no changes of others: leave out wait')
   const isAfter = query.get('wait') !== ''
   const revision = isAfter ? numberOf(query, 'wait')! : 0
@@ -123,7 +123,7 @@ async function wait(
     await store.whenWatchable(watch.startRevision)
     for await (const { events } of store.watches.watch(watch, signal)) {
       // The client may have lost the right while it has waited.
-      if (!gate.isOpen) (await gate.rightsOf(request.header)).requireRead(key)
+      if (!authorizer.isOpen) (await authorizer.rightsOf(request.header)).requireRead(key)
       const { kv } = events[0]!
       const item = { key, value: kv.value, revision: kv.modRevision }
       return kv.version > 0 ? show(item) : json(404, { message: 'the key was deleted' }, headersOf(item))
@@ -135,7 +135,7 @@ async function wait(
   }
 }
 
-async function list({ request, query, store, rights, transaction }: KeyRequest): Promise<WebAnswer> {
+async function list({ request, query, store, rights, transaction }: KeyRequest): Promise<WebResponse> {
   const prefix = Buffer.from(query.get('prefix') ?? '')
   const after = query.get('after')
   const first = prefix.length === 0 ? Buffer.of(0) : prefix
@@ -163,7 +163,7 @@ function textOrBytes(name: string, bytes: Buffer): Record<string, string> {
   return Buffer.from(text).equals(bytes) ? { [name]: text } : { [`${name}_base64`]: bytes.toString('base64') }
 }
 
-async function put(key: Buffer, one: KeyRequest): Promise<WebAnswer> {
+async function put(key: Buffer, one: KeyRequest): Promise<WebResponse> {
   const { request, query, store, rights, transaction } = one
   const value = request.body
   const lease = leaseOf(query)
@@ -178,7 +178,7 @@ async function put(key: Buffer, one: KeyRequest): Promise<WebAnswer> {
   return refusal ?? { status: response?.put?.prevKv ? 204 : 201, headers: { etag: `"${revision}"` } }
 }
 
-async function remove(key: Buffer, one: KeyRequest): Promise<WebAnswer> {
+async function remove(key: Buffer, one: KeyRequest): Promise<WebResponse> {
   const { request, rights, transaction } = one
   rights.requireWrite(key)
   if (transaction) {
@@ -196,7 +196,7 @@ async function remove(key: Buffer, one: KeyRequest): Promise<WebAnswer> {
 async function changeIf(
   key: Buffer,
   change: Partial<RequestOp>,
-  { request, store, gate, rights }: KeyRequest,
+  { request, store, authorizer, rights }: KeyRequest,
 ) {
   const compare = conditionsOf(key, request)
   // The answer to a condition says something about the key.
@@ -209,7 +209,7 @@ async function changeIf(
         completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key, keysOnly: true }) }),
       ],
     },
-    await sessionOf(request.header, gate),
+    await sessionOf(request.header, authorizer),
     callerOf(request),
   )
   const response = responses?.[0]

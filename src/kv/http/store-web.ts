@@ -4,16 +4,16 @@
  * The store starts with the first request for keys. Until then, health, version and metrics are answered
  * without it.
  */
-import type { WebAnswer, WebRequest } from '../../base/web.ts'
-import { ALL_RIGHTS } from '../access/gate.ts'
+import type { WebRequest, WebResponse } from '../../base/web.ts'
+import { ALL_RIGHTS } from '../access/kv-authorizer.ts'
 import { KvError, type KvErrorName } from '../errors.ts'
 import type { EtcdMethods } from '../etcd/method.ts'
 import type { StoreNode } from '../etcd/store-node.ts'
 import { type OpeningOptions, StoreOpening, servicesWithoutStore } from '../etcd/store-opening.ts'
-import { failureOf, httpStatusOf, json, RequestError, text } from './answers.ts'
 import { answerGateway } from './gateway.ts'
 import { answerHealth, answerProbe, answerVersion } from './health.ts'
 import { answerKeys, KEYS_PATH } from './keys.ts'
+import { failureOf, httpStatusOf, json, RequestError, text } from './responses.ts'
 import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './transactions.ts'
 
 /** The parameters of the paths that begin with `/kv/v1/`. */
@@ -50,7 +50,7 @@ export class StoreWeb {
     this.#transactions.close()
   }
 
-  async answer(request: WebRequest): Promise<WebAnswer> {
+  async answer(request: WebRequest): Promise<WebResponse> {
     const [target, query] = splitUrl(request.url)
     const path = target.replace(/^\/v3beta\//, '/v3/')
     if (path.startsWith('/v3/')) return answerGateway(path, request, () => this.#servicesFor(path, request))
@@ -75,12 +75,12 @@ export class StoreWeb {
     }
   }
 
-  async #answerKeys(path: string, query: URLSearchParams, request: WebRequest): Promise<WebAnswer> {
+  async #answerKeys(path: string, query: URLSearchParams, request: WebRequest): Promise<WebResponse> {
     try {
       requireKnownParameters(query)
-      const { gate } = this.#options
+      const { authorizer } = this.#options
       const { node } = await this.#opening.wait({ headers: request.header, signal: request.signal })
-      const rights = gate.isOpen ? ALL_RIGHTS : await gate.rightsOf(request.header)
+      const rights = authorizer.isOpen ? ALL_RIGHTS : await authorizer.rightsOf(request.header)
       rights.requireLogin()
       const leader = query.get('redirect') === 'true' ? addressOfLeader(node) : undefined
       if (leader !== undefined) return { status: 307, headers: { location: `${leader}${request.url}` } }
@@ -89,12 +89,12 @@ export class StoreWeb {
         `${path}/`.startsWith(`${start}/`) ? path.slice(start.length) : undefined
       const [transactionPath, keyPath] = [rest(TRANSACTIONS_PATH), rest(KEYS_PATH)]
       if (transactionPath !== undefined)
-        return await this.#transactions.answer(transactionPath, { request, store, gate, rights })
+        return await this.#transactions.answer(transactionPath, { request, store, authorizer, rights })
       if (keyPath === undefined) return json(404, { message: 'there is no such path' })
       const id = query.get('transaction')
       const transaction = id === null ? undefined : this.#transactions.use(id, store)
       const { clock } = this.#options
-      return await answerKeys(keyPath, { request, query, store, clock, gate, rights, transaction })
+      return await answerKeys(keyPath, { request, query, store, clock, authorizer, rights, transaction })
     } catch (error) {
       const failure = failureOf(error)
       if (error instanceof KvError && LOGIN_ERRORS.has(error.error))
@@ -123,6 +123,6 @@ function addressOfLeader({ leaderId, memberId, members }: StoreNode): string | u
   return members().find(({ id }) => id === leaderId)?.clientUrls[0]
 }
 
-function onlyGet({ method }: WebRequest): WebAnswer | undefined {
+function onlyGet({ method }: WebRequest): WebResponse | undefined {
   return method === 'GET' ? undefined : text(405, 'Method Not Allowed\n', { allow: 'GET' })
 }

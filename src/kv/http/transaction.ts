@@ -11,9 +11,9 @@ import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../storage/lsm/table/key-order.ts'
-import type { ClientRights } from '../access/gate.ts'
+import type { ClientRights } from '../access/kv-authorizer.ts'
 import { KvError } from '../errors.ts'
-import { checkTransaction } from '../etcd/guard.ts'
+import { checkTransaction } from '../etcd/authorize.ts'
 import type { Session } from '../machine/sessions.ts'
 import {
   Compare,
@@ -25,7 +25,7 @@ import {
   RequestOp,
 } from '../messages.ts'
 import { isIn, spanOf } from '../mvcc/keys.ts'
-import type { Store } from '../server/store.ts'
+import type { KvStore } from '../server/kv-store.ts'
 import { type Item, type Items, readItems } from './items.ts'
 
 interface Range {
@@ -40,7 +40,7 @@ interface Written {
 }
 
 export class Transaction {
-  #store: Store
+  #store: KvStore
   /** The restores that the store had at the beginning. After another one, revisions mean something else. */
   readonly #restores: number
   /** Revision of the store that the transaction reads. */
@@ -53,7 +53,7 @@ export class Transaction {
   #bytes = 0
 
   /** `requireRoom` throws if the transaction must not keep this many more bytes. */
-  constructor(store: Store, revision: number, requireRoom: (bytes: number) => void) {
+  constructor(store: KvStore, revision: number, requireRoom: (bytes: number) => void) {
     this.#store = store
     this.#restores = store.region.machine.restores
     this.revision = revision
@@ -64,7 +64,7 @@ export class Transaction {
    * Goes on with the store that the broker has now, which is another one after its engine was built again.
    * Returns false if that is not possible, because a snapshot was restored.
    */
-  continueIn(store: Store): boolean {
+  continueIn(store: KvStore): boolean {
     this.#store = store
     return store.region.machine.restores === this.#restores
   }

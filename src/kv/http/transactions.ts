@@ -11,16 +11,16 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import type { WebAnswer, WebRequest } from '../../base/web.ts'
+import type { WebRequest, WebResponse } from '../../base/web.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import type { ClientRights, Gate } from '../access/gate.ts'
+import type { ClientRights, KvAuthorizer } from '../access/kv-authorizer.ts'
 import { KvError, Status } from '../errors.ts'
 import { sessionOf } from '../etcd/call-options.ts'
 import type { Session } from '../machine/sessions.ts'
 import { Compare, CompareResult, CompareTarget } from '../messages.ts'
-import type { Store } from '../server/store.ts'
-import { json, RequestError } from './answers.ts'
+import type { KvStore } from '../server/kv-store.ts'
 import { callerOf } from './caller.ts'
+import { json, RequestError } from './responses.ts'
 import { Transaction } from './transaction.ts'
 
 export const TRANSACTIONS_PATH = '/kv/v1/transactions'
@@ -44,8 +44,8 @@ interface Open {
   timer: Timer
 }
 
-interface Answered {
-  readonly answer: Promise<WebAnswer>
+interface StepResponse {
+  readonly answer: Promise<WebResponse>
   readonly session: Session | undefined
   /** `unknown` if the store has not answered. The commit may take effect all the same. */
   outcome: 'pending' | 'known' | 'unknown'
@@ -54,8 +54,8 @@ interface Answered {
 
 export interface TransactionRequest {
   readonly request: WebRequest
-  readonly store: Store
-  readonly gate: Gate
+  readonly store: KvStore
+  readonly authorizer: KvAuthorizer
   readonly rights: ClientRights
 }
 
@@ -63,14 +63,14 @@ export class Transactions {
   readonly #options: TransactionsOptions
   readonly #open = new Map<string, Open>()
   /** The answers to commits, also to those that are under way. */
-  readonly #answered = new Map<string, Answered>()
+  readonly #answered = new Map<string, StepResponse>()
 
   constructor(options: TransactionsOptions) {
     this.#options = options
   }
 
   /** Answers a request. `path` is the part of the path after `TRANSACTIONS_PATH`. */
-  async answer(path: string, one: TransactionRequest): Promise<WebAnswer> {
+  async answer(path: string, one: TransactionRequest): Promise<WebResponse> {
     const { method } = one.request
     const [, id = '', action] = path.split('/')
     if (id === '') return method === 'POST' ? this.#begin(one) : refuse('POST')
@@ -80,7 +80,7 @@ export class Transactions {
   }
 
   /** Returns the transaction of a request. */
-  use(id: string, store: Store): Transaction {
+  use(id: string, store: KvStore): Transaction {
     return this.#require(id, store).transaction
   }
 
@@ -91,7 +91,7 @@ export class Transactions {
   }
 
   /** Returns a transaction, which then has its full time again. */
-  #require(id: string, store: Store): Open {
+  #require(id: string, store: KvStore): Open {
     if (this.#open.get(id)?.transaction.continueIn(store) === false) this.#end(id)
     const open = this.#open.get(id)
     if (!open) {
@@ -115,7 +115,7 @@ export class Transactions {
     return user === undefined ? [] : [...this.#open.values()].filter(one => one.user === user)
   }
 
-  async #begin({ store, rights: { user } }: TransactionRequest): Promise<WebAnswer> {
+  async #begin({ store, rights: { user } }: TransactionRequest): Promise<WebResponse> {
     await store.region.whenCurrent()
     const { limits } = store
     const { transactions: max } = limits.max
@@ -127,7 +127,7 @@ export class Transactions {
     return json(201, { id, revision: transaction.revision }, { location: `${TRANSACTIONS_PATH}/${id}` })
   }
 
-  #rollBack(id: string, store: Store): WebAnswer {
+  #rollBack(id: string, store: KvStore): WebResponse {
     const { outcome = 'known' } = this.#answered.get(id) ?? {}
     if (outcome !== 'known')
       return json(409, { message: 'the commit may have taken effect, so it is too late for a rollback' })
@@ -136,8 +136,11 @@ export class Transactions {
     return { status: 204 }
   }
 
-  async #commit(id: string, { request, store, gate, rights }: TransactionRequest): Promise<WebAnswer> {
-    const session = await sessionOf(request.header, gate)
+  async #commit(
+    id: string,
+    { request, store, authorizer, rights }: TransactionRequest,
+  ): Promise<WebResponse> {
+    const session = await sessionOf(request.header, authorizer)
     const answered = this.#answered.get(id)
     if (answered) return session && canRecall(answered, session) ? recall(store, session) : answered.answer
     if (session && !this.#open.has(id)) return recall(store, session)
@@ -159,12 +162,12 @@ export class Transactions {
   }
 
   /** Keeps the answer to a commit for a while. */
-  #keep(id: string, answer: Promise<WebAnswer>, session: Session | undefined): Answered {
+  #keep(id: string, answer: Promise<WebResponse>, session: Session | undefined): StepResponse {
     const [oldest] = this.#answered.keys()
     if (this.#answered.size >= ANSWERS_MAX) this.#forget(oldest!)
     const { clock, idleMs } = this.#options
     const timer = clock.after(idleMs, () => this.#answered.delete(id), 'kv-transaction')
-    const answered: Answered = { answer, session, outcome: 'pending', timer }
+    const answered: StepResponse = { answer, session, outcome: 'pending', timer }
     this.#answered.set(id, answered)
     return answered
   }
@@ -191,7 +194,7 @@ export class Transactions {
 }
 
 /** Returns whether the store knows more about a commit than this broker, if it is asked in a session. */
-function canRecall({ outcome, session: first }: Answered, { lease, sequence, user }: Session): boolean {
+function canRecall({ outcome, session: first }: StepResponse, { lease, sequence, user }: Session): boolean {
   return outcome === 'unknown' && first?.lease === lease && first.sequence === sequence && first.user === user
 }
 
@@ -199,7 +202,7 @@ function canRecall({ outcome, session: first }: Answered, { lease, sequence, use
  * Returns the answer to a commit that a session has sent before: in vain, to another broker, or long ago. If
  * it was not carried out, it never will be, because the session has used its number now.
  */
-async function recall(store: Store, session: Session): Promise<WebAnswer> {
+async function recall(store: KvStore, session: Session): Promise<WebResponse> {
   const never = { key: Buffer.of(0), target: CompareTarget.VERSION, result: CompareResult.LESS, version: 0 }
   const { succeeded, header } = await store.transact({ compare: [completeMessage(Compare, never)] }, session)
   if (succeeded) return json(200, { revision: header?.revision })
@@ -211,6 +214,6 @@ function isRefusal(error: unknown): boolean {
   return error instanceof KvError && error.code !== Status.UNAVAILABLE
 }
 
-function refuse(allow: string): WebAnswer {
+function refuse(allow: string): WebResponse {
   return json(405, { message: `use ${allow}` }, { allow })
 }

@@ -13,7 +13,7 @@ import { sessionKey } from '../mvcc/keys.ts'
 import { Region } from '../region/region.ts'
 import type { RegionLog } from '../region/region-log.ts'
 import { Watches } from '../server/watches.ts'
-import { CheckpointWriter } from './checkpoint.ts'
+import { LogCheckpointWriter } from './checkpoint.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
 
 const LOG_BYTES = 20_000
@@ -255,7 +255,7 @@ test('a part of a checkpoint has only one large value', async () => {
   const values = Array.from({ length: 20 }, (_, i) => Buffer.alloc(1 << 20, i))
   await engine.write(values.map((value, i) => ({ type: 'put', key: Buffer.of(i), value })))
   const sizes: number[] = []
-  const writer = new CheckpointWriter(Buffer.of(1), engine, Buffer.of())
+  const writer = new LogCheckpointWriter(Buffer.of(1), engine, Buffer.of())
   while (!writer.isDone) sizes.push((await writer.next()).length)
   expect(sizes).toHaveLength(values.length + 1)
   expect(Math.max(...sizes)).toBeLessThan(1.1 * (1 << 20))

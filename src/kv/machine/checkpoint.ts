@@ -36,7 +36,7 @@ const CHUNK = 16
  * Makes the commands of a checkpoint. It is no generator, because that would keep the entries of a part while
  * its command is being committed. They would reach the old generation of the garbage collector.
  */
-export class CheckpointWriter {
+export class LogCheckpointWriter {
   readonly #id: Buffer
   readonly #state: Buffer
   readonly #scan: ReturnType<EngineReader['scan']>

@@ -6,7 +6,6 @@
 import type { Entry } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { EventType } from '../messages.ts'
-import type { KvEvent } from '../mvcc/draft.ts'
 import {
   type ChangePlace,
   eventKey,
@@ -19,6 +18,7 @@ import {
   placeOfEvent,
 } from '../mvcc/keys.ts'
 import { chunksOf, decodeVersion, type EngineReader, type Revisions, type Version } from '../mvcc/view.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
 import { FIRST_REVISION } from './machine-state.ts'
 
 /** An entry in the list of changes. */

@@ -13,7 +13,7 @@ import type { EngineReader } from '../mvcc/view.ts'
 /** The machine, as its snapshots use it. */
 export interface SnapshotOwner {
   readonly isClosed: boolean
-  readonly readTurns: { visit(entries: number): Promise<void> | undefined }
+  readonly readScheduler: { visit(entries: number): Promise<void> | undefined }
   readonly counter: { readonly generation: number }
   onDamage(error: CorruptionError): void
 }
@@ -46,7 +46,7 @@ export class MachineSnapshot implements EngineReader {
   }
 
   pause(entries: number): Promise<void> | undefined {
-    return this.#owner.readTurns.visit(entries)
+    return this.#owner.readScheduler.visit(entries)
   }
 
   /** May be called more than once. */

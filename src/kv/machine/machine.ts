@@ -21,7 +21,6 @@ import { operationBytes } from '../../storage/engine/operation-sizes.ts'
 import type { KeyValueEngine, Operation } from '../../storage/engine.ts'
 import { KvError, type KvErrorName } from '../errors.ts'
 import type { TxnRequest, TxnResponse } from '../messages.ts'
-import { Draft, type KvEvent, requireBatchSize } from '../mvcc/draft.ts'
 import { EngineBatch } from '../mvcc/engine-batch.ts'
 import { KeyCounter } from '../mvcc/key-counter.ts'
 import {
@@ -38,11 +37,12 @@ import { LEGACY_PLAN_LIMITS, LegacyTransaction } from '../mvcc/legacy-transactio
 import { type DeferredRead, Transaction } from '../mvcc/transaction.ts'
 import { PLAN_LIMITS, Planner, requireLease } from '../mvcc/transaction-plan.ts'
 import { chunksOf, type EngineReader, entriesOf, type View, viewAt } from '../mvcc/view.ts'
+import { type KvEvent, requireBatchSize, WriteSet } from '../mvcc/write-set.ts'
 import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
 import type { Alarm, AlarmChange, Command } from './command.ts'
 import { MachineSnapshot } from './machine-snapshot.ts'
 import { decodeState, encodeState, newState, type State } from './machine-state.ts'
-import { ReadTurns } from './read-turns.ts'
+import { ReadScheduler } from './read-scheduler.ts'
 import { operationsOf } from './restore.ts'
 import { answerOperation, findAnswer } from './sessions.ts'
 
@@ -114,7 +114,7 @@ export class Machine {
   /** Exists while the entries are not complete. Resolved by `adopt`. */
   #completion: PromiseWithResolvers<void> | undefined
   readonly #pause: () => Promise<void>
-  readonly readTurns: ReadTurns
+  readonly readScheduler: ReadScheduler
   /** Grows just before the entries of another store take the place of those that the engine has. */
   replacements = 0
   onPart: OnPart = () => {}
@@ -128,7 +128,7 @@ export class Machine {
     this.#state = state
     this.#next = state
     this.#pause = pause
-    this.readTurns = new ReadTurns(pause)
+    this.readScheduler = new ReadScheduler(pause)
     this.#batch = new EngineBatch(engine, () => this.flush(), pause)
   }
 
@@ -216,8 +216,8 @@ export class Machine {
       const planner = new Planner(engine, revisions, PLAN_LIMITS)
       const plan = await planner.plan(txn)
       if (planner.hasWrites) return undefined
-      const draft = new Draft(viewAt(0, engine, revisions), revision + 1)
-      const transaction = new Transaction({ engine, revisions, draft, writePart: undefined })
+      const writeSet = new WriteSet(viewAt(0, engine, revisions), revision + 1)
+      const transaction = new Transaction({ engine, revisions, writeSet, writePart: undefined })
       const response = await transaction.run(plan)
       return transaction.reads.length > 0 ? undefined : { ...unchanged(revision), txn: response }
     })
@@ -273,7 +273,7 @@ export class Machine {
    */
   async apply(command: Command, offset: number): Promise<Applied> {
     const { revision: before, partialChanges } = this.#next
-    const draft = new Draft(viewAt(0, this.#batch, this.#next), before + 1, partialChanges)
+    const writeSet = new WriteSet(viewAt(0, this.#batch, this.#next), before + 1, partialChanges)
     const { session } = command
     try {
       const answer = session && (await findAnswer(this.#batch, session))
@@ -282,21 +282,21 @@ export class Machine {
         this.#batchBytes = BATCH_BYTES // its size is unknown
         return { ...unchanged(before), ...answer }
       }
-      const effects = await this.#carryOut(command, draft)
+      const effects = await this.#carryOut(command, writeSet)
       const { state, operations = [], txn, reads = NO_READS, hiddenBytes, alarm } = effects
-      const revision = draft.isEmpty ? (state?.revision ?? before) : draft.revision
-      const bytes = operations.reduce((sum, one) => sum + operationBytes(one), draft.bytes)
+      const revision = writeSet.isEmpty ? (state?.revision ?? before) : writeSet.revision
+      const bytes = operations.reduce((sum, one) => sum + operationBytes(one), writeSet.bytes)
       requireBatchSize(bytes)
       if (bytes > BATCH_BYTES) await this.flush()
-      const { events, firstChange } = draft
-      this.#batch.add(draft.operations)
+      const { events, firstChange } = writeSet
+      this.#batch.add(writeSet.operations)
       this.#batch.add(operations)
       this.#batchEvents.push(events)
       this.#batchBytes += bytes
       this.#next = { ...this.#next, ...state, appliedEnd: offset + 1, revision, partialChanges: 0 }
       return { revision, reads, hiddenBytes, events, firstChange, alarm, txn }
     } catch (error) {
-      if (!(error instanceof KvError) || draft.firstChange > 0) throw error
+      if (!(error instanceof KvError) || writeSet.firstChange > 0) throw error
       this.#next = { ...this.#next, appliedEnd: offset + 1 }
       return { ...unchanged(before), error: error.error }
     }
@@ -312,11 +312,11 @@ export class Machine {
   }
 
   /** Writes the changes that a command has made so far. */
-  async #writePart(draft: Draft): Promise<void> {
+  async #writePart(writeSet: WriteSet): Promise<void> {
     await this.flush() // the state of earlier commands comes first
-    const { operations, events, firstChange, revision, changeCount } = draft
+    const { operations, events, firstChange, revision, changeCount } = writeSet
     await this.#write(operations, { ...this.#state, partialChanges: changeCount }, [events])
-    draft.dropPart()
+    writeSet.dropPart()
     this.beforePart()
     this.onPart(revision, events, firstChange)
     await this.#pause()
@@ -348,16 +348,16 @@ export class Machine {
     this.#next = state
   }
 
-  async #carryOut(command: Command, draft: Draft): Promise<Effects> {
+  async #carryOut(command: Command, writeSet: WriteSet): Promise<Effects> {
     const { txn, grant, revoke, compact, checkpoint, alarm, restore } = command
     checkAlarms(this.#next.alarms, command)
-    if (txn) return this.#transact(txn, command, draft)
+    if (txn) return this.#transact(txn, command, writeSet)
     if (grant) {
       if (await this.#batch.get(leaseKey(grant.lease))) throw new KvError('LEASE_EXISTS')
       const value = encodeMessage(StoredLease, { ttl: grant.ttl })
       return { operations: [{ type: 'put', key: leaseKey(grant.lease), value }] }
     }
-    if (revoke) return this.#revoke(revoke.lease, draft)
+    if (revoke) return this.#revoke(revoke.lease, writeSet)
     if (compact) {
       if (compact.revision > this.#next.revision) throw new KvError('FUTURE_REVISION')
       if (compact.revision <= this.#next.compactedRevision) throw new KvError('COMPACTED')
@@ -379,21 +379,21 @@ export class Machine {
     return {} // only a replica without a state needs the other parts of a checkpoint
   }
 
-  async #transact(request: TxnRequest, { level, session }: Command, draft: Draft): Promise<Effects> {
+  async #transact(request: TxnRequest, { level, session }: Command, writeSet: WriteSet): Promise<Effects> {
     const isLegacy = level < FeatureLevel.LARGE_KV_TRANSACTIONS
     const [engine, revisions] = [this.#batch, this.#next]
     const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS)
-    const options = { engine, revisions, draft, writePart: () => this.#writePart(draft) }
+    const options = { engine, revisions, writeSet, writePart: () => this.#writePart(writeSet) }
     const transaction = isLegacy ? new LegacyTransaction(options, request) : new Transaction(options)
     const txn = await transaction.run(await planner.plan(request))
     const { reads, resultBytes } = transaction
     this.#batchBytes += resultBytes
     if (!session) return { txn, reads, hiddenBytes: planner.copiedBytes }
-    const revision = draft.isEmpty ? revisions.revision : draft.revision
+    const revision = writeSet.isEmpty ? revisions.revision : writeSet.revision
     const stored = answerOperation(session, { revision, txn, reads })
     const answerBytes = Math.max(0, operationBytes(stored) - FREE_ANSWER_BYTES)
     // Otherwise, reads with sessions could fill the disk.
-    if (!isLegacy && answerBytes > 0 && draft.isEmpty && isOutOfSpace(revisions.alarms))
+    if (!isLegacy && answerBytes > 0 && writeSet.isEmpty && isOutOfSpace(revisions.alarms))
       throw new KvError('NO_SPACE')
     return { txn, reads, operations: [stored], hiddenBytes: planner.copiedBytes + answerBytes }
   }
@@ -403,18 +403,18 @@ export class Machine {
     return { state: { alarms: [...alarms] }, alarm: changed }
   }
 
-  async #revoke(lease: bigint, draft: Draft): Promise<Effects> {
+  async #revoke(lease: bigint, writeSet: WriteSet): Promise<Effects> {
     await requireLease(this.#batch, lease)
     const ended = [leaseKey(lease)]
     for await (const entries of chunksOf(this.#batch, sessionRange(lease)))
       ended.push(...entries.map(({ key }) => key))
     // If the command was interrupted, the keys of its parts no longer belong to the lease.
-    draft.changeCount = draft.firstChange
+    writeSet.changeCount = writeSet.firstChange
     for await (const keys of this.keysOf(lease, this.#batch)) {
       for (const key of keys) {
-        const version = (await draft.get(key))!
-        draft.delete(version)
-        await (draft.hasPart ? this.#writePart(draft) : this.#batch.pause(entriesOf(version)))
+        const version = (await writeSet.get(key))!
+        writeSet.delete(version)
+        await (writeSet.hasPart ? this.#writePart(writeSet) : this.#batch.pause(entriesOf(version)))
       }
     }
     return { operations: ended.map(key => ({ type: 'delete', key })) }

@@ -6,7 +6,7 @@
  * client takes no memory.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { Lanes } from '../../base/lanes.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import {
   decodeStored,
   type EncodableMessage,
@@ -65,7 +65,7 @@ const SORTS = 2
 
 export class Responder {
   readonly #machine: Machine
-  readonly #sorting = new Lanes(SORTS)
+  readonly #sorting = new Semaphore(SORTS)
 
   constructor(machine: Machine) {
     this.#machine = machine
@@ -84,7 +84,7 @@ export class Responder {
         const version = await view.get(request.key)
         if (!version || sizeOf(version) < SMALL_BYTES) return { ...responseWith(version, request), header }
         // The value was read, although the response may never be sent.
-        await this.#machine.readTurns.encode(sizeOf(version))
+        await this.#machine.readScheduler.encode(sizeOf(version))
       }
       const response = await this.#respond(RangeResponse, snapshot, state, read =>
         partsOf('range', { header }, () => read(request)),
@@ -157,7 +157,7 @@ export class Responder {
   }
 
   #readerOf(engine: EngineReader, snapshot: MachineSnapshot, state: State): Read {
-    const { counter, readTurns } = this.#machine
+    const { counter, readScheduler } = this.#machine
     const sorting = this.#sorting
     return async function* (request, changes = 0) {
       const revision = request.revision > 0 ? request.revision : state.revision
@@ -172,7 +172,7 @@ export class Responder {
           changes > 0 ? view.count(span) : counter.count(span, whole, revision, snapshot.generation),
       }
       for await (const part of readRange(source, request)) {
-        await readTurns.encode(part.kvs.reduce((bytes, one) => bytes + sizeOf(one), 0))
+        await readScheduler.encode(part.kvs.reduce((bytes, one) => bytes + sizeOf(one), 0))
         yield part
       }
     }

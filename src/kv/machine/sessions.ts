@@ -38,14 +38,14 @@ export type Session = Pick<Named, 'lease' | 'sequence'> & Partial<Named>
 
 /** Enough to tell whether the rest is needed, which can be large before feature level 8. */
 const StoredSequence = { sequence: int64(1) }
-const StoredAnswer = {
+const StoredResponse = {
   ...StoredSequence,
   revision: int64(2),
   txn: message(3, TxnResponse),
   reads: repeated(message(4, DeferredRead)),
 }
 
-interface Answer {
+interface RepeatedResponse {
   readonly revision: number
   readonly txn: TxnResponse
   readonly reads: readonly DeferredRead[]
@@ -55,7 +55,7 @@ interface Answer {
 export async function findAnswer(
   engine: EngineReader,
   { lease, sequence, user = '' }: Session,
-): Promise<Answer | undefined> {
+): Promise<RepeatedResponse | undefined> {
   await requireLease(engine, lease)
   // The session may have begun before users had to log in, or before they had sessions of their own.
   const stored = (await engine.get(sessionKey(lease, user))) ?? (await engine.get(sessionKey(lease, '')))
@@ -63,15 +63,18 @@ export async function findAnswer(
   const last = decodeStored(StoredSequence, stored).sequence
   if (last > sequence) throw new KvError('OLD_SEQUENCE')
   if (last < sequence) return undefined
-  const { revision, txn, reads } = decodeStored(StoredAnswer, stored)
+  const { revision, txn, reads } = decodeStored(StoredResponse, stored)
   return { revision, txn: txn!, reads }
 }
 
 /** Returns the operation that stores the answer to a write. */
-export function answerOperation({ lease, sequence, user = '' }: Session, answer: Answer): Operation {
+export function answerOperation(
+  { lease, sequence, user = '' }: Session,
+  answer: RepeatedResponse,
+): Operation {
   return {
     type: 'put',
     key: sessionKey(lease, user),
-    value: encodeMessage(StoredAnswer, { sequence, ...answer }),
+    value: encodeMessage(StoredResponse, { sequence, ...answer }),
   }
 }

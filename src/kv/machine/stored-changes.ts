@@ -4,8 +4,9 @@
  *
  * Invariant: a reading yields all changes, or throws. It throws if the snapshot is released.
  */
-import type { KvEvent } from '../mvcc/draft.ts'
+
 import { isIn, type Span } from '../mvcc/keys.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
 import { CompactedError, History, sizeOf } from './history.ts'
 import type { Machine } from './machine.ts'
 import type { MachineSnapshot } from './machine-snapshot.ts'

@@ -15,13 +15,13 @@
  *
  * Invariant: whenever no write is under way, the known segments have heard of every change in the engine.
  */
-import { Lanes } from '../../base/lanes.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { EventType } from '../messages.ts'
-import type { KvEvent } from './draft.ts'
 import { historyRange, keyOfHistory, nameOf, parseHistoryKey, type Span } from './keys.ts'
 import { mergeByKey } from './merge-by-key.ts'
 import { NO_END, namesOf, partitionPoint } from './span-set.ts'
 import { chunksOf, decodeVersion, type EngineReader, LatestView, type View } from './view.ts'
+import type { KvEvent } from './write-set.ts'
 
 /** The machine, as the counter uses it. */
 export interface CountedStore {
@@ -75,7 +75,7 @@ export class KeyCounter {
   #segments: Segment[] = [{ from: '' }]
   /** Oldest revision that all segments know. */
   #oldestRevision = 0
-  readonly #building = new Lanes(1)
+  readonly #building = new Semaphore(1)
   /** The changes since the snapshot from which segments are being built. */
   #missed: Change[] | undefined
   /** Grows when the index is dropped. It says nothing about snapshots from before. */

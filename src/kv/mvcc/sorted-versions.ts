@@ -8,7 +8,7 @@
  * its memory for as long as its client reads.
  */
 import { Heap } from '../../base/heap.ts'
-import type { Lanes } from '../../base/lanes.ts'
+import type { Semaphore } from '../../base/semaphore.ts'
 import { SortOrder, SortTarget } from '../messages.ts'
 import { nameOf, type Span } from './keys.ts'
 import { entriesOf, type Version, type View } from './view.ts'
@@ -18,7 +18,7 @@ export interface SortSource {
   /** Called after some work. Returns a promise if others must be served first. */
   pause(entries: number): Promise<void> | undefined
   /** Limits the number of sorts with much memory. Without it, no sort gets that. */
-  readonly sorting?: Lanes | undefined
+  readonly sorting?: Semaphore | undefined
 }
 
 export interface Sorting {
@@ -66,7 +66,7 @@ export async function* sortedVersions(
       }
     } while (!sort.isDone)
   } finally {
-    if (sort.isLarge) source.sorting?.leave()
+    if (sort.isLarge) source.sorting?.release()
   }
 }
 
@@ -79,7 +79,7 @@ class Sort {
   /** Number of items that are still wanted. */
   #left: number
   isDone = false
-  /** Whether this sort has its lane. */
+  /** Whether this sort has its permit. */
   isLarge = false
 
   constructor(source: SortSource, span: Span, sorting: Sorting) {
@@ -121,7 +121,7 @@ class Sort {
 
   #hasRoomFor(bytes: number): boolean {
     if (bytes <= SMALL_BYTES) return true
-    this.isLarge ||= this.#source.sorting?.tryEnter() ?? false
+    this.isLarge ||= this.#source.sorting?.tryAcquire() ?? false
     return this.isLarge && bytes <= LARGE_BYTES
   }
 

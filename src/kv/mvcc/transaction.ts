@@ -24,11 +24,11 @@ import {
   type ResponseOp,
   TxnResponse,
 } from '../messages.ts'
-import type { Draft } from './draft.ts'
 import { spanOf } from './keys.ts'
 import { type RangePart, responseWith, sizeOf } from './range.ts'
 import type { Plan } from './transaction-plan.ts'
 import { type EngineReader, entriesOf, type Revisions, type Version, type View, viewAt } from './view.ts'
+import type { WriteSet } from './write-set.ts'
 
 /** A result that is left out of a response: the keys of a range, or the previous versions of a write. */
 export const DeferredRead = {
@@ -54,7 +54,7 @@ export interface TransactionOptions {
   readonly engine: EngineReader
   /** The revisions of the store before the command. */
   readonly revisions: Revisions
-  readonly draft: Draft
+  readonly writeSet: WriteSet
   /** Writes what the draft has. Undefined if the command must be written in one piece. */
   readonly writePart: (() => Promise<void>) | undefined
 }
@@ -81,7 +81,7 @@ export class Transaction {
       else if (step.range) responses.push({ range: await this.#range(step.range) })
       else if (step.put) {
         // Hot path: a put waits only if it must.
-        const found = this.options.draft.get(step.put.key)
+        const found = this.options.writeSet.get(step.put.key)
         const previous = isPromise(found) ? await found : found
         responses.push({ put: this.#put(step.put, previous) })
         const resting = this.#rest(previous)
@@ -112,43 +112,43 @@ export class Transaction {
   protected noteDeletion(_version: Version): void {}
 
   async #range(request: RangeRequest) {
-    const { engine, revisions, draft } = this.options
+    const { engine, revisions, writeSet } = this.options
     const { revision } = request
-    const isCurrent = revision <= 0 || revision === draft.revision
-    const result = await this.read(isCurrent ? draft : viewAt(revision, engine, revisions), request)
-    if (!result && isCurrent) this.#defer(request, draft.changeCount)
+    const isCurrent = revision <= 0 || revision === writeSet.revision
+    const result = await this.read(isCurrent ? writeSet : viewAt(revision, engine, revisions), request)
+    if (!result && isCurrent) this.#defer(request, writeSet.changeCount)
     else if (!result) this.reads.push({ operation: this.#operation, range: request, changes: 0 })
     return { header: this.#header, ...result }
   }
 
   #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest, previous: Version | undefined) {
-    const { draft } = this.options
+    const { writeSet } = this.options
     const isKept = prevKv && previous && this.keeps(previous)
-    if (prevKv && previous && !isKept) this.#defer({ key }, draft.changeCount)
-    draft.put(key, ignoreValue ? previous!.value : value, ignoreLease ? previous!.lease : lease, previous)
+    if (prevKv && previous && !isKept) this.#defer({ key }, writeSet.changeCount)
+    writeSet.put(key, ignoreValue ? previous!.value : value, ignoreLease ? previous!.lease : lease, previous)
     return { header: this.#header, prevKv: isKept ? previous : undefined }
   }
 
   async #deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest) {
-    const { draft, writePart } = this.options
-    const { changeCount } = draft
+    const { writeSet, writePart } = this.options
+    const { changeCount } = writeSet
     const span = spanOf(key, rangeEnd)
-    const one = rangeEnd.length === 0 ? await draft.get(key) : undefined
+    const one = rangeEnd.length === 0 ? await writeSet.get(key) : undefined
     let prevKvs: Version[] | undefined = []
-    for await (const versions of rangeEnd.length > 0 ? draft.scan(span) : [one ? [one] : []]) {
+    for await (const versions of rangeEnd.length > 0 ? writeSet.scan(span) : [one ? [one] : []]) {
       for (const version of versions) {
         if (!one) this.noteDeletion(version)
         if (prevKv && prevKvs && this.keeps(version)) prevKvs.push(version)
         else if (prevKv) prevKvs = undefined
       }
-      if (writePart && versions.length >= RUN_KEYS_MIN) draft.deleteRun(versions)
-      else for (const version of versions) draft.delete(version)
-      if (draft.hasPart) await writePart?.()
+      if (writePart && versions.length >= RUN_KEYS_MIN) writeSet.deleteRun(versions)
+      else for (const version of versions) writeSet.delete(version)
+      if (writeSet.hasPart) await writePart?.()
     }
-    draft.hide(span)
+    writeSet.hide(span)
     if (!prevKvs) this.#defer({ key, rangeEnd }, changeCount)
     await this.#rest(one)
-    return { header: this.#header, deleted: draft.changeCount - changeCount, prevKvs: prevKvs ?? [] }
+    return { header: this.#header, deleted: writeSet.changeCount - changeCount, prevKvs: prevKvs ?? [] }
   }
 
   /** Leaves it to the broker of the client to read keys as they were after some changes of this command. */
@@ -159,14 +159,14 @@ export class Transaction {
 
   /** Called after an operation that has looked up a version. Returns a promise if the next one must wait. */
   #rest(version: Version | undefined): Promise<void> | undefined {
-    const { engine, draft, writePart } = this.options
-    return writePart && draft.hasPart ? writePart() : engine.pause?.(entriesOf(version))
+    const { engine, writeSet, writePart } = this.options
+    return writePart && writeSet.hasPart ? writePart() : engine.pause?.(entriesOf(version))
   }
 
   /** The revision that an operation reports: the new one as soon as something has changed. */
   get #header(): { readonly revision: number } {
-    const { draft, revisions } = this.options
-    const revision = draft.isEmpty ? revisions.revision : draft.revision
+    const { writeSet, revisions } = this.options
+    const revision = writeSet.isEmpty ? revisions.revision : writeSet.revision
     if (this.#lastHeader?.revision !== revision) this.#lastHeader = { revision }
     return this.#lastHeader
   }

@@ -5,7 +5,7 @@
  * grant it has heard of. It cannot wait for its own machine either: that may be deleting a million keys, and
  * leases would end meanwhile. So it reads ahead in the log. Each command is read at most once for this.
  */
-import { Lanes } from '../../base/lanes.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { type Command, decodeCommand } from '../machine/command.ts'
 import type { RegionLog } from './region-log.ts'
 
@@ -23,7 +23,7 @@ export class LeaseCommands {
   #end: number
   /** Offset after the last command that replaces all leases. */
   #replacedEnd = 0
-  readonly #reading = new Lanes(1)
+  readonly #reading = new Semaphore(1)
 
   constructor(options: LeaseCommandsOptions, appliedEnd: number) {
     this.#options = options

@@ -8,7 +8,7 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
-import { CheckpointWriter } from '../machine/checkpoint.ts'
+import { LogCheckpointWriter } from '../machine/checkpoint.ts'
 import type { Machine } from '../machine/machine.ts'
 import { encodeState } from '../machine/machine-state.ts'
 import type { RegionLog } from './region-log.ts'
@@ -84,7 +84,7 @@ export class LogTrimmer {
     // A successor writes its own checkpoint. If the parts of both were mixed, neither could be restored.
     const { term } = log
     const end = await machine.atOnce(async (engine, state) => {
-      const writer = new CheckpointWriter(random.bytes(ID_BYTES), engine, encodeState(state))
+      const writer = new LogCheckpointWriter(random.bytes(ID_BYTES), engine, encodeState(state))
       const append = (command: Buffer) =>
         this.#isClosed ? undefined : log.append([{ origin: NOBODY, command }], term)
       try {

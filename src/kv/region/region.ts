@@ -25,14 +25,14 @@ import { type Command, encodeCommand, type NewCommand } from '../machine/command
 import { HistoryCleaner } from '../machine/history-cleaner.ts'
 import { type Applied, Machine, type Outcome } from '../machine/machine.ts'
 import { bumpRevision } from '../machine/restore.ts'
-import type { KvEvent } from '../mvcc/draft.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
 import { Applier } from './applier.ts'
 import { LeaseCommands } from './lease-commands.ts'
 import { Leases } from './leases.ts'
 import { LogTrimmer } from './log-trimmer.ts'
-import { Patience, type Wait } from './patience.ts'
 import { type Reading, Reads } from './reads.ts'
 import type { LoggedCommand, RegionLog } from './region-log.ts'
+import { TimeoutQueue, type Wait } from './timeout-queue.ts'
 
 export interface RegionOptions {
   log: RegionLog
@@ -96,11 +96,11 @@ export class Region {
   readonly #applier: Applier
   readonly #trimmer: LogTrimmer
   readonly #options: RegionOptions
-  readonly #patience: Patience<unknown>
+  readonly #timeouts: TimeoutQueue<unknown>
   readonly #name: Buffer
   #proposals: Proposal[] = []
   /** The callers that wait for the outcome of their command, by the number of the proposal. */
-  readonly #callers: Patience<Outcome>
+  readonly #callers: TimeoutQueue<Outcome>
   /** The caller of the command that is being written in parts. It has no timeout: the command will end. */
   #longCaller: Wait<Outcome> | undefined
   /** Callers that wait for a state of the machine. */
@@ -118,8 +118,8 @@ export class Region {
     machine.onPart = (revision, events, firstChange) =>
       this.#tell({ revision, events, firstChange, isLast: false })
     this.#name = options.random.bytes(NAME_BYTES)
-    this.#patience = new Patience(options.clock, options.timeoutMs)
-    this.#callers = new Patience(options.clock, options.timeoutMs)
+    this.#timeouts = new TimeoutQueue(options.clock, options.timeoutMs)
+    this.#callers = new TimeoutQueue(options.clock, options.timeoutMs)
     this.cleaner = new HistoryCleaner(machine, () => this.pause())
     this.leases = new Leases({
       clock: options.clock,
@@ -211,7 +211,7 @@ export class Region {
     const { log, clock } = this.#options
     const { term } = log
     await this.#completeLog()
-    await this.#patience.until(this.#whenApplied(log.committedEnd))
+    await this.#timeouts.until(this.#whenApplied(log.committedEnd))
     const command = encodeCommand({ restore: bumpRevision(this.machine.revision, clock.wall()) })
     await this.#carryOut(command, proposal => void this.#append([proposal], term))
   }
@@ -296,7 +296,7 @@ export class Region {
 
   /** Asks the leader a question, which may be this node. */
   ask(question: Buffer): Promise<Buffer> {
-    return this.#patience.until(this.#options.log.ask(question))
+    return this.#timeouts.until(this.#options.log.ask(question))
   }
 
   /** Answers a question of another node, because this one leads the region. */
@@ -331,8 +331,8 @@ export class Region {
   /** Like `#until`, but rejects after the timeout. */
   async #untilSoon(isMet: () => boolean): Promise<void> {
     if (isMet()) return
-    const wait = this.#patience.begin()
-    await this.#until(isMet, wait).finally(() => this.#patience.end(wait.number))
+    const wait = this.#timeouts.begin()
+    await this.#until(isMet, wait).finally(() => this.#timeouts.end(wait.number))
   }
 
   /** Resolves `wait` when the machine has reached a state. `isMet` is called after each part of the log. */
@@ -346,7 +346,7 @@ export class Region {
     for (const observer of this.#observers) observer.onClosed?.()
     this.#applier.close()
     this.leases.close()
-    this.#patience.close()
+    this.#timeouts.close()
     this.#callers.close()
     this.#giveUpLong(new KvError('STOPPED'))
     for (const { reject } of this.#waiting.keys()) reject(new KvError('STOPPED'))

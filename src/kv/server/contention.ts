@@ -11,7 +11,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import type { Outcome } from '../machine/machine.ts'
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from '../messages.ts'
-import type { KvEvent } from '../mvcc/draft.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
 import { ContendedKey, type Permission } from './contended-key.ts'
 
 /** The ways to carry out a transaction. */

@@ -12,10 +12,10 @@
 import type { Limits } from '../limits.ts'
 import { sizeOf } from '../machine/history.ts'
 import type { Machine } from '../machine/machine.ts'
-import type { ReadTurns } from '../machine/read-turns.ts'
+import type { ReadScheduler } from '../machine/read-scheduler.ts'
 import { StoredChanges } from '../machine/stored-changes.ts'
-import type { KvEvent } from '../mvcc/draft.ts'
 import type { Span } from '../mvcc/keys.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
 
 export interface WatchOptions {
   readonly span: Span
@@ -56,7 +56,7 @@ export interface WatcherContext {
   readonly machine: Machine
   readonly memory: WatchMemory
   /** Spreads the answers of many watchers over several turns of the event loop. */
-  readonly turns: ReadTurns
+  readonly turns: ReadScheduler
   /** Gives a source to a watcher that has none. */
   readonly resume: (watcher: Watcher) => void
   readonly onClosed: (watcher: Watcher) => void

@@ -14,7 +14,7 @@
  */
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
-import { ReadTurns } from '../machine/read-turns.ts'
+import { ReadScheduler } from '../machine/read-scheduler.ts'
 import { StoredChanges } from '../machine/stored-changes.ts'
 import type { Span } from '../mvcc/keys.ts'
 import type { Region } from '../region/region.ts'
@@ -49,7 +49,7 @@ export class Watches {
     this.#context = {
       machine,
       memory: new WatchMemory(limits),
-      turns: new ReadTurns(() => region.pause()),
+      turns: new ReadScheduler(() => region.pause()),
       resume: watcher => (feed.accepts(watcher) ? feed : catchUp).add(watcher),
       onClosed: watcher => {
         this.#watchers.delete(watcher)

@@ -12,7 +12,7 @@
  * - If a page is freed while it is being loaded, the loaded bytes are discarded, because the page may already
  *   have new content.
  */
-import { inLanes } from '../../base/lanes.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import { type Freelist, PageSet } from './freelist.ts'
 import { OverflowPages, overflowPageCount } from './overflow-pages.ts'
 import { Page } from './page.ts'
@@ -178,13 +178,17 @@ export class PagePool {
 
   /** Loads pages and pins them. Adds their frames to `pinned`, which the caller later passes to `unpin`. */
   load(refs: readonly PageRef[], pinned: PageFrame[]): Promise<void> {
-    return inLanes(Math.min(refs.length, CONCURRENT_READS), refs, async ({ page, overflowBytes }) => {
-      if (!this.#frames[page]) await (this.#loads.get(page) ?? this.#startLoad(page, overflowBytes))
-      const frame = this.#frames[page]
-      if (!frame) return
-      frame.pins++
-      pinned.push(frame)
-    })
+    return forEachConcurrently(
+      Math.min(refs.length, CONCURRENT_READS),
+      refs,
+      async ({ page, overflowBytes }) => {
+        if (!this.#frames[page]) await (this.#loads.get(page) ?? this.#startLoad(page, overflowBytes))
+        const frame = this.#frames[page]
+        if (!frame) return
+        frame.pins++
+        pinned.push(frame)
+      },
+    )
   }
 
   unpin(pinned: PageFrame[]): void {

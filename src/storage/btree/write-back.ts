@@ -6,7 +6,7 @@
  * pages during the write. A page that is changed during the write becomes dirty again, and will be written
  * again.
  */
-import { inLanes } from '../../base/lanes.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { PageSet } from './freelist.ts'
 import { type PageFile, sealPage } from './page-file.ts'
 import type { PageFrame, PagePool } from './page-pool.ts'
@@ -97,7 +97,7 @@ export class WriteBack {
       this.#pool.markClean(frame)
     }
     try {
-      await inLanes(CONCURRENT_WRITES, adjacent(numbers), ({ start, end }) =>
+      await forEachConcurrently(CONCURRENT_WRITES, adjacent(numbers), ({ start, end }) =>
         this.#file.write(numbers[start]!, staging.subarray(start * size, end * size)),
       )
       this.counters.pages += frames.length

@@ -27,9 +27,9 @@ import { applyRestarts } from '../log/recovery/restart-entries.ts'
 import {
   type HardState,
   type Loss,
-  type MetadataPlace,
   NO_HARD_STATE,
   newReplica,
+  type OffsetAndEpoch,
   type PendingJump,
   type ReplicaCheckpoint,
 } from '../log/replica-checkpoint.ts'
@@ -42,7 +42,7 @@ import {
 } from './checkpoint.ts'
 
 const NO_PLACE = { segment: 0, position: 0, offset: 0, epoch: 0 }
-const NOT_FOLLOWED: MetadataPlace = { term: 0, offset: -1 }
+const NOT_FOLLOWED: OffsetAndEpoch = { term: 0, offset: -1 }
 
 export class Catalogue {
   readonly #replicas = new Map<string, ReplicaCheckpoint>()
@@ -217,7 +217,7 @@ export class Catalogue {
    * Sets `addedAt` of a replica that has moved to this directory. It was copied before the metadata could
    * record the move.
    */
-  async confirmMove(identity: LogIdentity, followed: MetadataPlace): Promise<void> {
+  async confirmMove(identity: LogIdentity, followed: OffsetAndEpoch): Promise<void> {
     const replica = this.find(identity)
     if (!replica) return
     this.#followedTo = Math.max(this.#followedTo, followed.offset)

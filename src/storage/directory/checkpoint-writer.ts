@@ -12,8 +12,8 @@
  * Only one checkpoint is written at a time. Requests that arrive in the meantime share the next checkpoint.
  */
 import { type Disk, replaceFile } from '../../base/disk.ts'
-import { inLanes } from '../../base/lanes.ts'
 import type { Logger } from '../../base/logger.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Journal } from '../journal/journal.ts'
 import { formatOffsetCheckpoint } from '../log/checkpoint-file.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -155,7 +155,7 @@ export class CheckpointWriter {
     const failures: Error[] = []
     // Waits for all logs even if one fails. Otherwise, the other logs could still change their catalogue
     // entries while the next checkpoint is written.
-    await inLanes(isUrgent ? LOGS_AT_ONCE_URGENT : LOGS_AT_ONCE, [...this.#logs()], log =>
+    await forEachConcurrently(isUrgent ? LOGS_AT_ONCE_URGENT : LOGS_AT_ONCE, [...this.#logs()], log =>
       this.#checkpointLog(log, obsolete).catch(error => void failures.push(error)),
     )
     if (failures[0]) throw failures[0]

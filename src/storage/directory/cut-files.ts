@@ -60,25 +60,25 @@ export class NoCutError extends Error {
   override name = 'NoCutError'
 }
 
-interface Answer {
+interface CutResponse {
   requestId: string
   cut?: Cut
   error?: string
 }
 
 /** Writes the broker's answer to a request. */
-export async function writeAnswer(disk: Disk, root: string, answer: Answer): Promise<void> {
+export async function writeAnswer(disk: Disk, root: string, answer: CutResponse): Promise<void> {
   const json = JSON.stringify(answer, (key, value) =>
     key === 'replica' ? { ...value, topicId: value.topicId.toString('base64url') } : value,
   )
   await replaceFile(disk, `${root}/${CUT_FILE}`, sealFile(MAGIC, VERSION, Buffer.from(json)))
 }
 
-async function readAnswer(disk: Disk, root: string, requestId: string): Promise<Answer | undefined> {
+async function readAnswer(disk: Disk, root: string, requestId: string): Promise<CutResponse | undefined> {
   const path = `${root}/${CUT_FILE}`
   const bytes = await readIfExists(disk, path)
   if (!bytes) return undefined
-  const answer: Answer = JSON.parse(
+  const answer: CutResponse = JSON.parse(
     openSealedFile(MAGIC, VERSION, bytes, path).body.toString(),
     (key, value) => (key === 'topicId' ? Buffer.from(value, 'base64url') : value),
   )

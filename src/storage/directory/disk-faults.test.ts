@@ -158,10 +158,10 @@ describe('a failed write or sync', () => {
   test('does not change the memory of a write that is still in progress', async () => {
     const pool = new BufferPool()
     const tail = new LogTail(new TailCache(1 << 20))
-    const lease = pool.acquire(64 << 10)
+    const ref = pool.acquire(64 << 10)
     const owner = { requestWriteOut: () => {}, dropped: () => {} }
     const place = { segment: 0, position: 0, baseOffset: 0, endOffset: 1, bytes: 10 }
-    tail.add({ owner, ...place, parts: [lease.buffer.subarray(0, 10)], leases: [lease], written: false })
+    tail.add({ owner, ...place, parts: [ref.buffer.subarray(0, 10)], refs: [ref], written: false })
     const run = tail.nextRun()!
     tail.clear()
     expect(pool.freeBytes).toBe(0)

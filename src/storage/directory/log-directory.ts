@@ -19,9 +19,9 @@
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
-import { inLanes } from '../../base/lanes.ts'
 import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import { INFLATE_LIMITS, type InflateLimits } from '../../protocol/compression.ts'
 import { FileHandles } from '../file-handles.ts'
 import { Journal } from '../journal/journal.ts'
@@ -37,8 +37,8 @@ import { recoverLog } from '../log/recovery/recovery.ts'
 import {
   type HardState,
   type Loss,
-  type MetadataPlace,
   newReplica,
+  type OffsetAndEpoch,
   type ReplicaCheckpoint,
 } from '../log/replica-checkpoint.ts'
 import { folderName } from '../log/segment-names.ts'
@@ -97,7 +97,7 @@ export type Fate = 'serve' | 'keep' | 'remove' | 'wait' | 'stray'
 const JOURNAL_FILES_MAX = 8
 const SWEEP_MS = 500
 /** Maximum number of unknown logs that are recovered at the same time. */
-const OPEN_LANES = 16
+const CONCURRENT_OPENS = 16
 /**
  * Default of `directBytes`. Appends of about this size or more are faster if they are written directly to
  * their segment. Smaller appends are faster through the journal, where all partitions share one sync.
@@ -339,7 +339,7 @@ export class LogDirectory {
     identity: LogIdentity,
     topic: string,
     settings: LogSettings,
-    followed?: MetadataPlace,
+    followed?: OffsetAndEpoch,
   ): Promise<PartitionLog> {
     const key = identityKey(identity)
     const folder = folderName(topic, identity.partition)
@@ -432,7 +432,7 @@ export class LogDirectory {
     const isKept = (fate: Fate) =>
       fate === 'wait' || fate === 'stray' || (fate === 'keep' && !this.#isRestored)
     const kept = unopened.filter(one => isKept(fateOf(one)))
-    await inLanes(OPEN_LANES, kept, replica => this.#keepUnknown(replica))
+    await forEachConcurrently(CONCURRENT_OPENS, kept, replica => this.#keepUnknown(replica))
   }
 
   /** Makes the recovered state durable, and allows appends. Removes the replicas that do not belong here. */
@@ -582,7 +582,7 @@ export class LogDirectory {
    * `followed` is the newest record of the metadata log, which has decided that the replica no longer belongs
    * here. With `keepAs`, the folder is renamed instead of deleted.
    */
-  async removeLog(identity: LogIdentity, followed?: MetadataPlace, keepAs?: KeptStage): Promise<void> {
+  async removeLog(identity: LogIdentity, followed?: OffsetAndEpoch, keepAs?: KeptStage): Promise<void> {
     const key = identityKey(identity)
     const log = this.#logs.get(key)
     const replica = this.#catalogue.find(identity)
@@ -622,7 +622,7 @@ export class LogDirectory {
   async #forget(
     replica: ReplicaCheckpoint,
     closeFiles = async () => {},
-    followed?: MetadataPlace,
+    followed?: OffsetAndEpoch,
   ): Promise<void> {
     await this.#catalogue.beginRemoval(replica, followed)
     await closeFiles()

@@ -5,7 +5,7 @@
  * The batches of a flight are adjacent in one segment. They begin at byte `position` of the segment's file
  * and are `bytes` bytes long. Every record in the flight has an offset below `endOffset`.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 
 /** Timestamps of the batches in a segment. If the segment is empty, all fields are −1. */
 export interface SegmentTimes {
@@ -62,8 +62,8 @@ export class Flight {
   readonly timesBefore: SegmentTimes
   /** Record batches. They are not copied: each is a view of the buffer that was passed to `append`. */
   parts: Buffer[] = []
-  /** Leases that keep the buffers of `parts` in memory. */
-  leases: Lease[] = []
+  /** References that keep the buffers of `parts` in memory. */
+  refs: BufferRef[] = []
   bytes = 0
   endOffset: number
   epoch = 0

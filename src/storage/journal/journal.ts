@@ -22,7 +22,7 @@
  * - A full disk is not a failure. The appends of the round are rejected, but later rounds may succeed.
  */
 
-import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
@@ -345,12 +345,12 @@ export class Journal {
   #writeRound(round: Round, frameBytes: number): void {
     const sequence = this.#nextSequence++
     const position = this.#files.take(frameBytes, sequence)
-    const { lease, start } = this.#slabs.allocate(frameBytes)
-    const frame = lease.buffer.subarray(start, start + frameBytes)
+    const { ref, start } = this.#slabs.allocate(frameBytes)
+    const frame = ref.buffer.subarray(start, start + frameBytes)
     const places = this.#fill(round, frame, sequence, position)
     this.counters.rounds++
     this.counters.bytes += frameBytes
-    const finish = () => this.#finishRound(round, lease, frame, places, sequence)
+    const finish = () => this.#finishRound(round, ref, frame, places, sequence)
     if (!round.sync && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
       try {
         this.#files.writeUnsyncedNow(position, frame)
@@ -416,7 +416,7 @@ export class Journal {
     return places
   }
 
-  #finishRound(round: Round, lease: Lease, frame: Buffer, places: number[], sequence: number): void {
+  #finishRound(round: Round, ref: BufferRef, frame: Buffer, places: number[], sequence: number): void {
     if (round.sync) this.syncSeconds.observe(this.stalledMs / 1_000)
     this.#isRunning = false
     this.#writingSince = Infinity
@@ -426,9 +426,9 @@ export class Journal {
     for (let i = 0; i < round.flights.length; i++) {
       const { source, flight } = round.flights[i]!
       const start = places[i]!
-      source.landed(flight, frame.subarray(start, start + flight.bytes), lease)
+      source.landed(flight, frame.subarray(start, start + flight.bytes), ref)
     }
-    lease.release()
+    ref.release()
     for (const note of round.notes) note.done?.resolve()
     if (this.#sources.length > 0 || this.#notes.some(note => note.done)) this.#schedule()
     else this.#wakeIdle()

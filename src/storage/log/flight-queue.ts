@@ -2,7 +2,7 @@
  * The unacknowledged appends of one log. Some of them are being written, and the others wait for the next
  * write.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
 import { Flight } from '../journal/flight.ts'
 import type { Segment } from './segment.ts'
@@ -58,21 +58,21 @@ export class FlightQueue {
   }
 
   /**
-   * Returns the batches from `offset` on that have not landed yet. The caller releases the leases when it no
-   * longer needs the batches.
+   * Returns the batches from `offset` on that have not landed yet. The caller releases the references when it
+   * no longer needs the batches.
    */
-  batchesFrom(offset: number): { parts: Buffer[]; leases: Lease[] } {
+  batchesFrom(offset: number): { parts: Buffer[]; refs: BufferRef[] } {
     const parts: Buffer[] = []
-    const leases: Lease[] = []
+    const refs: BufferRef[] = []
     for (const flight of [...this.#traveling, ...this.#waiting]) {
       if (flight.hasEnded || flight.endOffset <= offset) continue
       for (const part of flight.parts) if (baseOffsetOf(part, 0) >= offset) parts.push(part)
-      for (const lease of flight.leases) {
-        lease.retain()
-        leases.push(lease)
+      for (const ref of flight.refs) {
+        ref.retain()
+        refs.push(ref)
       }
     }
-    return { parts, leases }
+    return { parts, refs }
   }
 
   /**

@@ -14,7 +14,7 @@
  * Hot path: every fetch at the end of a log runs this code. Functions take separate arguments instead of an
  * object, so that no object is allocated for a call.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError, isSystemError } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
@@ -28,8 +28,8 @@ import type { TailEntry } from './tail-cache.ts'
 /** The result of a read: consecutive batches from a log. */
 export interface LogSlice {
   parts: Buffer[]
-  /** Leases on the memory of `parts`. The caller releases them when it no longer needs the batches. */
-  leases: Lease[]
+  /** References to the memory of `parts`. The caller releases them when it no longer needs the batches. */
+  refs: BufferRef[]
   bytes: number
   /** Offset at which the next read continues. */
   nextOffset: number
@@ -70,7 +70,7 @@ export function readLog(
   needsOne: boolean,
 ): LogSlice | Promise<LogSlice> {
   if (offset >= limit || (bytesMax <= 0 && !needsOne))
-    return { parts: [], leases: [], bytes: 0, nextOffset: offset }
+    return { parts: [], refs: [], bytes: 0, nextOffset: offset }
   const entries = log.tailFrom(offset)
   if (entries) return readTail(entries, offset, bytesMax, limit, needsOne)
   return readFiles(log, offset, bytesMax, limit, needsOne)
@@ -83,7 +83,7 @@ function readTail(
   limit: number,
   needsOne: boolean,
 ): LogSlice {
-  const slice: LogSlice = { parts: [], leases: [], bytes: 0, nextOffset: offset }
+  const slice: LogSlice = { parts: [], refs: [], bytes: 0, nextOffset: offset }
   for (const entry of entries) {
     if (entry.baseOffset >= limit) break
     const isWhole =
@@ -97,9 +97,9 @@ function readTail(
       }
       if (addBatches(slice, part, offset, bytesMax, limit, needsOne) < part.length) break
     }
-    for (const lease of entry.leases) {
-      lease.retain()
-      slice.leases.push(lease)
+    for (const ref of entry.refs) {
+      ref.retain()
+      slice.refs.push(ref)
     }
     if (!isWhole && slice.bytes >= bytesMax) break
     if (slice.nextOffset < entry.endOffset && slice.nextOffset > entry.baseOffset) break
@@ -157,7 +157,7 @@ async function readFiles(
     }
     await waitForReplacement(log, offset)
     // If the log has begun again, it may end before the old limit.
-    if (offset >= log.committedEnd) return { parts: [], leases: [], bytes: 0, nextOffset: offset }
+    if (offset >= log.committedEnd) return { parts: [], refs: [], bytes: 0, nextOffset: offset }
     limit = Math.min(limit, log.committedEnd)
   }
 }
@@ -196,7 +196,7 @@ async function readSegments(
     // Compaction has removed all records of this segment from `offset` on. The next record is in a later
     // segment.
   }
-  return { parts: [], leases: [], bytes: 0, nextOffset: offset }
+  return { parts: [], refs: [], bytes: 0, nextOffset: offset }
 }
 
 function segmentsFrom(log: ReadableLog, offset: number): Segment[] {
@@ -222,7 +222,7 @@ async function readSegment(
   needsOne: boolean,
 ): Promise<FileSlice> {
   const fileEnd = log.readableEnd(segment)
-  const slice: FileSlice = { parts: [], leases: [], bytes: 0, nextOffset: offset }
+  const slice: FileSlice = { parts: [], refs: [], bytes: 0, nextOffset: offset }
   if (fileEnd === 0 && segment.baseOffset > offset) return atEnd(segment, fileEnd, segment.baseOffset, slice)
   const expected = segment.findNext(offset)
   const position = expected ?? (await findBatch(segment, fileEnd, offset))
@@ -231,7 +231,7 @@ async function readSegment(
   const length = await lengthToRead(segment, position, fileEnd, bytesMax)
   const first = expected === undefined ? -1 : offset
   const piece = await readPiece(log, segment, position, length, { fileEnd, first }, needsOne)
-  slice.leases.push(piece.lease)
+  slice.refs.push(piece.ref)
   const next = position + addBatches(slice, piece.buffer, offset, bytesMax, limit, needsOne)
   slice.isBlocked = slice.bytes === 0 && slice.nextOffset === offset
   if (slice.nextOffset === offset) return slice
@@ -283,10 +283,10 @@ async function readPiece(
 ): Promise<FilePiece> {
   const ahead = await log.readAhead.take(segment, position, length)?.catch(() => undefined)
   const piece = ahead ?? (await readUpToDamage(log, segment, position, length, bounds))
-  const { buffer, lease } = piece
+  const { buffer, ref } = piece
   const firstBytes = buffer.length >= BATCH_HEADER_BYTES ? batchBytesOf(buffer, 0) : 0
   if (!needsOne || firstBytes <= buffer.length) return piece
-  lease.release()
+  ref.release()
   return readChecked(log, segment, position, firstBytes, bounds)
 }
 
@@ -317,14 +317,14 @@ async function readChecked(
   { fileEnd, first }: PieceBounds,
 ): Promise<FilePiece> {
   const mayHaveGaps = await segment.mayHaveGaps()
-  const piece = await segment.readLeased(position, length)
+  const piece = await segment.readPooled(position, length)
   try {
     if (piece.buffer.length < length)
       throw new CorruptionError(segment.path, position, 'the file is cut short')
     checkBatches(log.epochs, segment, piece.buffer, position, mayHaveGaps, fileEnd, first)
     return piece
   } catch (error) {
-    piece.lease.release()
+    piece.ref.release()
     throw error
   }
 }

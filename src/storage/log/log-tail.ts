@@ -7,7 +7,7 @@
  * - The cache drops the oldest entry first, and only after this entry was written to its segment's file.
  */
 import { assert } from '../../base/assert.ts'
-import type { BufferPool, Lease } from '../../base/buffer-pool.ts'
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { TailCache, TailEntry } from './tail-cache.ts'
 
 /** A run: consecutive entries of one segment that are written to its file together. */
@@ -17,8 +17,8 @@ export interface WriteRun {
   bytes: number
   parts: Buffer[]
   entries: TailEntry[]
-  /** Leases that keep `parts` in memory during the write, even if the cache drops the entries. */
-  leases: Lease[]
+  /** References that keep `parts` in memory during the write, even if the cache drops the entries. */
+  refs: BufferRef[]
 }
 
 /** Maximum number of entries that one read returns. */
@@ -119,16 +119,16 @@ export class LogTail {
       bytes: 0,
       parts: [],
       entries: [],
-      leases: [],
+      refs: [],
     }
     for (const entry of this.#unwritten) {
       if (entry.segment !== run.segment || entry.position !== run.position + run.bytes) break
       run.entries.push(entry)
       run.parts.push(...entry.parts)
-      run.leases.push(...entry.leases)
+      run.refs.push(...entry.refs)
       run.bytes += entry.bytes
     }
-    for (const lease of run.leases) lease.retain()
+    for (const ref of run.refs) ref.retain()
     return run
   }
 
@@ -137,7 +137,7 @@ export class LogTail {
    * failed.
    */
   release(run: WriteRun): void {
-    for (const lease of run.leases) lease.release()
+    for (const ref of run.refs) ref.release()
   }
 
   /**
@@ -162,26 +162,26 @@ export class LogTail {
 }
 
 /**
- * Returns the buffers in which the tail cache keeps the batches, and the leases on these buffers. Usually
- * returns `parts` and `leases` themselves. Copies the batches to a new buffer if the leases hold more than
- * twice as much memory as the batches need, or if a part has no lease.
+ * Returns the buffers in which the tail cache keeps the batches, and the references to these buffers. Usually
+ * returns `parts` and `refs` themselves. Copies the batches to a new buffer if the references hold more than
+ * twice as much memory as the batches need, or if a part has no reference.
  */
 export function partsToKeep(
   parts: Buffer[],
-  leases: Lease[],
+  refs: BufferRef[],
   pool: BufferPool,
-): { parts: Buffer[]; leases: Lease[] } {
+): { parts: Buffer[]; refs: BufferRef[] } {
   const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-  const held = leases.reduce((sum, lease) => sum + lease.buffer.length, 0)
-  if (leases.length === parts.length && held <= 2 * bytes) return { parts, leases }
-  const lease = pool.acquire(bytes)
+  const held = refs.reduce((sum, ref) => sum + ref.buffer.length, 0)
+  if (refs.length === parts.length && held <= 2 * bytes) return { parts, refs }
+  const ref = pool.acquire(bytes)
   const kept: Buffer[] = []
   let at = 0
   for (const part of parts) {
-    lease.buffer.set(part, at)
-    kept.push(lease.buffer.subarray(at, at + part.length))
+    ref.buffer.set(part, at)
+    kept.push(ref.buffer.subarray(at, at + part.length))
     at += part.length
   }
-  for (const own of leases) own.release()
-  return { parts: kept, leases: [lease] }
+  for (const own of refs) own.release()
+  return { parts: kept, refs: [ref] }
 }

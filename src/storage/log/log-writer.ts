@@ -17,7 +17,7 @@
  * - Landed batches are in the segment's file, or in the tail cache (the newest batches in memory).
  * - If a write fails, its appends and all later ones fail. An append that has landed is never rolled back.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { hasCode } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { recordCountOf } from '../../protocol/record-batch.ts'
@@ -84,7 +84,7 @@ export class LogWriter implements JournalSource {
 
   /**
    * Takes over a batch that has its offsets. Returns the flight (the group of appends) to which the batch
-   * belongs. If the batch is in pooled memory, `lease` is the lease on this memory.
+   * belongs. If the batch is in pooled memory, `ref` is the reference on this memory.
    */
   add(
     segment: Segment,
@@ -92,13 +92,13 @@ export class LogWriter implements JournalSource {
     baseOffset: number,
     endOffset: number,
     epoch: number,
-    lease: Lease | null,
+    ref: BufferRef | null,
   ): Flight {
     const flight = this.#flights.open(segment, segment.sizeBytes, baseOffset)
     flight.parts.push(batch)
-    if (lease) {
-      lease.retain()
-      flight.leases.push(lease)
+    if (ref) {
+      ref.retain()
+      flight.refs.push(ref)
     }
     flight.bytes += batch.length
     flight.endOffset = endOffset
@@ -115,7 +115,7 @@ export class LogWriter implements JournalSource {
   }
 
   /** Returns the batches from `offset` on that have not landed yet; see `FlightQueue.batchesFrom`. */
-  unlandedFrom(offset: number): { parts: Buffer[]; leases: Lease[] } {
+  unlandedFrom(offset: number): { parts: Buffer[]; refs: BufferRef[] } {
     return this.#flights.batchesFrom(offset)
   }
 
@@ -142,11 +142,11 @@ export class LogWriter implements JournalSource {
     return mayWriteNow && this.#writeNow(flights, allocate) ? NO_FLIGHTS : flights
   }
 
-  landed(flight: Flight, bytes: Buffer, lease: Lease): void {
-    for (const own of flight.leases) own.release()
+  landed(flight: Flight, bytes: Buffer, ref: BufferRef): void {
+    for (const own of flight.refs) own.release()
     if (this.#keepsTail) {
-      lease.retain()
-      this.#keep(flight, [bytes], [lease], false)
+      ref.retain()
+      this.#keep(flight, [bytes], [ref], false)
     }
     this.#unsynced.wroteToJournal(flight)
     this.#log.land(flight)
@@ -277,24 +277,24 @@ export class LogWriter implements JournalSource {
 
   #writeFlightNow(flight: Flight, allocate: (bytes: number) => Place): void {
     const segment = this.#requireSegment(flight.segment)
-    const { lease, start } = allocate(flight.bytes)
+    const { ref, start } = allocate(flight.bytes)
     let at = start
     for (const part of flight.parts) {
-      lease.buffer.set(part, at)
+      ref.buffer.set(part, at)
       at += part.length
     }
-    const bytes = lease.buffer.subarray(start, at)
+    const bytes = ref.buffer.subarray(start, at)
     try {
       this.#environment.handles.findOpen(segment.path)!.writeNow(flight.position, bytes)
     } catch (error) {
-      lease.release()
+      ref.release()
       throw error
     }
     this.#unsynced.wroteDirectly(segment, flight)
     this.#environment.noteDirectBytes(flight.bytes)
-    for (const own of flight.leases) own.release()
-    if (this.#keepsTail) this.#keep(flight, [bytes], [lease], true)
-    else lease.release()
+    for (const own of flight.refs) own.release()
+    if (this.#keepsTail) this.#keep(flight, [bytes], [ref], true)
+    else ref.release()
     this.#log.land(flight)
   }
 
@@ -340,13 +340,13 @@ export class LogWriter implements JournalSource {
   }
 
   #keepDirect(flight: Flight): void {
-    const { parts, leases } = partsToKeep(flight.parts, flight.leases, this.#environment.pool)
-    this.#keep(flight, parts, leases, true)
+    const { parts, refs } = partsToKeep(flight.parts, flight.refs, this.#environment.pool)
+    this.#keep(flight, parts, refs, true)
   }
 
-  #keep(flight: Flight, parts: readonly Buffer[], leases: readonly Lease[], written: boolean): void {
+  #keep(flight: Flight, parts: readonly Buffer[], refs: readonly BufferRef[], written: boolean): void {
     const { segment, position, baseOffset, endOffset, bytes } = flight
-    this.tail.add({ owner: this, segment, position, baseOffset, endOffset, bytes, parts, leases, written })
+    this.tail.add({ owner: this, segment, position, baseOffset, endOffset, bytes, parts, refs, written })
     this.tail.limit(this.#log.settings.tailBytesMax ?? Infinity)
   }
 
@@ -369,7 +369,7 @@ export class LogWriter implements JournalSource {
       this.#environment.fail(error)
     }
     for (const flight of failed) {
-      for (const lease of flight.leases) lease.release()
+      for (const ref of flight.refs) ref.release()
       flight.fail(answer)
     }
   }

@@ -23,7 +23,7 @@
  * committed. For a log without other replicas, that is everything that has landed.
  */
 import { assert } from '../../base/assert.ts'
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { InflateLimits } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { baseOffsetOf, lastOffsetDeltaOf, leaderEpochOf, stampBatch } from '../../protocol/record-batch.ts'
@@ -301,32 +301,32 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * Appends a batch that has passed all checks, and assigns its offset, epoch and position. The returned
    * `flight` is the group of appends that are written together with this one.
    *
-   * The caller must not change the batch after this call. If the batch is in pooled memory, `lease` is the
-   * lease on this memory. The log retains it until the batch is written.
+   * The caller must not change the batch after this call. If the batch is in pooled memory, `ref` is the
+   * reference on this memory. The log retains it until the batch is written.
    */
-  append(batch: Buffer, epoch: number, lease: Lease | null = null): Appended {
+  append(batch: Buffer, epoch: number, ref: BufferRef | null = null): Appended {
     this.requireUsable()
     const { full } = this.#environment
     if (full && !this.#ignoresFullDisk) throw new KafkaError('KAFKA_STORAGE_ERROR', full)
     stampBatch(batch, 0, this.#endOffset, epoch)
-    return this.#add(batch, epoch, lease)
+    return this.#add(batch, epoch, ref)
   }
 
   /**
    * Appends a batch that the leader has already given its offsets and its epoch. If compaction has removed
    * records before it from the leader's log, the caller fills the gap first.
    */
-  appendCopy(batch: Buffer, lease: Lease | null): void {
+  appendCopy(batch: Buffer, ref: BufferRef | null): void {
     assert(baseOffsetOf(batch, 0) === this.#endOffset, `a copied batch continues ${this.folder}`)
-    this.#add(batch, leaderEpochOf(batch, 0), lease)
+    this.#add(batch, leaderEpochOf(batch, 0), ref)
   }
 
-  #add(batch: Buffer, epoch: number, lease: Lease | null): Appended {
+  #add(batch: Buffer, epoch: number, ref: BufferRef | null): Appended {
     const baseOffset = this.#endOffset
     const endOffset = baseOffset + lastOffsetDeltaOf(batch, 0) + 1
     const segment = this.#segmentFor(batch, endOffset - 1)
     const position = segment.sizeBytes
-    const flight = this.#writer.add(segment, batch, baseOffset, endOffset, epoch, lease)
+    const flight = this.#writer.add(segment, batch, baseOffset, endOffset, epoch, ref)
     segment.note(batch, 0, position, this.#settings.indexIntervalBytes)
     this.epochs.assign(epoch, baseOffset)
     this.producers.append(batch, 0)
@@ -401,7 +401,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   /** Returns the batches from `offset` on that have not landed yet; see `FlightQueue.batchesFrom`. */
-  unlandedFrom(offset: number): { parts: Buffer[]; leases: Lease[] } {
+  unlandedFrom(offset: number): { parts: Buffer[]; refs: BufferRef[] } {
     return this.#writer.unlandedFrom(offset)
   }
 

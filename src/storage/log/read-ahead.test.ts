@@ -7,12 +7,12 @@ const MIB = 1 << 20
 function openFile() {
   const given: number[] = []
   const read = (position: number, length: number) => async () => {
-    const lease = {
+    const ref = {
       buffer: Buffer.alloc(0),
       retain() {},
       release: () => void given.push(position),
     }
-    return { buffer: Buffer.alloc(Math.min(length, 16), position), lease }
+    return { buffer: Buffer.alloc(Math.min(length, 16), position), ref }
   }
   return { file: {}, given, read }
 }

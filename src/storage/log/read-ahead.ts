@@ -6,14 +6,14 @@
  * are therefore limited. The limits apply to all logs of a directory together. If a limit is reached, the
  * oldest piece is dropped.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 
 const PIECES_MAX = 8
 const BYTES_MAX = 16 << 20
 
 export interface FilePiece {
   buffer: Buffer
-  lease: Lease
+  ref: BufferRef
 }
 
 interface Ahead {
@@ -46,7 +46,7 @@ export class ReadAhead {
   }
 
   /**
-   * Returns the piece that was read in advance at `position`. The caller must release the piece's lease.
+   * Returns the piece that was read in advance at `position`. The caller must release the piece's reference.
    * Returns undefined if there is no such piece, or if its length is not `length`.
    */
   take(file: object, position: number, length: number): Promise<FilePiece> | undefined {
@@ -66,7 +66,7 @@ export class ReadAhead {
 
 function drop(ahead: Ahead): void {
   ahead.piece.then(
-    ({ lease }) => lease.release(),
+    ({ ref }) => ref.release(),
     () => {},
   )
 }

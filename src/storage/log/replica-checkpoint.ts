@@ -25,7 +25,7 @@ export interface HardState {
 }
 
 /** The position of a record in the metadata log. `term` distinguishes records that had the same offset. */
-export interface MetadataPlace {
+export interface OffsetAndEpoch {
   readonly term: number
   readonly offset: number
 }
@@ -67,7 +67,7 @@ export interface ReplicaCheckpoint extends LogIdentity, HardState {
    * The newest record of the metadata log when the replica was added to this directory. Undefined for
    * replicas that older versions have added.
    */
-  addedAt?: MetadataPlace | undefined
+  addedAt?: OffsetAndEpoch | undefined
   /** Null after the jump. A note in the journal can then replace a jump that the checkpoint still has. */
   jump?: PendingJump | null | undefined
   startOffset: number

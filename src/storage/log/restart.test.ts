@@ -277,9 +277,9 @@ test('a reader of an old segment never gets old records at new offsets', async (
 })
 
 async function readFrom(log: PartitionLog, offset: number) {
-  const { parts, leases } = await log.read(offset, 1, log.committedEnd, true)
+  const { parts, refs } = await log.read(offset, 1, log.committedEnd, true)
   const records = parts.flatMap(part => readRecords(Buffer.from(part)))
-  for (const lease of leases) lease.release()
+  for (const ref of refs) ref.release()
   return records
 }
 

@@ -11,7 +11,7 @@
  *
  * This file is long because the segment's size, indexes and timestamps change together.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError, type Disk, hasCode, readIfExists, removeIfExists } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
@@ -275,15 +275,15 @@ export class Segment {
     return (await this.#findGuard())?.blockCount === 0 && this.sizeBytes > 0
   }
 
-  /** Reads bytes into pooled memory. The caller must release the returned lease. */
-  async readLeased(position: number, length: number): Promise<{ buffer: Buffer; lease: Lease }> {
+  /** Reads bytes into pooled memory. The caller must release the returned reference. */
+  async readPooled(position: number, length: number): Promise<{ buffer: Buffer; ref: BufferRef }> {
     const range = await this.#rangeToRead(position, length)
-    const lease = this.#environment.pool.acquire(range.end - range.start)
+    const ref = this.#environment.pool.acquire(range.end - range.start)
     try {
-      const buffer = await this.#readInto(lease.buffer.subarray(0, range.end - range.start), range.start)
-      return { buffer: buffer.subarray(position - range.start, position - range.start + length), lease }
+      const buffer = await this.#readInto(ref.buffer.subarray(0, range.end - range.start), range.start)
+      return { buffer: buffer.subarray(position - range.start, position - range.start + length), ref }
     } catch (error) {
-      lease.release()
+      ref.release()
       throw error
     }
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BufferPool, type Lease } from '../../base/buffer-pool.ts'
+import { BufferPool, type BufferRef } from '../../base/buffer-pool.ts'
 import { LogTail } from './log-tail.ts'
 import { TailCache, type TailEntry } from './tail-cache.ts'
 
@@ -10,7 +10,7 @@ interface Owner {
   asked: number
 }
 
-function entryOf(owner: Owner, baseOffset: number, leases: Lease[], written = true): TailEntry {
+function entryOf(owner: Owner, baseOffset: number, refs: BufferRef[], written = true): TailEntry {
   return {
     owner: {
       requestWriteOut: () => void owner.asked++,
@@ -22,7 +22,7 @@ function entryOf(owner: Owner, baseOffset: number, leases: Lease[], written = tr
     endOffset: baseOffset + 1,
     bytes: 100,
     parts: [Buffer.alloc(100)],
-    leases,
+    refs,
     written,
   }
 }

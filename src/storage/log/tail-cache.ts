@@ -9,7 +9,7 @@
  * - Only entries whose bytes are in the segment's file are dropped. If the oldest entry is not written yet,
  *   the cache asks the entry's log to write it.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 
 /** An entry of the cache: consecutive batches of one log. */
 export interface TailEntry {
@@ -21,7 +21,7 @@ export interface TailEntry {
   readonly bytes: number
   /** Whole batches, in order. Empty after the entry was removed from the cache. */
   parts: readonly Buffer[]
-  leases: readonly Lease[]
+  refs: readonly BufferRef[]
   /** True if the bytes are written to the segment's file. They may not be durable yet. */
   written: boolean
   /**
@@ -46,7 +46,7 @@ export class TailCache {
   #head = 0
   #gaps = 0
   #bytes = 0
-  readonly #stores = new Map<Lease, number>()
+  readonly #stores = new Map<BufferRef, number>()
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -63,14 +63,14 @@ export class TailCache {
   }
 
   /**
-   * Adds an entry. The cache takes over one reference to each of the entry's leases. It releases this
+   * Adds an entry. The cache takes over one reference to each of the entry's references. It releases this
    * reference when the entry is removed.
    */
   add(entry: TailEntry): void {
-    for (const lease of entry.leases) {
-      const users = this.#stores.get(lease)
-      if (users === undefined) this.#bytes += lease.buffer.length
-      this.#stores.set(lease, (users ?? 0) + 1)
+    for (const ref of entry.refs) {
+      const users = this.#stores.get(ref)
+      if (users === undefined) this.#bytes += ref.buffer.length
+      this.#stores.set(ref, (users ?? 0) + 1)
     }
     entry.place = this.#entries.push(entry) - 1
     if (this.#bytes > this.#bytesMax) this.#evict()
@@ -120,17 +120,17 @@ export class TailCache {
   }
 
   #free(entry: TailEntry): void {
-    for (const lease of entry.leases) {
-      const users = this.#stores.get(lease)! - 1
+    for (const ref of entry.refs) {
+      const users = this.#stores.get(ref)! - 1
       if (users > 0) {
-        this.#stores.set(lease, users)
+        this.#stores.set(ref, users)
       } else {
-        this.#stores.delete(lease)
-        this.#bytes -= lease.buffer.length
+        this.#stores.delete(ref)
+        this.#bytes -= ref.buffer.length
       }
-      lease.release()
+      ref.release()
     }
     entry.parts = []
-    entry.leases = []
+    entry.refs = []
   }
 }

@@ -140,7 +140,7 @@ async function* partsOf(log: PartitionLog, from: number, limit: number): AsyncGe
     try {
       yield slice.parts
     } finally {
-      for (const lease of slice.leases) lease.release()
+      for (const ref of slice.refs) ref.release()
     }
     if (slice.bytes === 0 && slice.nextOffset === offset) return
     offset = slice.nextOffset

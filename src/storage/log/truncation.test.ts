@@ -39,7 +39,7 @@ test.each([{}, { directBytes: 1 }, { cacheBytes: 1 << 20 }])(
     one.log.commitTo(2)
     // Reads the committed part. The log then reads the following batches ahead.
     const slice = await one.log.read(0, 1, 2, true)
-    for (const lease of slice.leases) lease.release()
+    for (const ref of slice.refs) ref.release()
     await one.log.truncateTo(2)
     expect(one.log.endOffset).toBe(2)
     one.log.beginTerm(one.log.term + 1)

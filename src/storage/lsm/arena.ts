@@ -3,7 +3,7 @@
  * chunks. The log writes a batch directly from its chunk, and the entries of a memtable point into the chunk,
  * so no bytes are copied. A chunk is reused when no batch and no memtable needs it any more.
  */
-import { BufferPool, type Lease } from '../../base/buffer-pool.ts'
+import { BufferPool, type BufferRef } from '../../base/buffer-pool.ts'
 import { batchBytesMax, writeBatch } from '../engine/batch-codec.ts'
 import type { Operation } from '../engine.ts'
 
@@ -15,8 +15,8 @@ const CHUNK_BYTES_MAX = 1 << 20
 const CHUNKS_PER_MEMTABLE = 8
 
 export interface EncodedBatch {
-  /** Lease on the buffer that contains the encoded batch. The caller must release this lease. */
-  lease: Lease
+  /** Reference to the buffer that contains the encoded batch. The caller must release this reference. */
+  ref: BufferRef
   start: number
   end: number
 }
@@ -24,7 +24,7 @@ export interface EncodedBatch {
 export class Arena {
   readonly #chunkBytes: number
   readonly #pool: BufferPool
-  #chunk: Lease
+  #chunk: BufferRef
   #at = 0
 
   constructor(memtableBytes: number) {
@@ -34,31 +34,31 @@ export class Arena {
   }
 
   encode(batch: readonly Operation[]): EncodedBatch {
-    const { lease, start } = this.#room(batchBytesMax(batch))
-    const end = writeBatch(batch, lease.buffer, start)
-    if (lease === this.#chunk) this.#at = end
-    return { lease, start, end }
+    const { ref, start } = this.#room(batchBytesMax(batch))
+    const end = writeBatch(batch, ref.buffer, start)
+    if (ref === this.#chunk) this.#at = end
+    return { ref, start, end }
   }
 
   /** Copies an encoded batch into the arena. */
   copy(bytes: Buffer): EncodedBatch {
-    const { lease, start } = this.#room(bytes.length)
-    bytes.copy(lease.buffer, start)
+    const { ref, start } = this.#room(bytes.length)
+    bytes.copy(ref.buffer, start)
     const end = start + bytes.length
-    if (lease === this.#chunk) this.#at = end
-    return { lease, start, end }
+    if (ref === this.#chunk) this.#at = end
+    return { ref, start, end }
   }
 
-  #room(bytes: number): { lease: Lease; start: number } {
+  #room(bytes: number): { ref: BufferRef; start: number } {
     if (this.#at + bytes > this.#chunk.buffer.length) {
       // A large batch that does not fit into the current chunk gets a chunk of its own. The current chunk
       // stays in use, because small batches may still fit into it.
-      if (bytes > this.#chunkBytes / 4) return { lease: this.#pool.acquire(bytes), start: 0 }
+      if (bytes > this.#chunkBytes / 4) return { ref: this.#pool.acquire(bytes), start: 0 }
       this.#chunk.release()
       this.#chunk = this.#pool.acquire(this.#chunkBytes)
       this.#at = 0
     }
     this.#chunk.retain()
-    return { lease: this.#chunk, start: this.#at }
+    return { ref: this.#chunk, start: this.#at }
   }
 }

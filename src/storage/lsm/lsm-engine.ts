@@ -104,12 +104,12 @@ export class LsmEngine implements KeyValueEngine {
     for (const operation of batch) bytes += operationBytes(operation)
     const flushesSoon = this.#freesTables(batch)
     const encoded = this.#arena.encode(batch)
-    const { lease, start, end } = encoded
+    const { ref, start, end } = encoded
     // The batch is applied in here, because the answer of the gate comes later. Meanwhile a batch that did
     // not have to wait could overtake this one.
     const append = async () => {
       this.#requireWritable()
-      const appended = this.#log.append([lease.buffer.subarray(start, end)], options)
+      const appended = this.#log.append([ref.buffer.subarray(start, end)], options)
       const walSequence = await appended.catch(asEngineFailure)
       const { active } = this.#memtables
       this.#sequence = active.apply(encoded, this.#sequence, this.#empty.isEmpty ? undefined : this.#empty)
@@ -118,7 +118,7 @@ export class LsmEngine implements KeyValueEngine {
     try {
       await (this.#gate.isOpen ? append() : this.#gate.enter(append))
     } finally {
-      lease.release()
+      ref.release()
     }
     this.#writtenBytes += bytes
     if (flushesSoon || this.#memtables.active.bytes >= this.#settings.memtableBytes) this.#rotate()

@@ -114,7 +114,7 @@ async function recover(settings: LsmSettings, manifest: Manifest): Promise<Recov
       const active = memtables.at(-1)!
       sequence = active.apply(encoded, sequence)
       active.walEnd = walSequence + 1
-      encoded.lease.release()
+      encoded.ref.release()
     },
   )
   return { log, arena, memtables, sequence }

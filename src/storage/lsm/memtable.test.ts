@@ -13,7 +13,7 @@ const arena = new Arena(64 << 10)
 function write(memtable: Memtable, batch: readonly Operation[]): void {
   const encoded = arena.encode(batch)
   memtable.apply(encoded, memtable.lastSequence)
-  encoded.lease.release()
+  encoded.ref.release()
 }
 
 function find(memtable: Memtable, key: string, sequenceMax: number): string | undefined {

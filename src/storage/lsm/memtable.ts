@@ -10,7 +10,7 @@
  * - A reader may use a memtable while entries are added, if it has retained the memtable. When the last user
  *   releases a memtable, it is emptied, and its memory is reused.
  */
-import type { Lease } from '../../base/buffer-pool.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { EncodedBatch } from './arena.ts'
 import type { EmptyRanges } from './empty-ranges.ts'
 import type { Fragments } from './merging-fragments.ts'
@@ -27,7 +27,7 @@ const RANGE_BYTES = 240
 export class Memtable {
   readonly entries = new SkipList()
   readonly #filter = new MemtableFilter()
-  readonly #leases: Lease[] = []
+  readonly #refs: BufferRef[] = []
   /** Reference count; the creator holds the first reference. */
   #users = 1
   #batchBytes = 0
@@ -106,7 +106,7 @@ export class Memtable {
    */
   release(): boolean {
     if (--this.#users > 0) return false
-    for (const lease of this.#leases.splice(0)) lease.release()
+    for (const ref of this.#refs.splice(0)) ref.release()
     this.entries.clear()
     this.#filter.clear()
     this.#batchBytes = 0
@@ -124,11 +124,11 @@ export class Memtable {
    * Hot path: called for every write. To create no garbage, this method decodes varints without a
    * `VarintReader`, and uses the same object for all entries.
    */
-  apply({ lease, start, end }: EncodedBatch, sequenceBefore: number, empty?: EmptyRanges): number {
+  apply({ ref, start, end }: EncodedBatch, sequenceBefore: number, empty?: EmptyRanges): number {
     if (this.#batchBytes === 0) this.#firstSequence = sequenceBefore + 1
-    const bytes = lease.buffer
+    const bytes = ref.buffer
     const entry: EntryPlace = {
-      chunk: this.#addChunk(lease),
+      chunk: this.#addChunk(ref),
       kind: 0,
       keyStart: 0,
       keyEnd: 0,
@@ -191,12 +191,12 @@ export class Memtable {
    * Keeps the chunk of a batch in memory, and returns the index of the chunk. Consecutive batches usually
    * share a chunk.
    */
-  #addChunk(lease: Lease): number {
+  #addChunk(ref: BufferRef): number {
     const { chunks } = this.entries
-    if (this.#leases.at(-1) !== lease) {
-      lease.retain()
-      this.#leases.push(lease)
-      chunks.push(lease.buffer)
+    if (this.#refs.at(-1) !== ref) {
+      ref.retain()
+      this.#refs.push(ref)
+      chunks.push(ref.buffer)
     }
     return chunks.length - 1
   }

@@ -331,9 +331,9 @@ export class Wal implements BatchLog {
       await this.#current.sync().catch(error => this.#failAndThrow(error))
     }
     const { owner, position } = this.#current
-    const lease = this.#pool.acquire(bytes)
+    const ref = this.#pool.acquire(bytes)
     try {
-      const frame = lease.buffer.subarray(0, bytes)
+      const frame = ref.buffer.subarray(0, bytes)
       let at = FRAME_HEADER_BYTES
       for (const { parts } of round.appends) at = writeEntry(frame, at, parts)
       sealFrame(frame, header, owner, position)
@@ -341,7 +341,7 @@ export class Wal implements BatchLog {
       else if (this.#ownWrites.mayWrite(bytes)) this.#ownWrites.run(() => this.#current.writeNow(frame))
       else await this.#current.write(frame)
     } finally {
-      lease.release()
+      ref.release()
     }
     this.#recordedEnd = header.durable + 1
     this.#current.index.add(header.sequence, position)

@@ -4,7 +4,7 @@
  */
 import type { Attack } from '../attack.ts'
 import { EmptyValues, PlausibleValues, WholeValues } from '../plausible-values.ts'
-import { inLanes, servedVersions, type Target } from '../target.ts'
+import { forEachConcurrently, servedVersions, type Target } from '../target.ts'
 import { type Form, formOf, framed, number, type Site, varint, withSite } from '../wire-form.ts'
 
 const hex = (digits: string): Buffer => Buffer.from(digits, 'hex')
@@ -82,7 +82,7 @@ async function lieEverywhere(target: Target, liesAt: (site: Site) => Lie[]): Pro
     }
   }
   const problems: string[] = []
-  await inLanes(lies, LANES, async ({ what, bytes }) => {
+  await forEachConcurrently(lies, LANES, async ({ what, bytes }) => {
     const answer = await target.answerTo(bytes).catch((error: Error) => error.message)
     if (answer !== 'closed') problems.push(`${what}: ${answer.toString('hex').slice(0, 60)}`)
   })

@@ -8,7 +8,7 @@ import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { apis } from '../../../src/protocol/messages/index.ts'
 import type { Attack } from '../attack.ts'
 import { PlausibleValues, WholeValues } from '../plausible-values.ts'
-import { inLanes, type Probe, type Target } from '../target.ts'
+import { forEachConcurrently, type Probe, type Target } from '../target.ts'
 import { formOf, framed, number } from '../wire-form.ts'
 
 const TLS_HELLO = Buffer.from('16030100f8010000f40303000102030405060708090a0b0c0d0e0f', 'hex')
@@ -31,7 +31,7 @@ const streams: [name: string, bytes: Buffer][] = [
 
 async function mustClose(target: Target, what: readonly [name: string, bytes: Buffer][]): Promise<string[]> {
   const problems: string[] = []
-  await inLanes(what, 8, async ([name, bytes]) => {
+  await forEachConcurrently(what, 8, async ([name, bytes]) => {
     const answer = await target.answerTo(bytes).catch((error: Error) => error.message)
     if (answer !== 'closed') problems.push(`${name}: ${answer.toString('hex').slice(0, 100)}`)
   })

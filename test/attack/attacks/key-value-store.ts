@@ -13,7 +13,7 @@ import { decodeMessage, encodeMessage, id64, int64 } from '../../../src/protocol
 import { callFrames, callHeaders, PREFACE } from '../../support/frame-client.ts'
 import type { Attack } from '../attack.ts'
 import { Stopwatch } from '../stopwatch.ts'
-import { inLanes, type Target } from '../target.ts'
+import { forEachConcurrently, type Target } from '../target.ts'
 
 const PUT = '/etcdserverpb.KV/Put'
 const RANGE = '/etcdserverpb.KV/Range'
@@ -194,7 +194,7 @@ async function malformed(target: Target): Promise<string[]> {
     return encodeMessage(fields, value)
   }
   const problems: string[] = []
-  await inLanes(Array.from({ length: 2_000 }), 20, async () => {
+  await forEachConcurrently(Array.from({ length: 2_000 }), 20, async () => {
     const path = paths[random.below(paths.length)]!
     await client.call(path, request(), LOST_MS).catch(error => {
       if (!(error instanceof RpcError) || /deadline|stopped/.test(error.message))
@@ -236,7 +236,7 @@ async function heavy(target: Target): Promise<string[]> {
 async function locks(target: Target): Promise<string[]> {
   const client = await connectClient(target)
   const lease = encodeMessage({ ttl: int64(1), id: id64(2) }, { ttl: 5 })
-  await inLanes(Array.from({ length: 2_000 }), 50, async () => {
+  await forEachConcurrently(Array.from({ length: 2_000 }), 50, async () => {
     await client.call('/etcdserverpb.Lease/LeaseGrant', lease, LOST_MS)
   })
   for (let i = 0; i < 1_000; i++) {

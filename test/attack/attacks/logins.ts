@@ -17,7 +17,7 @@ import type { Attack } from '../attack.ts'
 import { USER } from '../login-listeners.ts'
 import { PlausibleValues } from '../plausible-values.ts'
 import { Stopwatch } from '../stopwatch.ts'
-import { inLanes, Probe, servedVersions, type Target } from '../target.ts'
+import { forEachConcurrently, Probe, servedVersions, type Target } from '../target.ts'
 import { CLIENT_ID, formOf, framed, number } from '../wire-form.ts'
 
 const STEP_MS = 20
@@ -164,7 +164,7 @@ function malformedMessages({ random }: Target): [mechanism: string, messages: (s
 /** Sends messages that belong to no login. The broker must not serve the client then. */
 async function malformed(target: Target): Promise<string[]> {
   const problems: string[] = []
-  await inLanes(malformedMessages(target), 8, async ([mechanism, messages]) => {
+  await forEachConcurrently(malformedMessages(target), 8, async ([mechanism, messages]) => {
     const what = `${mechanism}: ${JSON.stringify(messages.map(each => each.toString('latin1').slice(0, 30)))}`
     const client = await RawClient.connect(target.listeners.port)
     try {
@@ -187,7 +187,7 @@ const OPEN_TO_ALL = [ApiVersions.key, SaslHandshake.key, SaslAuthenticate.key]
 async function everyApi(target: Target): Promise<string[]> {
   const { port } = target.listeners
   const problems: string[] = []
-  await inLanes([...servedVersions()], 16, async ({ api, version }) => {
+  await forEachConcurrently([...servedVersions()], 16, async ({ api, version }) => {
     if (OPEN_TO_ALL.includes(api.key)) return
     const what = `${api.name} ${version}`
     const request = framed(formOf(api, version, new PlausibleValues(target.random)).bytes)

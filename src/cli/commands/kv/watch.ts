@@ -1,7 +1,7 @@
 /** `loggerhead kv watch` */
 import { ProgramError, runGivenProgram } from '../../../base/node/given-program.ts'
 import { EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
-import { FollowedWatch, type WatchAnswer, type WatchCreate } from '../../kv/followed-watch.ts'
+import { type DecodedWatchResponse, FollowedWatch, type WatchCreate } from '../../kv/followed-watch.ts'
 import { fromLatin1, quote } from '../../kv/go-text.ts'
 import { prefixRange } from '../../kv/key-range.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from '../../kv/kv-failure.ts'
@@ -131,7 +131,11 @@ async function parseLine(session: KvSession, line: readonly string[]): Promise<W
   return wish!
 }
 
-async function show(session: KvSession, answer: WatchAnswer, program: readonly string[]): Promise<void> {
+async function show(
+  session: KvSession,
+  answer: DecodedWatchResponse,
+  program: readonly string[],
+): Promise<void> {
   const revision = answer.header?.revision ?? 0
   if (answer.canceled) {
     const reason =

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { JoinGroup } from '../../protocol/messages/join-group.ts'
+import { Operation } from '../../security/acl.ts'
+import type { AnyBody, RequestContext } from '../context.ts'
+import { authorize } from './authorize.ts'
+
+test('a member that loses its right while it waits for the others learns nothing of them', async () => {
+  let operations = 1 << Operation.READ
+  const authorizer = { operationsOn: () => operations, noteRefusal: () => {} }
+  const session = { user: 'bob', clientHost: '/127.0.0.1', listenerName: 'SASL_SSL' }
+  const context = { version: 5, session, broker: { authorizer } } as unknown as RequestContext
+  const joined: AnyBody = { errorCode: 0, members: [{ memberId: 'm', metadata: Buffer.from('topics') }] }
+  const join = () => {
+    const others = Promise.withResolvers<AnyBody>()
+    const answer = authorize(JoinGroup, { groupId: 'g' }, context, () => others.promise)
+    return { answer, othersJoin: () => others.resolve(joined) }
+  }
+  const [first, second] = [join(), join()]
+  first.othersJoin()
+  expect(await first.answer).toEqual(joined)
+  operations = 0
+  second.othersJoin()
+  const refused = (await second.answer) as AnyBody
+  expect(refused.errorCode).toBe(ErrorCode.GROUP_AUTHORIZATION_FAILED)
+  expect(refused.members ?? []).toEqual([])
+})

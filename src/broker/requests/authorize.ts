@@ -1,0 +1,134 @@
+/**
+ * Refuses what a client may not do, before a handler sees it. `rights` has the table.
+ *
+ * If a request names several topics or groups, only those without the right are refused. The error is in the
+ * same place of the response where Apache Kafka has it.
+ */
+
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { AnyApi } from '../../protocol/schema.ts'
+import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
+import type { AnyBody, PendingResponse, RequestContext } from '../context.ts'
+import { isGranted, mayCreateTopic } from './access.ts'
+import { putIn } from './refusal.ts'
+import { refuseAll, shapeOf } from './refuse-all.ts'
+import { topicOf } from './response-shape.ts'
+import { type Right, rightOf } from './rights.ts'
+
+type ErrorName = ConstructorParameters<typeof KafkaError>[0]
+
+interface Resource {
+  readonly type: number
+  readonly name: string
+}
+
+const errors: Readonly<Record<number, ErrorName>> = {
+  [ResourceType.TOPIC]: 'TOPIC_AUTHORIZATION_FAILED',
+  [ResourceType.GROUP]: 'GROUP_AUTHORIZATION_FAILED',
+  [ResourceType.CLUSTER]: 'CLUSTER_AUTHORIZATION_FAILED',
+}
+
+/** Passes a request to its handler, without what the client may not do. */
+export function authorize(
+  api: AnyApi,
+  request: AnyBody,
+  context: RequestContext,
+  handle: (request: AnyBody) => PendingResponse,
+): PendingResponse {
+  const right = rightOf(api.name)
+  if (right.inHandler) return handle(request)
+  const missing = missingForAll(right, request, context)
+  if (missing) return refuse(api, request, context, missing)
+  const { topics, groups, settings, waits } = right
+  if (waits) return serveWaiting(api, request, context, handle)
+  const operation = topics ?? groups ?? settings
+  if (operation === undefined) return handle(request)
+  const list = shapeOf(api, context.version).levels[0]?.names?.list
+  const entries = (list === undefined ? null : request[list]) as readonly unknown[] | null
+  if (entries === null) return handle(request)
+  const refused = new Map<unknown, ErrorName>()
+  for (const entry of entries) {
+    const resource = resourceOf(right, entry, context)
+    if (resource && !mayUse(resource, operation, context)) refused.set(entry, errors[resource.type]!)
+  }
+  if (refused.size === 0) return handle(request)
+  return serveRest(api, request, context, { list: list!, refused, handle })
+}
+
+/** Serves a request that waits for others. In the meantime, the client may lose the right to the response. */
+async function serveWaiting(
+  api: AnyApi,
+  request: AnyBody,
+  context: RequestContext,
+  handle: (request: AnyBody) => PendingResponse,
+): Promise<AnyBody | null> {
+  const response = await handle(request)
+  const missing = missingForAll(rightOf(api.name), request, context)
+  return missing ? refuse(api, request, context, missing) : response
+}
+
+function mayUse({ type, name }: Resource, operation: number, context: RequestContext): boolean {
+  if (type === ResourceType.TOPIC && operation === Operation.CREATE) return mayCreateTopic(context, name)
+  return isGranted(context, operation, type, name)
+}
+
+/** Serves the entries of a request that are not refused, and adds the errors of the others. */
+async function serveRest(
+  api: AnyApi,
+  request: AnyBody,
+  context: RequestContext,
+  parts: {
+    readonly list: string
+    readonly refused: ReadonlyMap<unknown, ErrorName>
+    readonly handle: (request: AnyBody) => PendingResponse
+  },
+): Promise<AnyBody | null> {
+  const { list, refused, handle } = parts
+  const entries = request[list] as readonly unknown[]
+  const rest = entries.filter(entry => !refused.has(entry))
+  let response = rest.length > 0 ? await handle({ ...request, [list]: rest }) : undefined
+  for (const error of new Set(refused.values())) {
+    const some = entries.filter(entry => refused.get(entry) === error)
+    const refusal = refuse(api, { ...request, [list]: some }, context, error)
+    response = response ? putIn(shapeOf(api, context.version), response, refusal) : refusal
+  }
+  return response ?? null
+}
+
+/** Returns the error for the whole request, or undefined if the client has the rights that it needs. */
+function missingForAll(
+  { cluster, group }: Right,
+  request: AnyBody,
+  context: RequestContext,
+): ErrorName | undefined {
+  if (cluster !== undefined && !isGranted(context, cluster, ResourceType.CLUSTER, CLUSTER_NAME))
+    return 'CLUSTER_AUTHORIZATION_FAILED'
+  if (group === undefined) return undefined
+  const isMember = isGranted(context, group, ResourceType.GROUP, request.groupId as string)
+  return isMember ? undefined : 'GROUP_AUTHORIZATION_FAILED'
+}
+
+/** Returns the resource that an entry of a request names. Undefined if there is no topic with its id. */
+function resourceOf(right: Right, entry: unknown, { broker }: RequestContext): Resource | undefined {
+  if (right.groups !== undefined) return { type: ResourceType.GROUP, name: entry as string }
+  if (right.settings !== undefined) return configuredBy(entry as ConfigEntry)
+  const name = topicOf(entry, id => broker.cluster.metadata.findTopicById(id)?.name)
+  return name === undefined ? undefined : { type: ResourceType.TOPIC, name }
+}
+
+interface ConfigEntry {
+  readonly resourceType: number
+  readonly resourceName: string
+}
+
+function configuredBy({ resourceType, resourceName: name }: ConfigEntry): Resource {
+  if (resourceType === ConfigResource.TOPIC) return { type: ResourceType.TOPIC, name }
+  if (resourceType === ConfigResource.GROUP) return { type: ResourceType.GROUP, name }
+  return { type: ResourceType.CLUSTER, name: CLUSTER_NAME }
+}
+
+function refuse(api: AnyApi, request: AnyBody, context: RequestContext, name: ErrorName): AnyBody {
+  const { code, message } = new KafkaError(name)
+  return refuseAll(api, request, context, { errorCode: code, errorMessage: message })
+}

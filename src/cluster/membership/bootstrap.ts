@@ -1,0 +1,101 @@
+/**
+ * Decides who votes on the metadata when a cluster starts for the first time. Pure.
+ *
+ * A cluster is founded once: by the first voter of the settings, and only after all other voters have said
+ * that they know no metadata. Otherwise two brokers that have lost their folders would found the cluster
+ * again, and the third would have to give up its data.
+ *
+ * The names of the voters contain the ids of their log directories. So a broker that has lost its folder is a
+ * stranger, and its vote does not count until the cluster has added it (`metadata-voters`).
+ *
+ * A broker that has lost only the log directory with the metadata knows that there was a cluster. It prevents
+ * that the others found a new one, which would not know its topics.
+ *
+ * The founder also decides the feature level with which the cluster begins. Only the founder has certainly
+ * heard of all brokers.
+ *
+ * The founder draws the UUID of the cluster. Each broker stores it before it takes over the voters, and
+ * without voters it stores no record. Until then, the UUID binds nobody: if the founding is interrupted, the
+ * next one replaces it. A broker joins only a cluster whose voters name it. So it may meet brokers of other
+ * clusters while it waits.
+ */
+import type { ClusterIdentity } from '../../base/cluster-identity.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import type { ReplicaId, Voters } from '../raft/voters.ts'
+
+/** How a broker takes part in the metadata quorum. */
+export interface Member {
+  /** The name under which it votes. */
+  readonly replica: ReplicaId
+  /**
+   * The voters that it knows, or null if it does not know of any cluster. Nobody is a member if it only knows
+   * that there was a cluster.
+   */
+  readonly voters: Voters | null
+  /** The newest feature level that its build supports. */
+  readonly newestLevel: number
+  /** The feature level of the cluster, if the broker knows its voters. */
+  readonly clusterLevel: number
+  readonly cluster: ClusterIdentity
+}
+
+export type Decision =
+  /** Store the identity of the cluster, and then use these voters. */
+  { type: 'join'; cluster: ClusterIdentity; voters: Voters } | { type: 'wait'; reason: string }
+
+/** A broker without metadata. */
+export interface Newcomer {
+  readonly nodeId: number
+  readonly replica: ReplicaId
+  readonly newestLevel: number
+  /** The identity that the cluster gets if this broker founds it. */
+  readonly cluster: ClusterIdentity
+  /** Whether it belonged to a cluster before; see `hasLostMetadata`. */
+  readonly hasLostMetadata?: boolean
+}
+
+/**
+ * Decides how a broker without metadata continues. `others` has the brokers that can be reached, by id, and
+ * `missing` names those that have not answered yet.
+ */
+export function decideBootstrap(
+  own: Newcomer,
+  others: ReadonlyMap<number, Member>,
+  missing: readonly string[],
+): Decision {
+  for (const { voters, cluster } of others.values()) {
+    const isNamed = voters && [...voters.members, ...voters.learners].includes(own.replica)
+    if (isNamed) return { type: 'join', cluster, voters }
+  }
+  const founded = [...others.values()].find(({ voters }) => voters !== null && voters.members.length > 0)
+  if (founded && founded.clusterLevel < FeatureLevel.VOTER_CHANGES) {
+    const reason = `the cluster can add this node only from feature level ${FeatureLevel.VOTER_CHANGES} on: run loggerhead cluster upgrade`
+    return { type: 'wait', reason }
+  }
+  if (founded) return { type: 'wait', reason: 'waiting to be added to the cluster' }
+  if (own.hasLostMetadata || [...others.values()].some(({ voters }) => voters !== null))
+    return { type: 'wait', reason: 'waiting for a node that has the metadata of the cluster' }
+  if (missing.length > 0) return { type: 'wait', reason: `waiting for ${missing.join(' and ')}` }
+  const founder = Math.min(own.nodeId, ...others.keys())
+  if (founder !== own.nodeId)
+    return { type: 'wait', reason: `waiting for node ${founder} to found the cluster` }
+  const all = new Map<number, Pick<Newcomer, 'replica' | 'newestLevel'>>([...others, [own.nodeId, own]])
+  const members = [...all].sort(([a], [b]) => a - b).map(([, { replica }]) => replica)
+  const clusterLevel = Math.min(...Array.from(all.values(), ({ newestLevel }) => newestLevel))
+  const cluster =
+    clusterLevel < FeatureLevel.CLUSTER_UUID ? { clusterId: own.cluster.clusterId } : own.cluster
+  return { type: 'join', cluster, voters: { version: versionOf(clusterLevel), members, learners: [] } }
+}
+
+/**
+ * Returns the version of the first voters of a cluster that begins with this feature level. So the level is
+ * stored with the voters, and is known even if all brokers end before the metadata has its first record.
+ */
+function versionOf(firstLevel: number): number {
+  return firstLevel - FeatureLevel.FIRST
+}
+
+/** Returns the feature level with which a cluster begins. It counts until the metadata has records. */
+export function firstLevelOf({ version, members }: Voters): number {
+  return members.length === 0 ? FeatureLevel.FIRST : FeatureLevel.FIRST + version
+}

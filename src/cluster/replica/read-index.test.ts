@@ -1,0 +1,127 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SeededRandom } from '../../base/random.ts'
+import { decodeFrom } from '../../protocol/codec.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
+import { buildBatch } from '../../protocol/record.ts'
+import { groupKey, openFrame } from '../links/peer-frame.ts'
+import { Confirm } from '../links/peer-messages.ts'
+import { METADATA_LOG } from '../metadata/metadata-log.ts'
+import { ReadIndex } from './read-index.ts'
+import { ReadLeases } from './read-leases.ts'
+import type { Replica } from './replica.ts'
+
+const LATEST = -1
+
+/** Asks a broker where a partition ends. */
+async function askEnd(cluster: SimulatedCluster, nodeId: number) {
+  const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: LATEST }]
+  const answer = await cluster.ask(nodeId, ListOffsets, {
+    replicaId: -1,
+    topics: [{ name: 't', partitions }],
+  })
+  const { errorCode, offset } = answer.topics[0]!.partitions[0]!
+  return { errorCode, offset }
+}
+
+async function createPartition(cluster: SimulatedCluster): Promise<number> {
+  await cluster.createTopic('t', [[1, 2, 3]])
+  const leader = cluster.leadersOf('t', 1)[0]!
+  expect(await askEnd(cluster, leader)).toEqual({ errorCode: ErrorCode.NONE, offset: 0 })
+  return leader
+}
+
+test('a leader that was paused and replaced does not answer with what it knew', () =>
+  SimulatedCluster.play(async cluster => {
+    const old = await createPartition(cluster)
+    const { clock } = cluster.hosts.get(old)!
+    clock.pause()
+    const reading = askEnd(cluster, old)
+    const other = (old % 3) + 1
+    await cluster.until(() => ![old, -1].includes(cluster.leadersOf('t', other)[0]!))
+    const leader = cluster.leadersOf('t', other)[0]!
+    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('t', 0)!
+    const timestamp = cluster.client.clock.wall()
+    await (await partition.append(buildBatch([{ value: 'new', timestamp }]), null)).done
+
+    clock.resume()
+    expect(await reading).toEqual({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, offset: -1 })
+  }))
+
+test('a leader that is cut off reports no gap in the sequence of a producer, which its successor may have filled', () =>
+  SimulatedCluster.play(async cluster => {
+    const leader = await createPartition(cluster)
+    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.require('t', 0)
+    const append = async (baseSequence: number) => {
+      const records = [{ value: 'x', timestamp: cluster.client.clock.wall() }]
+      await (
+        await partition.append(buildBatch(records, { producerId: 7, producerEpoch: 0, baseSequence }), null)
+      ).done
+    }
+    await append(0)
+    await expect(append(5)).rejects.toMatchObject({ error: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
+    for (const other of [1, 2, 3])
+      if (other !== leader) cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
+    await expect(append(5)).rejects.toMatchObject({ error: 'NOT_LEADER_OR_FOLLOWER' })
+  }))
+
+test('a leader that is cut off answers no read, even before it notices', () =>
+  SimulatedCluster.play(async cluster => {
+    const leader = await createPartition(cluster)
+    for (const other of [1, 2, 3])
+      if (other !== leader) cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
+    expect(await askEnd(cluster, leader)).toEqual({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, offset: -1 })
+  }))
+
+test('a confirmation that was meant for the process before confirms no read', async () => {
+  const clock = new ManualClock()
+  const heard: number[] = []
+  const replica = {
+    identity: METADATA_LOG,
+    term: 1,
+    isServing: true,
+    majorityRound: -1,
+    requireServing: () => {},
+    heard: (nodeId: number) => heard.push(nodeId),
+  } as unknown as Replica
+  /** Starts a process that asks node 2 for the first time. */
+  const start = async (seed: number) => {
+    let round = -1
+    const send = (_: number, parts: readonly Buffer[]) => {
+      round = decodeFrom(openFrame(Buffer.concat(parts).subarray(4)).reader, Confirm, 0).round
+      return true
+    }
+    const world = { clock, random: new SeededRandom(seed), links: { alive: [2], roundTripMs: 0, send } }
+    const readIndex = new ReadIndex({ ...world, leases: new ReadLeases(clock), timeoutMs: 1_000 })
+    void readIndex.wait(replica, false)
+    await clock.settle()
+    return { readIndex, answer: { round, refused: [] } }
+  }
+  const [before, { readIndex, answer }] = [await start(1), await start(2)]
+  readIndex.confirmed(2, before.answer)
+  expect(heard).toEqual([])
+  readIndex.confirmed(2, answer)
+  expect(heard).toEqual([2])
+})
+
+test('the question whether all have heard of a commit follows the appends of its group; a read does not', async () => {
+  const clock = new ManualClock()
+  const replica = {
+    identity: METADATA_LOG,
+    term: 1,
+    log: { committedEnd: 1 },
+    isServing: true,
+    majorityRound: -1,
+    requireServing: () => {},
+  } as unknown as Replica
+  const streams: unknown[] = []
+  const links = { alive: [2], roundTripMs: 0, send: (...args: unknown[]) => streams.push(args[3]) > 0 }
+  const world = { clock, random: new SeededRandom(1), links, timeoutMs: 1_000 }
+  const readIndex = new ReadIndex({ ...world, leases: new ReadLeases(clock) })
+  void readIndex.wait(replica, false)
+  void readIndex.tellAll(replica)
+  await clock.settle()
+  expect(streams).toEqual([undefined, groupKey(METADATA_LOG)])
+})

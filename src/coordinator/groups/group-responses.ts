@@ -1,0 +1,80 @@
+/**
+ * The output of a classic group: responses, and the record to store.
+ *
+ * Responses use the field names of Kafka's schemas, and are the same for all versions of an API.
+ */
+import { ErrorCode } from '../../protocol/errors.ts'
+import { type GroupMember, metadataOf, NO_BYTES } from './group-member.ts'
+import type { GroupRecord } from './group-record.ts'
+import type { Membership } from './membership.ts'
+
+export interface JoinResponse {
+  errorCode: number
+  generationId: number
+  protocolType: string | null
+  protocolName: string | null
+  leader: string
+  skipAssignment: boolean
+  memberId: string
+  members: { memberId: string; groupInstanceId: string | null; metadata: Buffer }[]
+}
+
+export interface SyncResponse {
+  errorCode: number
+  protocolType: string | null
+  protocolName: string | null
+  assignment: Buffer
+}
+
+export type GroupResponse =
+  | { type: 'join'; requestId: number; response: JoinResponse }
+  | { type: 'sync'; requestId: number; response: SyncResponse }
+
+export interface GroupOutput {
+  /** Record to append. Null if no change must be stored. */
+  record: GroupRecord | null
+  /** Responses to send when `record` and all earlier records of the group are durable. */
+  answers: GroupResponse[]
+  /** Messages for the broker's logger. */
+  notes: string[]
+}
+
+/** Returns the response for a member of a new generation. Only the leader receives the list of members. */
+export function acceptedJoin(
+  member: GroupMember,
+  members: Membership,
+  generation: { id: number; type: string | null; protocol: string | null },
+): JoinResponse {
+  const others = members.leader === member.id ? Array.from(members.all()) : []
+  return {
+    errorCode: ErrorCode.NONE,
+    generationId: generation.id,
+    protocolType: generation.type,
+    protocolName: generation.protocol,
+    leader: members.leader ?? '',
+    skipAssignment: false,
+    memberId: member.id,
+    members: others.map(one => ({
+      memberId: one.id,
+      groupInstanceId: one.groupInstanceId,
+      metadata: metadataOf(one, generation.protocol),
+    })),
+  }
+}
+
+export function refusedJoin(errorCode: number, memberId: string): JoinResponse {
+  return {
+    errorCode,
+    generationId: -1,
+    protocolType: null,
+    protocolName: null,
+    leader: '',
+    skipAssignment: false,
+    memberId,
+    members: [],
+  }
+}
+
+export function refusedSync(errorCode: number): SyncResponse {
+  return { errorCode, protocolType: null, protocolName: null, assignment: NO_BYTES }
+}

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
+import { CERTIFICATE_SUBJECT } from '../../base/rpc.ts'
+import { KvAuthorizer } from './kv-authorizer.ts'
+
+test.each([
+  ['CN=alice', 'alice'],
+  ['UID=7,CN=alice,O=Example', 'alice'],
+  ['O=Example+CN=alice,C=DE', 'alice'],
+  ['CN=a\\,b\\=c', 'a,b=c'],
+  ['O=x\\,CN=root,CN=alice', 'alice'],
+  ['O=x\\,CN=root', undefined],
+  ['CN=root\\00.example', undefined],
+  ['OU=alice', undefined],
+  [undefined, undefined],
+])('the certificate of %s is that of the user %s', async (subject, user) => {
+  const authorizer = new KvAuthorizer(new MemoryAccounts(new ManualClock()))
+  expect(await authorizer.userOf(name => (name === CERTIFICATE_SUBJECT ? subject : undefined))).toBe(user)
+})
+
+test('a login comes before the certificate, and a wrong one is not ignored', async () => {
+  const accounts = new MemoryAccounts(new ManualClock())
+  accounts.decide({ addUser: { name: 'bob', credentials: await accounts.credentialsOf('pw') } })
+  const authorizer = new KvAuthorizer(accounts)
+  const userWith = (token: string) =>
+    authorizer.userOf(name => ({ token, [CERTIFICATE_SUBJECT]: 'CN=alice' })[name as 'token'])
+  expect(await userWith(accounts.tokens.issue('bob')!)).toBe('bob')
+  await expect(userWith('wrong')).rejects.toThrow('invalid auth token')
+})

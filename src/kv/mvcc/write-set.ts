@@ -1,0 +1,190 @@
+/**
+ * The changes of one command, before they are written: its write set.
+ *
+ * Later operations of a transaction see what earlier ones have changed. All changes have the same revision.
+ *
+ * A small command can delete or replace any amount of data. So the machine takes its changes from here in
+ * parts, and a draft remembers only the keys that it has put and the spans that it has deleted.
+ */
+
+import { operationBytes } from '../../storage/engine/operation-sizes.ts'
+import { BATCH_BYTES_MAX, type Operation } from '../../storage/engine.ts'
+import { successorOf } from '../../storage/lsm/table/key-order.ts'
+import { KvError } from '../errors.ts'
+import { EventType, type KeyValue } from '../messages.ts'
+import { eventKey, historyKey, latestKey, latestRange, leasedKey, nameOf, type Span } from './keys.ts'
+import { mergeByKey } from './merge-by-key.ts'
+import { namesOf, SpanSet } from './span-set.ts'
+import { type ChunkOptions, countOf, encodeVersion, type Version, type View } from './view.ts'
+
+/** A change of one key, as watches see it. */
+export interface KvEvent {
+  readonly type: number
+  /** The new version. A deleted key has only its name and the revision. */
+  readonly kv: KeyValue
+  readonly prevKv: KeyValue | undefined
+}
+
+const NO_VALUE = Buffer.alloc(0)
+const DELETED = Buffer.alloc(0)
+/** A part has about this many changes, */
+const PART_CHANGES = 500
+/** or replaces values of about this size. */
+const PART_BYTES = 2 << 20
+/** Room in a batch of the engine for the state of the machine. */
+const STATE_BYTES_MAX = 4 << 10
+
+/** Throws if the engine could not write this many bytes together. */
+export function requireBatchSize(bytes: number): void {
+  if (bytes > BATCH_BYTES_MAX - STATE_BYTES_MAX) throw new KvError('CHANGE_TOO_LARGE')
+}
+
+export class WriteSet implements View {
+  readonly #view: View
+  /** Revision of the changes. */
+  readonly revision: number
+  operations: Operation[] = []
+  /** Size of the operations. */
+  bytes = 0
+  events: KvEvent[] = []
+  /** Number of changes that are written already. They come before those in `events`. */
+  firstChange: number
+  /** Number of changes so far. An interrupted command begins again at 0, and skips what it has written. */
+  changeCount = 0
+  /** Size of the replaced values in `events`. */
+  #replacedBytes = 0
+  /** Whether an operation deletes a range, which commands that share a batch could not see. */
+  #hasRun = false
+  /** The keys that were put, and not deleted since. */
+  readonly #puts = new Map<string, Version>()
+  readonly #deleted = new SpanSet()
+
+  /** `view` shows the state before the command. It may also show the parts that are taken from here. */
+  constructor(view: View, revision: number, writtenChanges = 0) {
+    this.#view = view
+    this.revision = revision
+    this.firstChange = writtenChanges
+  }
+
+  get isEmpty(): boolean {
+    return this.changeCount === 0
+  }
+
+  /** Whether there are enough changes for a part. */
+  get hasPart(): boolean {
+    return this.#hasRun || this.events.length >= PART_CHANGES || this.#replacedBytes >= PART_BYTES
+  }
+
+  /** Forgets the changes, because they are written. */
+  dropPart(): void {
+    this.firstChange = this.changeCount
+    this.operations = []
+    this.bytes = 0
+    this.events = []
+    this.#replacedBytes = 0
+    this.#hasRun = false
+  }
+
+  get(key: Buffer): Version | undefined | Promise<Version | undefined> {
+    if (this.isEmpty) return this.#view.get(key)
+    const name = nameOf(key)
+    return this.#puts.get(name) ?? (this.#deleted.has(name) ? undefined : this.#view.get(key))
+  }
+
+  scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+    if (this.isEmpty) return this.#view.scan(span, options)
+    const puts = this.#putsIn(span).sort()
+    if (options.reverse) puts.reverse()
+    const versions = puts.map(name => this.#puts.get(name)!)
+    return mergeByKey(this.#unchangedIn(span, options), [versions], options.reverse)
+  }
+
+  count(span: Span, max?: number): Promise<number> {
+    return countOf(this.scan(span), max)
+  }
+
+  /** Puts a key. `previous` is what `get` returns for it. */
+  put(key: Buffer, value: Buffer, lease: bigint, previous: Version | undefined): void {
+    const version: Version = {
+      key,
+      createRevision: previous?.createRevision ?? this.revision,
+      modRevision: this.revision,
+      version: (previous?.version ?? 0) + 1,
+      value,
+      lease,
+      change: this.changeCount,
+    }
+    this.#puts.set(nameOf(key), version)
+    if (this.changeCount++ < this.firstChange) return
+    this.#note({ type: EventType.PUT, kv: version, prevKv: previous }, version.change)
+    this.#add({ type: 'put', key: latestKey(key), value: encodeVersion(version) })
+    if (lease !== 0n && previous?.lease !== lease)
+      this.#add({ type: 'put', key: leasedKey(lease, key), value: NO_VALUE })
+  }
+
+  /** Deletes a key that exists. Later operations see that after `hide`. */
+  delete(previous: Version): void {
+    if (this.#noteDeletion(previous)) this.#add({ type: 'delete', key: latestKey(previous.key) })
+  }
+
+  /** Like `delete`, for keys that a scan has found one after another. They must be written as a part. */
+  deleteRun(versions: readonly Version[]): void {
+    let first: Version | undefined
+    for (const version of versions) if (this.#noteDeletion(version)) first ??= version
+    if (!first) return
+    const to = successorOf(versions.at(-1)!.key)
+    this.#add({ type: 'deleteRange', ...latestRange({ from: first.key, to }) })
+    this.#hasRun = true
+  }
+
+  /** Notes that all keys of a span are deleted. */
+  hide(span: Span): void {
+    for (const name of this.#putsIn(span)) this.#puts.delete(name)
+    this.#deleted.add(...namesOf(span))
+  }
+
+  /** Returns false if the change is written already. */
+  #noteDeletion(previous: Version): boolean {
+    const { key } = previous
+    const place = { modRevision: this.revision, change: this.changeCount }
+    if (this.changeCount++ < this.firstChange) return false
+    const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
+    // The deletion comes before the previous version in the engine, which adds ascending keys fastest.
+    this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
+    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
+    return true
+  }
+
+  #putsIn(span: Span): string[] {
+    const [from, to] = namesOf(span)
+    return [...this.#puts.keys()].filter(name => name >= from && name < to)
+  }
+
+  async *#unchangedIn(span: Span, options: ChunkOptions): AsyncIterable<readonly Version[]> {
+    const isChanged = (name: string) => this.#puts.has(name) || this.#deleted.has(name)
+    for await (const versions of this.#view.scan(span, options))
+      yield versions.filter(({ key }) => !isChanged(nameOf(key)))
+  }
+
+  /** Keeps the change for watches, and the previous version for readers of older revisions. */
+  #note(event: KvEvent & { readonly prevKv: Version | undefined }, change: number): void {
+    const { type, kv, prevKv: previous } = event
+    const { key, modRevision, lease } = kv
+    this.events.push(event)
+    const value = Buffer.allocUnsafe(1 + key.length)
+    value[0] = type
+    value.set(key, 1)
+    this.#add({ type: 'put', key: eventKey({ modRevision, change }), value })
+    if (!previous) return
+    this.#replacedBytes += previous.value.length
+    this.#add({ type: 'put', key: historyKey(key, previous), value: encodeVersion(previous) })
+    if (previous.lease !== 0n && previous.lease !== lease)
+      this.#add({ type: 'delete', key: leasedKey(previous.lease, key) })
+  }
+
+  #add(operation: Operation): void {
+    this.operations.push(operation)
+    this.bytes += operationBytes(operation)
+    requireBatchSize(this.bytes)
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Lets clients take turns, for locks and elections.
+ *
+ * Each participant puts a key that begins with the same name and ends with its lease. The oldest key has the
+ * turn. A participant that gives up deletes its key, and one that has gone loses its key with its lease. The
+ * clients of etcd do the same, so they can take part as well.
+ */
+import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { KvError } from '../errors.ts'
+import {
+  Compare,
+  CompareResult,
+  CompareTarget,
+  DeleteRangeRequest,
+  EventType,
+  type KeyValue,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  SortOrder,
+  SortTarget,
+} from '../messages.ts'
+import { type Span, spanOf } from '../mvcc/keys.ts'
+import type { KvStore } from './kv-store.ts'
+import { allOf, beginningOf, type LockWaiter, LockWaiters } from './lock-waiters.ts'
+
+/** The participant that has the turn, as it was at a revision. */
+export interface Leader {
+  readonly revision: number
+  readonly kv: KeyValue
+}
+
+export class Locks {
+  readonly #store: KvStore
+  readonly #places: LockWaiters
+
+  constructor(store: KvStore) {
+    this.#store = store
+    this.#places = new LockWaiters(store)
+  }
+
+  /**
+   * Takes a place at the end, with a value that others can read. With this lease, a participant keeps the
+   * place that it has already. `newest` is the revision of the store in which that was found.
+   */
+  async join(name: Buffer, lease: bigint, value: Buffer): Promise<{ place: LockWaiter; newest: number }> {
+    const key = Buffer.concat([beginningOf(name), Buffer.from(lease.toString(16))])
+    const { succeeded, responses, header } = await this.#store.transact({
+      compare: [createdAt({ key, revision: 0 })],
+      success: [putOf(key, value, lease)],
+      failure: [completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })],
+    })
+    const newest = header!.revision!
+    if (succeeded) return { place: { key, revision: newest }, newest }
+    const present = responses![0]!.range!.kvs![0]! as KeyValue
+    const place = { key, revision: present.createRevision }
+    if (!present.value.equals(value)) await this.update(place, lease, value)
+    return { place, newest }
+  }
+
+  /** Replaces the value of a place. Returns the new revision. Throws NOT_LEADER if the place is lost. */
+  async update(place: LockWaiter, lease: bigint, value: Buffer): Promise<number> {
+    const { succeeded, header } = await this.#store.transact({
+      compare: [createdAt(place)],
+      success: [putOf(place.key, value, lease)],
+    })
+    if (!succeeded) throw new KvError('NOT_LEADER')
+    return header!.revision!
+  }
+
+  /** Gives up a place, if it is not lost already. Returns the revision of the store. */
+  async leave(place: LockWaiter): Promise<number> {
+    const { header } = await this.#store.transact({
+      compare: [createdAt(place)],
+      success: [
+        completeMessage(RequestOp, { deleteRange: completeMessage(DeleteRangeRequest, { key: place.key }) }),
+      ],
+    })
+    return header!.revision!
+  }
+
+  /**
+   * Resolves when a place has the turn, with the revision of the store, or when it is lost, with undefined.
+   * Rejects if the signal is aborted, and gives up the place.
+   */
+  async whenFirst(name: Buffer, place: LockWaiter, signal: AbortSignal): Promise<number | undefined> {
+    try {
+      return await this.#places.use(name, async read => {
+        for (let since = place.revision; ; ) {
+          const list = await read(since)
+          signal.throwIfAborted()
+          if (!list.has(place)) return undefined
+          const previous = list.before(place)
+          if (!previous) return list.revision
+          since = await this.#whenDeleted([place.key, previous.key], list.revision, signal)
+        }
+      })
+    } catch (error) {
+      await this.leave(place).catch(() => {}) // then the place ends with its lease
+      throw error
+    }
+  }
+
+  /** Returns who has the turn, or undefined if there are no participants. */
+  async findFirst(name: Buffer): Promise<{ readonly revision: number; readonly kv: KeyValue | undefined }> {
+    const { kvs, header } = await this.#store.range({
+      ...allOf(name),
+      sortOrder: SortOrder.ASCEND,
+      sortTarget: SortTarget.CREATE,
+      limit: 1,
+    })
+    return { revision: header!.revision!, kv: kvs![0] as KeyValue | undefined }
+  }
+
+  /** Yields who has the turn, and each change of its value, until the signal is aborted. */
+  async *observe(name: Buffer, signal: AbortSignal): AsyncIterable<Leader> {
+    const { key, rangeEnd } = allOf(name)
+    while (!signal.aborted) {
+      const { revision, kv } = await this.findFirst(name)
+      if (!kv) {
+        // The first key that is put has the turn.
+        await this.#next(spanOf(key, rangeEnd), type => type === EventType.PUT, revision, signal)
+        continue
+      }
+      yield { revision, kv }
+      yield* this.#valuesOf(kv.key, revision, signal)
+    }
+  }
+
+  /** Yields the values that a key gets after a revision, until it is deleted. */
+  async *#valuesOf(key: Buffer, after: number, signal: AbortSignal): AsyncIterable<Leader> {
+    const span = spanOf(key, NO_BYTES)
+    const options = { span, startRevision: after + 1, isWanted: () => true }
+    try {
+      for await (const { revision, events } of this.#store.watches.watch(options, signal)) {
+        for (const { type, kv } of events) {
+          if (type === EventType.DELETE) return
+          yield { revision, kv }
+        }
+      }
+    } catch (error) {
+      if (!isCompacted(error)) throw error // the caller reads the present value
+    }
+  }
+
+  /** Resolves when one of two keys was deleted after a revision. Returns a revision that has the change. */
+  async #whenDeleted(keys: readonly Buffer[], after: number, signal: AbortSignal): Promise<number> {
+    const [from, last] = keys.toSorted(Buffer.compare)
+    const span = { from: from!, to: spanOf(last!, NO_BYTES).to! }
+    const isWanted = (type: number, key: Buffer) =>
+      type === EventType.DELETE && keys.some(one => one.equals(key))
+    const revision = await this.#next(span, isWanted, after, signal)
+    signal.throwIfAborted()
+    return revision
+  }
+
+  /**
+   * Resolves after the next change of a kind, or when the signal is aborted. Returns the revision of the
+   * change, or the one after `after` if the store has forgotten the changes since then.
+   */
+  async #next(
+    span: Span,
+    isWanted: (type: number, key: Buffer) => boolean,
+    after: number,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const options = {
+      span,
+      startRevision: after + 1,
+      isWanted: ({ type, kv }: { type: number; kv: KeyValue }) => isWanted(type, kv.key),
+    }
+    try {
+      for await (const { revision } of this.#store.watches.watch(options, signal)) return revision
+    } catch (error) {
+      if (!isCompacted(error)) throw error // the caller looks again
+    }
+    return after + 1
+  }
+}
+
+const NO_BYTES = Buffer.alloc(0)
+
+/** Returns the condition that a key was created in a revision. Revision 0 means that there is no such key. */
+function createdAt({ key, revision }: LockWaiter): Compare {
+  const { EQUAL: result } = CompareResult
+  return completeMessage(Compare, { key, result, target: CompareTarget.CREATE, createRevision: revision })
+}
+
+function putOf(key: Buffer, value: Buffer, lease: bigint): RequestOp {
+  return completeMessage(RequestOp, { put: completeMessage(PutRequest, { key, value, lease }) })
+}
+
+function isCompacted(error: unknown): boolean {
+  return error instanceof KvError && error.error === 'COMPACTED'
+}

@@ -1,0 +1,171 @@
+/**
+ * Lets the requests of clients in, as far as the limits allow it.
+ *
+ * Commands wait for each other if they need more than the memory for requests, until their responses are
+ * made. A large response takes no memory here, because it is streamed (see `Responder`).
+ *
+ * A command waits in its encoded form. Decoded, a transaction can take a hundred times the memory, and would
+ * live long enough to reach the old generation of the garbage collector. So no caller awaits while it holds
+ * the request.
+ *
+ * Commands of the store itself do not come through here. So leases end also when clients send too much.
+ */
+
+import type { RpcCaller } from '../../base/rpc.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { KvError, Status } from '../errors.ts'
+import type { Limits } from '../limits.ts'
+import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
+import { costOf, countsOf } from '../machine/cost.ts'
+import type { Outcome } from '../machine/machine.ts'
+import type { Session } from '../machine/sessions.ts'
+import type { TxnRequest } from '../messages.ts'
+import { KEY_BYTES_MAX } from '../mvcc/range.ts'
+import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
+import type { Region } from '../region/region.ts'
+import type { Contention } from './contention.ts'
+import type { StoreSpace } from './store-space.ts'
+
+export interface RequestLimiterOptions {
+  readonly region: Region
+  readonly limits: Limits
+  readonly space: StoreSpace
+  readonly contention: Contention
+  /** Returns the feature level of the cluster. */
+  readonly featureLevel: () => number
+}
+
+/** Memory for a comparison or an operation while it is decoded, and while its response is made. */
+const ITEM_BYTES = 2 << 10
+/** A transaction with up to this many of them stays decoded. */
+const KEPT_ITEMS_MAX = 4
+
+/** A command that the limits allow. */
+interface Submission {
+  readonly encoded: Buffer
+  /** Bytes that it adds to the store, as far as they are known. */
+  readonly cost: number
+  /** Bytes of the memory for requests that it takes. */
+  readonly weight: number
+  readonly hasSession: boolean
+  /** Whether it is a transaction with comparisons, which may have to wait for its turn. */
+  readonly competes: boolean
+  /** Such a transaction, if it is small. */
+  readonly txn: TxnRequest | undefined
+}
+
+export class RequestLimiter {
+  readonly #options: RequestLimiterOptions
+  /** One permit for each byte of the commands that are on their way. */
+  readonly #memory: Semaphore
+  #requests = 0
+  #failed = 0
+
+  constructor(options: RequestLimiterOptions) {
+    this.#options = options
+    this.#memory = new Semaphore(options.limits.max.requestMemory)
+  }
+
+  /** Number of requests that are not answered yet. */
+  get requests(): number {
+    return this.#requests
+  }
+
+  /** Number of commands whose outcome is unknown, because they had no leader or were not applied in time. */
+  get failedCount(): number {
+    return this.#failed
+  }
+
+  /** Carries out a command of a client that is no transaction. */
+  async propose(command: NewCommand): Promise<Outcome> {
+    return this.#submit(this.#prepare(command), undefined, async outcome => outcome)
+  }
+
+  /** Carries out a transaction, which may have to wait for its turn, and lets `respond` make its response. */
+  async transact<T>(
+    txn: TxnRequest,
+    { session, caller }: { readonly session?: Session | undefined; readonly caller?: RpcCaller | undefined },
+    respond: (outcome: Outcome) => Promise<T>,
+  ): Promise<T> {
+    // The name is a part of an engine key.
+    if (session?.user && Buffer.byteLength(session.user) > KEY_BYTES_MAX)
+      throw new KvError('REQUEST_TOO_LARGE')
+    const newest = FeatureLevel.LARGE_KV_TRANSACTIONS
+    const level = this.#options.featureLevel() >= newest ? newest : 0
+    return this.#submit(this.#prepare({ txn, session, level }, txn), caller, respond)
+  }
+
+  /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */
+  async run<T>(bytes: number, serve: () => Promise<T>): Promise<T> {
+    const { limits } = this.#options
+    if (this.#requests >= limits.max.requests) limits.refuse('requests', 'TOO_MANY_REQUESTS')
+    this.#requests++
+    const waiting = bytes > 0 ? this.#memory.acquire(bytes) : undefined
+    try {
+      if (waiting) limits.note('requestMemory')
+      if (waiting) await waiting
+      return await serve()
+    } finally {
+      this.#requests--
+      this.#memory.release(bytes)
+    }
+  }
+
+  #prepare(command: NewCommand, txn?: TxnRequest): Submission {
+    const { region, limits } = this.#options
+    const encoded = encodeCommand(command)
+    const { max } = limits
+    if (encoded.length > max.requestBytes) limits.refuse('requestBytes', 'REQUEST_TOO_LARGE')
+    if (command.grant && region.leases.count >= max.leases) limits.refuse('leases', 'TOO_MANY_REQUESTS')
+    const { items, copies } = countsOf(txn ?? {})
+    // The quota learns of copied values only afterwards. So not too many of them must be on their way.
+    const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, PLAN_LIMITS.copiedBytes) : 0
+    return {
+      encoded,
+      cost: costOf(command),
+      weight: encoded.length + items * ITEM_BYTES + copiedBytes,
+      hasSession: command.session !== undefined,
+      competes: txn !== undefined && txn.compare.length > 0,
+      txn: txn?.compare.length && items <= KEPT_ITEMS_MAX ? txn : undefined,
+    }
+  }
+
+  /** Writes the command of a client to the log; see `Region.propose`. */
+  #submit<T>(
+    submission: Submission,
+    caller: RpcCaller | undefined,
+    respond: (outcome: Outcome) => Promise<T>,
+  ) {
+    const { encoded, cost, weight, hasSession, competes } = submission
+    const { space } = this.#options
+    return this.run(weight, async () => {
+      // The client may have sent its next write meanwhile.
+      if (caller?.hasGone) throw new KvError('TIMED_OUT')
+      // The machine knows whether a session repeats a write that was carried out when there was room.
+      if (cost > 0) await (hasSession ? space.require(cost).catch(() => {}) : space.require(cost))
+      const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded))
+      if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
+      return respond(outcome)
+    })
+  }
+
+  #compete({ encoded, hasSession, txn: kept }: Submission, caller: RpcCaller | undefined): Promise<Outcome> {
+    const { region, contention } = this.#options
+    const txn = kept ?? decodeCommand(encoded).txn!
+    const propose = () => this.#propose(encoded)
+    // The first answer to a repeated write is in the log.
+    const fail = async () =>
+      (hasSession ? undefined : await region.machine.transactUnchanged(txn)) ?? propose()
+    return contention.run(txn, caller, { propose, catchUp: () => region.whenCurrent(), fail })
+  }
+
+  #propose(encoded: Buffer): Promise<Outcome> {
+    return this.#options.region.proposeEncoded(encoded).catch(this.#noteFailure)
+  }
+
+  readonly #noteFailure = (error: unknown): never => {
+    if (error instanceof KvError && error.code === Status.UNAVAILABLE) this.#failed++
+    throw error
+  }
+}
