@@ -14,6 +14,7 @@
  *
  * This file is long because it connects all parts of the broker.
  */
+
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry } from '../base/metrics.ts'
@@ -45,7 +46,7 @@ import { ConnectionLimiter } from './connections/connection-limiter.ts'
 import { Descriptors, openFilesMaxOf, unopenedFilesOf } from './connections/descriptors.ts'
 import { ResponseMemory } from './connections/response-memory.ts'
 import { Server } from './connections/server.ts'
-import { ANONYMOUS, type BrokerContext } from './context.ts'
+import type { BrokerContext } from './context.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { InternalTopics } from './groups/internal-topics.ts'
 import { StateEngines } from './groups/state-engines.ts'
@@ -68,6 +69,7 @@ import { advertisedApis, Dispatcher } from './requests/dispatch.ts'
 import { askController } from './requests/forward.ts'
 import { serveAnywhere, serveForwarded } from './requests/forwarded-request.ts'
 import { LimitHits } from './requests/limit-hits.ts'
+import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
 import { ConfigAlterations } from './settings/alter.ts'
 import { coordinatorSettingsOf } from './settings/group-settings.ts'
 import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './settings/in-force.ts'
@@ -124,8 +126,6 @@ export interface Broker {
  * seconds.
  */
 const DRAIN_MS = 2_000
-/** The client in requests that this broker itself sends to the controller. They count towards no quota. */
-const THIS_BROKER = { user: ANONYMOUS, clientHost: '', clientPort: 0, listenerName: '' }
 /**
  * Some requests wait for other clients. For example, a JoinGroup request waits until the other members have
  * joined. When the broker closes, it answers such requests with NOT_COORDINATOR after this time.
@@ -241,7 +241,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const settings = new SettingsInForce(config, metadata)
   const topics = new PartitionSettings(settings, logger)
   const askAsBroker: AskController = (api, version, request) =>
-    askController({ ...start, cluster }, api, version, THIS_BROKER, null, request)
+    askController({ ...start, cluster }, api, version, INTERNAL_PRINCIPAL, null, request)
   const cluster: Cluster = await Cluster.open({
     ...start,
     directories,
@@ -423,7 +423,7 @@ async function listen(start: Start, { pool }: OpenStorage, { hanging }: OpenGrou
     limiter,
     onBroken: error => reportBroken(start, error),
   })
-  await createFirstUsers(context, THIS_BROKER)
+  await createFirstUsers(context)
   await server.listen()
   stops.push(async () => {
     const parked = clock.after(PARKED_MS, () => context.groups.close(), 'close-parked')

@@ -115,6 +115,8 @@ export interface LoginDialog {
 /** A client's connection, as handlers see it. */
 export interface Session {
   readonly listenerName: string
+  /** Whether a broker of the cluster asks on its own behalf. It may do everything; see `requests/sender`. */
+  readonly isInternal: boolean
   /** The client's address in Kafka's notation, for example `/127.0.0.1`. */
   readonly clientHost: string
   /** The user whose quotas apply to this client. */

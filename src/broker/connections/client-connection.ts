@@ -92,6 +92,7 @@ export interface ConnectionOptions {
 /** A client's connection. Handlers use only the part of it that `Session` defines. */
 export class ClientConnection implements Session, WatchedConnection {
   readonly listenerName: string
+  readonly isInternal = false
   readonly clientHost: string
   user = ANONYMOUS
   readonly login: LoginDialog | undefined

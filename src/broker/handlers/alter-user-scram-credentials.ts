@@ -20,7 +20,7 @@ export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
       requireClusterRight({ broker, session }, Operation.ALTER)
       // Without access rules, a stranger could make himself `root` of the key-value store.
       const { isEnabled } = cluster.metadata.storeAccess
-      if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && session.listenerName !== '')
+      if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)
         throw new KafkaError(
           'CLUSTER_AUTHORIZATION_FAILED',
           'the key-value store has logins, so log in first',

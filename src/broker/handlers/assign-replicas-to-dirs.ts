@@ -16,8 +16,7 @@ export const assignReplicasToDirs = handler(AssignReplicasToDirs, {
   notes: 'Only for the brokers of the cluster, so ApiVersions does not list it.',
   isForController: true,
   async handle({ brokerId, directories }, context) {
-    // A broker asks on its own behalf, and not on a listener.
-    if (context.session.listenerName !== '')
+    if (!context.session.isInternal)
       return { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, directories: [] }
     const answers = directories.map(async ({ id, topics }) => ({
       id,

@@ -2,6 +2,7 @@
  * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts ignore the
  * setting, so that a deleted user does not return.
  */
+
 import {
   alterCredentials,
   type CredentialAlterations,
@@ -9,10 +10,11 @@ import {
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import type { BrokerContext } from '../context.ts'
-import { askController, type Client } from '../requests/forward.ts'
+import { askController } from '../requests/forward.ts'
+import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
-export async function createFirstUsers(broker: BrokerContext, client: Client): Promise<void> {
+export async function createFirstUsers(broker: BrokerContext): Promise<void> {
   const { config, cluster, random, logger } = broker
   const users = config.value('loggerhead.users')
   if (!users || cluster.metadata.credentials.hasBeenUsed) return
@@ -22,7 +24,7 @@ export async function createFirstUsers(broker: BrokerContext, client: Client): P
       const salted = pairs.map(async ([name = '', password = '']) => {
         return { name, mechanism, ...(await saltPassword(mechanism, password, random)) }
       })
-      await alter(broker, client, { deletions: [], upsertions: await Promise.all(salted) })
+      await alter(broker, { deletions: [], upsertions: await Promise.all(salted) })
     }
     logger.info({ event: 'first-users', users: pairs.map(([name]) => name) }, 'created the first users')
   } catch (error) {
@@ -34,10 +36,10 @@ export async function createFirstUsers(broker: BrokerContext, client: Client): P
   }
 }
 
-async function alter(broker: BrokerContext, client: Client, request: CredentialAlterations): Promise<void> {
+async function alter(broker: BrokerContext, request: CredentialAlterations): Promise<void> {
   const { cluster, random } = broker
   if (!cluster.isController) {
-    await askController(broker, AlterUserScramCredentials, 0, client, null, { ...request })
+    await askController(broker, AlterUserScramCredentials, 0, INTERNAL_PRINCIPAL, null, { ...request })
     return
   }
   const altered = await cluster.changeAccess(() =>

@@ -1,7 +1,7 @@
 /**
  * Tells handlers what the client of a request may do. Without an authorizer, it may do everything.
  *
- * A request that the broker itself sends, such as one for an internal topic, comes through no listener.
+ * So may the internal principal, with which a broker asks on its own behalf (`sender`).
  */
 
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
@@ -12,7 +12,7 @@ import type { BrokerContext, RequestContext, Session } from '../context.ts'
 /** The part of a request's context that tells who wants something. */
 export interface Asking {
   readonly broker: Pick<BrokerContext, 'authorizer' | 'cluster'>
-  readonly session: Pick<Session, 'user' | 'clientHost' | 'listenerName'>
+  readonly session: Pick<Session, 'user' | 'clientHost' | 'isInternal'>
 }
 
 /** All operations, as a field of bits. The code of an operation is the position of its bit. */
@@ -34,7 +34,7 @@ export function isAllowed(asking: Asking, operation: number, resourceType: numbe
 /** Returns the operations that the client may carry out on a resource, as a field of bits. */
 export function operationsOn(asking: Asking, resourceType: number, name: string): number {
   const { broker, session } = asking
-  if (session.listenerName === '') return ALL_OPERATIONS
+  if (session.isInternal) return ALL_OPERATIONS
   const operations = broker.authorizer?.operationsOn(clientOf(asking), resourceType, name) ?? ALL_OPERATIONS
   if (resourceType !== ResourceType.TOPIC || name !== KV_TOPIC) return operations
   return (operations & HARMLESS) | (mayUseStoreLog(asking) ? ~HARMLESS : 0)
@@ -69,7 +69,7 @@ export function isAllowedOnTopic(asking: Asking, operation: number, topic: strin
 
 /** Returns whether the client may do something with any resource of a type. */
 export function isAllowedSomewhere(asking: Asking, operation: number, resourceType: number): boolean {
-  if (asking.session.listenerName === '') return true
+  if (asking.session.isInternal) return true
   return asking.broker.authorizer?.allowsAny(clientOf(asking), operation, resourceType) ?? true
 }
 

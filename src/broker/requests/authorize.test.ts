@@ -8,7 +8,7 @@ import { authorize } from './authorize.ts'
 test('a member that loses its right while it waits for the others learns nothing of them', async () => {
   let operations = 1 << Operation.READ
   const authorizer = { operationsOn: () => operations, noteRefusal: () => {} }
-  const session = { user: 'bob', clientHost: '/127.0.0.1', listenerName: 'SASL_SSL' }
+  const session = { user: 'bob', clientHost: '/127.0.0.1', isInternal: false }
   const context = { version: 5, session, broker: { authorizer } } as unknown as RequestContext
   const joined: AnyBody = { errorCode: 0, members: [{ memberId: 'm', metadata: Buffer.from('topics') }] }
   const join = () => {

@@ -8,7 +8,7 @@ const { ALTER, CREATE, DESCRIBE } = Operation
 function clientWith(...rights: readonly number[]): Asking {
   const operations = rights.reduce((field, operation) => field | (1 << operation), 0)
   const authorizer = { operationsOn: () => operations }
-  const session = { user: 'bob', clientHost: '/127.0.0.1', listenerName: 'SASL_SSL' }
+  const session = { user: 'bob', clientHost: '/127.0.0.1', isInternal: false }
   return { broker: { authorizer }, session } as unknown as Asking
 }
 

@@ -4,13 +4,15 @@
  * Clients may send such requests to any broker. The asked broker answers when it has replayed the outcome
  * itself, so that the client finds it there with its next request.
  */
+
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type { AnyBody, RequestContext, Session } from '../context.ts'
+import type { AnyBody, RequestContext } from '../context.ts'
 import { frameOf, readResponse } from './broker-request.ts'
 import { refuseAll } from './refuse-all.ts'
+import { encodeSender, type Sender } from './sender.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 /** Time to wait for an answer, if the request names none. */
@@ -54,9 +56,6 @@ export interface Asker {
   readonly clock: Clock
 }
 
-/** The client on whose behalf the controller is asked. */
-export type Client = Pick<Session, 'user' | 'clientHost' | 'clientPort' | 'listenerName'>
-
 /**
  * Sends a request to the controller. Waits for a moment if the cluster has none. Rejects with
  * REQUEST_TIMED_OUT if it is unknown whether the request was carried out.
@@ -65,12 +64,12 @@ export async function askController(
   { cluster, clock }: Asker,
   api: AnyApi,
   version: number,
-  { user, clientHost, clientPort, listenerName }: Client,
+  sender: Sender,
   clientId: string | null,
   request: AnyBody,
 ): Promise<AnyBody> {
   const frame = frameOf(api, version, clientId, request)
-  const forwarded = { user, clientHost, clientPort, listenerName, frame }
+  const forwarded = { ...encodeSender(sender), frame }
   const deadline = clock.mono() + ELECTION_MS
   const timeoutMs = typeof request.timeoutMs === 'number' ? Math.max(request.timeoutMs, 1_000) : TIMEOUT_MS
   for (;;) {

@@ -1,8 +1,10 @@
 /** Serves requests that other brokers have passed on, or have sent on their own behalf. */
+
 import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext, ClientSoftware, Held, Session } from '../context.ts'
 import type { EncodedResponse } from './dispatch.ts'
+import { decodeSender } from './sender.ts'
 
 const SIZE_BYTES = 4
 const nothing = () => {}
@@ -36,7 +38,7 @@ export async function serveAnywhere(
   { frame, ...client }: ForwardedRequest,
 ): Promise<ForwardedResponse> {
   const session: Session = {
-    ...client,
+    ...decodeSender(client),
     software: UNKNOWN,
     advertised: { host: '', port: -1 }, // no request for the controller needs it
     isClosed: false,

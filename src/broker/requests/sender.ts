@@ -1,0 +1,41 @@
+/**
+ * Says on whose behalf a request is served: that of a client, or that of a broker of the cluster.
+ *
+ * Only the internal principal is above the access rules. Nothing else makes a request internal, whatever its
+ * user or listener is called, and no client can become that principal.
+ *
+ * Between brokers, an empty listener name stands for the internal principal. Older builds write it so. The
+ * two functions of this file are the only ones that know it.
+ */
+import { assert } from '../../base/assert.ts'
+import type { ForwardedRequest } from '../../cluster/links/forwarding.ts'
+import { ANONYMOUS, type Session } from '../context.ts'
+
+export type Sender = Pick<Session, 'user' | 'clientHost' | 'clientPort' | 'listenerName' | 'isInternal'>
+
+type EncodedSender = Omit<ForwardedRequest, 'frame'>
+
+/** The sender of requests that a broker makes for itself. They count towards no quota. */
+export const INTERNAL_PRINCIPAL: Sender = {
+  user: ANONYMOUS,
+  clientHost: '',
+  clientPort: 0,
+  listenerName: '',
+  isInternal: true,
+}
+
+/** Returns the fields with which a request tells another broker who has sent it. */
+export function encodeSender({
+  user,
+  clientHost,
+  clientPort,
+  listenerName,
+  isInternal,
+}: Sender): EncodedSender {
+  assert(isInternal === (listenerName === ''), 'a client without a listener would get all rights')
+  return { user, clientHost, clientPort, listenerName }
+}
+
+export function decodeSender({ user, clientHost, clientPort, listenerName }: EncodedSender): Sender {
+  return { user, clientHost, clientPort, listenerName, isInternal: listenerName === '' }
+}
