@@ -9,14 +9,14 @@ import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 import { type Acl, Operation, PatternType, Permission, ResourceType } from './acl.ts'
 import { Acls } from './acls.ts'
-import { Authorizer, type Requester } from './authorizer.ts'
+import { Authorizer, type Principal } from './authorizer.ts'
 
 const SEQUENCES = byEffort({ quick: 1_000, ci: 5_000, long: 100_000 })
 const CHANGES = 12
 const { READ, WRITE, DESCRIBE, ALL } = Operation
 
 /** Decides by reading all rules, one after another. */
-function isAllowed(rules: readonly Acl[], client: Requester, operation: number, name: string): boolean {
+function isAllowed(rules: readonly Acl[], client: Principal, operation: number, name: string): boolean {
   const isFor = (acl: Acl) =>
     acl.patternType === PatternType.PREFIXED
       ? name.startsWith(acl.resourceName)

@@ -25,7 +25,7 @@ export interface AuthorizerSettings {
 }
 
 /** The client that wants to do something. */
-export interface Requester {
+export interface Principal {
   readonly user: string
   /** The client's address. It may begin with a slash, as in Kafka's responses. */
   readonly host: string
@@ -71,12 +71,12 @@ export class Authorizer {
   }
 
   /** Returns whether a client may carry out an operation on a resource. */
-  allows(client: Requester, operation: number, resourceType: number, resourceName: string): boolean {
+  allows(client: Principal, operation: number, resourceType: number, resourceName: string): boolean {
     return (this.operationsOn(client, resourceType, resourceName) & (1 << operation)) !== 0
   }
 
   /** Returns whether there can be a resource of a type on which a client may carry out an operation. */
-  allowsAny({ user, host }: Requester, operation: number, resourceType: number): boolean {
+  allowsAny({ user, host }: Principal, operation: number, resourceType: number): boolean {
     const place = this.#placeOf(host)
     const key = `${resourceType} ${place} ${user}`
     let operations = this.#anywhere.get(key)
@@ -89,7 +89,7 @@ export class Authorizer {
   }
 
   /** Returns the operations that a client may carry out on a resource, as a field of bits. */
-  operationsOn({ user, host }: Requester, resourceType: number, resourceName: string): number {
+  operationsOn({ user, host }: Principal, resourceType: number, resourceName: string): number {
     const place = this.#placeOf(host)
     const known = this.#decisions.get(user)?.get(place)?.get(resourceType)?.get(resourceName)
     if (known !== undefined) return known
@@ -104,7 +104,7 @@ export class Authorizer {
   }
 
   /** Logs and counts that a client was refused something. */
-  noteRefusal({ user, host }: Requester, operation: number, resourceType: number, name: string): void {
+  noteRefusal({ user, host }: Principal, operation: number, resourceType: number, name: string): void {
     const type = nameOf(ResourceType, resourceType)
     this.refusals.set(type, (this.refusals.get(type) ?? 0) + 1)
     const what = nameOf(Operation, operation)
