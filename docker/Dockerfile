@@ -48,7 +48,7 @@ RUN ln -s /opt/loggerhead/bin/loggerhead.js /usr/local/bin/loggerhead && loggerh
  && { command -v nc || ln -s /opt/loggerhead/docker/kafka-tool /usr/local/bin/nc; }
 
 # With these thresholds, the C library returns freed memory to the system immediately. Containers often have
-# little memory. "Under load" in docs/reference/performance.md has the measurements.
+# little memory. docs/reference/load.md has the measurements.
 ENV MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=131072
 USER 10001
 WORKDIR /var/lib/loggerhead

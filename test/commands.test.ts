@@ -1,7 +1,7 @@
 /**
  * Runs every command that the documentation tells readers to type. These are the commands in `sh` blocks of
  * README.md, CONTRIBUTING.md and docs/. The tests run them in the order of the pages. `elsewhere` lists the
- * commands that cannot run here, with the reason.
+ * commands that cannot run here, with the reason. `guides.test.ts` runs the first block of each guide.
  *
  * The commands run as written, except that ports and folders are replaced if they may be in use on this
  * machine. `npm install -g` installs packages into a temporary folder.
@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freePort } from '../compat-tests/support/process.ts'
+import { guides } from './support/guides.ts'
 import { listFiles, root } from './support/source-files.ts'
 
 const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
@@ -143,13 +144,16 @@ test('every npm script in the documentation exists', () => {
  */
 function commandsIn(path: string): string[] {
   const text = readFileSync(join(root, path), 'utf8')
-  return [...text.matchAll(/^```sh\n(.*?)^```/gms)].flatMap(([, block]) =>
-    block!
-      .replaceAll(/\s+# .*$/gm, '')
-      .replaceAll(/\\\n\s*|(?<=\|)\n\s*/g, ' ')
-      .trim()
-      .split('\n'),
-  )
+  const blocks = [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) => block!)
+  return blocks
+    .filter(block => !guides.some(({ program }) => program === block))
+    .flatMap(block =>
+      block
+        .replaceAll(/\s+# .*$/gm, '')
+        .replaceAll(/\\\n\s*|(?<=\|)\n\s*/g, ' ')
+        .trim()
+        .split('\n'),
+    )
 }
 
 /**

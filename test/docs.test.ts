@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { generatedPages } from '../scripts/docs.ts'
+import { guides } from './support/guides.ts'
 import { listFiles, root } from './support/source-files.ts'
 
 const pages = generatedPages()
@@ -35,6 +36,13 @@ test('docs/README.md lists every page, and decisions by their titles', () => {
     return !index.includes(`| [${number}](${path.slice('docs/'.length)}) | ${title} |`)
   })
   expect(findings).toEqual([])
+})
+
+// test/guides.test.ts runs these programs.
+test.each(guides)('$name begins with a program, after a few sentences', ({ introduction, language }) => {
+  expect(['sh', 'js', 'ts']).toContain(language)
+  expect(introduction).not.toMatch(/^##/m)
+  expect(introduction.split(/\s+/).length).toBeLessThan(70)
 })
 
 test('links between pages lead somewhere', () => {
@@ -87,11 +95,11 @@ test.each([
   ['src/embedded/kv/lease.ts', 'KvLeaseOptions'],
   ['src/embedded/kv/watch.ts', 'KvWatchOptions'],
   ['src/embedded/kv/watch.ts', 'KvDeletion<Text = string>'],
-])('docs/guides/embedding.md describes all members of %s, %s', (path, name) => {
+])('docs/reference/embedding.md describes all members of %s, %s', (path, name) => {
   const [, body] = new RegExp(`^export interface ${name} .*?{\\n(.*?)^}`, 'ms').exec(read(path))!
   const members = [...body!.matchAll(/^ {2}(?:readonly )?(\w+)\??[(:<]/gm)].map(([, member]) => member!)
   expect(members.length).toBeGreaterThan(0)
-  const page = read('docs/guides/embedding.md')
+  const page = read('docs/reference/embedding.md')
   expect(members.filter(member => !new RegExp(`\\b${member}\\b`).test(page))).toEqual([])
 })
 

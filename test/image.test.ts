@@ -13,13 +13,13 @@ test('the image uses the same version of Node as the project', () => {
   expect(read('docker/Dockerfile')).toContain(`ARG NODE_IMAGE=node:${major}-slim\n`)
 })
 
-test('docs/guides/docker.md shows the settings of the image, and links to existing pages', () => {
-  const page = read('docs/guides/docker.md')
+test('docs/reference/docker.md shows the settings of the image, and links to existing pages', () => {
+  const page = read('docs/reference/docker.md')
   const lines = read('docker/server.properties').replace(/^#.*\n/gm, '')
   expect(page).toContain(`\`\`\`properties\n${lines}\`\`\``)
   const links = [...page.matchAll(/\]\((?!https?:)([^)#]+)[^)]*\)/g)].map(([, path]) => path!)
   expect(links).not.toEqual([])
-  for (const path of links) expect(() => read(join('docs/guides', path)), path).not.toThrow()
+  for (const path of links) expect(() => read(join('docs/reference', path)), path).not.toThrow()
 })
 
 test('docker/compose.cluster.yaml describes three nodes of one cluster, which clients reach on three ports', () => {

@@ -1,4 +1,4 @@
-/** Draws the charts of docs/reference/performance.md and docs/reference/engines.md. */
+/** Draws the charts of docs/reference/engines.md. */
 
 import { type Bar, drawBars } from '../bars.ts'
 import { figure } from '../figure-text.ts'

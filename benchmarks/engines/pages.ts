@@ -1,7 +1,7 @@
-/** Writes the results of a run to docs/reference/performance.md and its charts. */
+/** Writes the results of a run to docs/reference/engines.md and its charts. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { performancePage, writePart } from '../document.ts'
+import { writePart } from '../document.ts'
 import { repository } from '../install.ts'
 import { amplificationChart, throughputChart } from './charts.ts'
 import type { Figures } from './figures.ts'
@@ -37,7 +37,11 @@ export async function writePages(found: Found): Promise<void> {
     ['The write-ahead log of both engines, by sync policy:'],
     strategyTable(strategies),
   ]
-  await writePart(performancePage, 'engines', paragraphs.map(lines => lines.join('\n')).join('\n\n'))
+  await writePart(
+    'docs/reference/engines.md',
+    'engines',
+    paragraphs.map(lines => lines.join('\n')).join('\n\n'),
+  )
   await writeFile(join(repository, 'docs/reference/engines-throughput.svg'), throughputChart(figures))
   await writeFile(join(repository, 'docs/reference/engines-amplification.svg'), amplificationChart(figures))
 }

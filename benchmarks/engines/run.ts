@@ -32,7 +32,7 @@ const usage = `npm run bench -- engines [options]
   --rounds N      rounds of A B (3; with --quick 1, with --long 2)
   --folder DIR    the folder for the engines' files, up to 1 GB, with --long 20 GB (the system's temporary folder)
   --json          print a line of JSON for each figure; the text goes to standard error
-  --write         update docs/reference/performance.md and its charts; memory is then measured with 10,000,000 keys`
+  --write         update docs/reference/engines.md and its charts; memory is then measured with 10,000,000 keys`
 
 const { values } = parseArgs({
   args: process.argv.slice(3),

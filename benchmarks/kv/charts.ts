@@ -1,6 +1,6 @@
 /**
- * Measures what the charts of docs/reference/performance.md show of the key-value store, and draws them: how
- * much each level of reading costs, and how clients fare that all change the same key.
+ * Measures what the charts of docs/internals/performance-notes.md show of the key-value store, and draws
+ * them: how much each level of reading costs, and how clients fare that all change the same key.
  */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -36,7 +36,7 @@ interface Chart {
 
 const charts: readonly Chart[] = [
   {
-    file: 'docs/reference/kv-reads.svg',
+    file: 'docs/internals/kv-reads.svg',
     title: '80 % reads, 20 % writes, 100 clients',
     series: [
       ...['lease', 'index', 'log'].map(level => ({
@@ -57,7 +57,7 @@ const charts: readonly Chart[] = [
     ],
   },
   {
-    file: 'docs/reference/kv-contention.svg',
+    file: 'docs/internals/kv-contention.svg',
     title: 'All clients change one key',
     series: [
       { title: 'read, then compare', mode: 'txn' },

@@ -47,7 +47,7 @@ const usage = `npm run bench -- kv [options]
   --seconds N     seconds of a run (4)
   --scale N       multiplies the numbers of keys, revisions, leases and idle watchers: 0.01 tries the rows out
   --base REF      compares the CPU time of the everyday rows with that of a commit, instead of etcd
-  --charts        draws the charts of docs/reference/performance.md instead`
+  --charts        draws the charts of docs/internals/performance-notes.md instead`
 
 const asCheap: Quantity = { ...cpu, must: { of: 'ratio', atMost: 1.03 } }
 

@@ -1,5 +1,5 @@
 /**
- * Carries out the procedure "Encryption, logins and access rules" of docs/guides/operations.md with real
+ * Carries out the procedure "Secure a running cluster" of docs/guides/operations.md with real
  * processes, while clients write and read all the time: three brokers without any protection get TLS, logins
  * and access rules. It takes half a minute, so it runs only in the long form.
  */
@@ -125,7 +125,7 @@ async function startReading(
 /** Returns the settings of the procedure, as the page tells them to its readers. */
 async function settingsOnPage(): Promise<readonly string[]> {
   const page = await readFile(new URL('../../docs/guides/operations.md', import.meta.url), 'utf8')
-  const [, section = ''] = page.split('## Encryption, logins and access rules\n')
+  const [, section = ''] = page.split('## Secure a running cluster\n')
   const [steps = ''] = section.split('\n## ')
   return [...steps.matchAll(/```properties\n([^`]+)```/g)].map(([, text = '']) =>
     text.replaceAll(/^ +/gm, ''),

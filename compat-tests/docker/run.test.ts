@@ -5,10 +5,11 @@
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { guides, missingLines, needsDocker } from '../../test/support/guides.ts'
 import { connectClient, consume, withProducer } from '../kafkajs/client.ts'
 import { kcatOrThrow, kcatProduce, kcatRead } from '../kcat/client.ts'
-import { freePort, until } from '../support/process.ts'
+import { freePort, run, until } from '../support/process.ts'
 import { createVolume, describeDocker, docker, image, runContainer, startContainer } from './container.ts'
 
 const health = '/opt/loggerhead/docker/health'
@@ -30,6 +31,24 @@ async function mountedFile(text: string, mode = 0o755): Promise<string[]> {
 }
 
 describeDocker('docker run', () => {
+  test.each(guides.filter(needsDocker))(
+    'the first program of $name prints what the guide says',
+    async guide => {
+      const volume = await createVolume()
+      const name = `loggerhead-guide-${process.pid}`
+      onTestFinished(async () => void (await run('docker', ['rm', '--force', name])))
+      // The image is built already. The user's own container, volume and port must stay untouched.
+      const program = guide.program
+        .replace(/^docker build .*\n/, '')
+        .replace(/-v loggerhead:(\S+) loggerhead/, `-v ${volume}:$1 ${image}`)
+        .replaceAll(/(--name|exec|exec -i|rm -f) loggerhead/g, `$1 ${name}`)
+        .replace(':9092:', `:${await freePort()}:`)
+      const { code, stdout, stderr } = await run('sh', ['-ec', program])
+      expect(code, stderr).toBe(0)
+      expect(missingLines(guide, stdout), stdout).toEqual([])
+    },
+  )
+
   test('clients on this machine reach a published port through localhost', async () => {
     const { port, options } = await published()
     const container = await startContainer({ options })

@@ -28,7 +28,7 @@ const BOUNDS_MIB = 64 + 80 + 64 + 16 + 16
 /**
  * Environment variables that the container image also sets. They make the C library return large buffers to
  * the system. Without them, the broker would use twice as much resident memory under this load
- * (docs/reference/performance.md).
+ * (docs/reference/load.md).
  */
 const ALLOCATOR = ['env', 'MALLOC_MMAP_THRESHOLD_=131072', 'MALLOC_TRIM_THRESHOLD_=131072']
 const PARTITIONS = 8

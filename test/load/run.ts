@@ -3,7 +3,7 @@
  * idle,flood,readers,disk,descriptors,memory,soak]`.
  *
  * The short form takes less than two minutes. The long form produces the figures in
- * docs/reference/performance.md. Tests that cannot run on this machine are reported as skipped. The last line
+ * docs/reference/load.md. Tests that cannot run on this machine are reported as skipped. The last line
  * of the output is `N passed, N failed`.
  */
 import { parseArgs } from 'node:util'

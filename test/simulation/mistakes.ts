@@ -50,7 +50,7 @@ export async function makeMistake(
 
 /**
  * Starts a node again, and waits until the others have stored a position of its new run. A rollback is then
- * noticed whatever happens to them; see "What a node cannot know" in `docs/guides/cluster.md`.
+ * noticed whatever happens to them; see "What a node cannot know" in `docs/reference/failures.md`.
  */
 async function restartAndBeSeen(nodes: ClusterNodes, node: ClusterNode, root: string): Promise<void> {
   nodes.stop([node], true, 1)

@@ -69,7 +69,7 @@ port, and \`broker.metrics()\` returns the text without HTTP.
 | Path | |
 | --- | --- |
 | \`/health/live\` | 200 while the process can continue, even during a long recovery; 503 when it needs a restart |
-| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](../guides/operations.md#rollouts) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too |
+| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](cluster.md#readiness) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too |
 | \`/metrics\` | all metrics in the Prometheus text format |
 
 \`\`\`yaml
@@ -78,7 +78,7 @@ scrape_configs:
     static_configs: [{ targets: ['localhost:9644'] }]
 \`\`\`
 
-There are [dashboards for Grafana and alerts](../guides/cluster.md#dashboards).
+There are [dashboards for Grafana and alerts](../guides/monitoring.md#dashboards).
 
 A metric has at most \`loggerhead.metrics.series.max\` series. \`loggerhead_metrics_left_out\` shows which metrics had more. The broker continues to serve clients during a
 scrape.

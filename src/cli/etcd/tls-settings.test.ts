@@ -52,8 +52,8 @@ test.each([false, true])(
   90_000,
 )
 
-test('the example in docs/guides/kv.md has a URL that is accepted', async () => {
-  const page = readFileSync(new URL('../../../docs/guides/kv.md', import.meta.url), 'utf8')
+test('the example in docs/guides/etcd.md has a URL that is accepted', async () => {
+  const page = readFileSync(new URL('../../../docs/guides/etcd.md', import.meta.url), 'utf8')
   const [, url] = /^loggerhead etcd --listen-client-urls (https:\S+)/m.exec(page)!
   await expect(configOf({ ...files, 'listen-client-urls': url! })).resolves.toBeDefined()
 })

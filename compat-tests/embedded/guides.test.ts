@@ -1,0 +1,19 @@
+/** Runs the first programs of the guides that need kafkajs. `test/guides.test.ts` runs the others. */
+import { expect, test } from 'vitest'
+import { guides, missingLines, needsKafkajs } from '../../test/support/guides.ts'
+import { brokerNode } from '../support/broker.ts'
+import { run } from '../support/process.ts'
+
+test.each(guides.filter(needsKafkajs))(
+  'the first program of $name prints what the guide says',
+  async guide => {
+    expect(guide.printed).not.toEqual([])
+    const args = ['--import', './built-package.mjs', '--input-type=module']
+    const { code, stdout, stderr } = await run(brokerNode(), args, {
+      cwd: import.meta.dirname,
+      input: guide.program,
+    })
+    expect(code, stderr).toBe(0)
+    expect(missingLines(guide, stdout), stdout).toEqual([])
+  },
+)
