@@ -1,9 +1,6 @@
 /**
  * The entry point of the package: starts a broker or a cluster inside this process.
  *
- *     await using broker = await createBroker()
- *     const kafka = new Kafka({ brokers: [broker.address] })
- *
  * Modules are imported one after another: jest cannot link two at the same time if both need a third one.
  */
 import type { IssuedCertificate } from './base/certificates/certificate.ts'
@@ -44,6 +41,15 @@ export type { ErrorName, KafkaError } from './protocol/errors.ts'
 /**
  * Starts a broker. Resolves when clients can connect to it. Rejects if a setting is invalid or the data
  * folder cannot be used. One process can run several brokers.
+ *
+ * @example
+ * ```ts
+ * import { Kafka } from 'kafkajs'
+ * import { createBroker } from 'loggerhead'
+ *
+ * await using broker = await createBroker({ topics: ['orders'], config: { 'num.partitions': 3 } })
+ * const kafka = new Kafka({ brokers: [broker.address] })
+ * ```
  */
 export async function createBroker(options: BrokerOptions = {}): Promise<EmbeddedBroker> {
   requireNode()
@@ -54,6 +60,15 @@ export async function createBroker(options: BrokerOptions = {}): Promise<Embedde
 /**
  * Starts a cluster of three brokers, or of `nodes` brokers. Resolves when clients can connect to all of them.
  * Rejects if an option or a setting is invalid, or if a data folder cannot be used.
+ *
+ * @example
+ * ```ts
+ * import { Kafka } from 'kafkajs'
+ * import { createCluster } from 'loggerhead'
+ *
+ * await using cluster = await createCluster({ topics: ['orders'] })
+ * const kafka = new Kafka({ brokers: cluster.brokers })
+ * ```
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
   requireNode()

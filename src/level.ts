@@ -2,9 +2,6 @@
  * The entry point `loggerhead/level`: a store with the interface of `abstract-level`. Programs and packages
  * that are written for `level` or `classic-level` work with it.
  *
- *     import { Level } from 'loggerhead/level'
- *     const db = new Level('data/prices', { valueEncoding: 'json' })
- *
  * `abstract-level` checks and encodes the arguments, and then calls the methods whose names begin with `_`.
  */
 import {
@@ -24,6 +21,7 @@ import type { Store, StoreOperation, StoreSnapshot } from './store/store.ts'
 import type { Results, ReadOptions as StoreReadOptions } from './store/view.ts'
 import { openStore, StoreError, type StoreErrorCode } from './store.ts'
 
+/** The options of `open`, besides those of `abstract-level`. */
 export interface LevelOpenOptions extends AbstractOpenOptions {
   /** Memory for blocks or pages, in bytes. The default is 32 MiB. */
   cacheSize?: number
@@ -31,6 +29,7 @@ export interface LevelOpenOptions extends AbstractOpenOptions {
   readOnly?: boolean
 }
 
+/** The options of `new Level`, besides those of `abstract-level`. */
 export interface LevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<LevelOpenOptions, 'passive'> {
   /** The engine of a new store: an LSM tree (`lsm`, the default) or a B+tree (`btree`). */
   engine?: EngineName
@@ -58,6 +57,20 @@ const levelCodes: Partial<Record<StoreErrorCode, string>> = {
   FAILED: 'LEVEL_IO_ERROR',
 }
 
+/**
+ * A database that can take the place of `level` or `classic-level`. It inherits its methods from
+ * [abstract-level](https://github.com/Level/abstract-level), which documents them.
+ *
+ * @example
+ * ```ts
+ * import { Level } from 'loggerhead/level'
+ *
+ * const db = new Level<string, { price: number }>('data/products', { valueEncoding: 'json' })
+ * await db.put('tea', { price: 4 })
+ * await db.get('tea') // { price: 4 }
+ * await db.close()
+ * ```
+ */
 export class Level<K = string, V = string> extends AbstractLevel<Buffer | Uint8Array | string, K, V> {
   readonly #location: string | undefined
   readonly #engine: EngineName | undefined
@@ -81,6 +94,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Buffer | Uint8A
     this.#engine = engine
   }
 
+  /** The folder, or undefined if the database is in memory. */
   get location(): string | undefined {
     return this.#location
   }

@@ -1,10 +1,4 @@
-/**
- * The entry point `loggerhead/store`: an embedded key-value store.
- *
- *     await using store = await openStore('data/prices', { values: number })
- *     await store.put('apple', 1.2)
- *     for await (const [name, price] of store.entries({ prefix: 'a' })) console.log(name, price)
- */
+/** The entry point `loggerhead/store`: an embedded key-value store. */
 import { refuse, requireOptions } from './base/arguments.ts'
 import { NodeClock } from './base/node/node-clock.ts'
 import { NodeDisk } from './base/node/node-disk.ts'
@@ -18,11 +12,13 @@ export type { Store, StoreOperation, StoreSnapshot, WriteOptions } from './store
 export { StoreError, type StoreErrorCode } from './store/store-error.ts'
 export type { Range, ReadOptions, Results } from './store/view.ts'
 
-/** The encodings of a store. Where there is none, keys or values are text. */
+/** The option of `openStore` for keys. Without it, keys are text. */
 interface Keys<K> {
   /** The encoding of the keys, which also determines their order. */
   keys: Encoding<K>
 }
+
+/** The option of `openStore` for values. Without it, values are text. */
 interface Values<V> {
   values: Encoding<V>
 }
@@ -30,6 +26,15 @@ interface Values<V> {
 /**
  * Opens the store in a folder, or creates it there. Without a folder, the store is in memory, and ends with
  * the process. Rejects with a `StoreError` if the folder cannot be used.
+ *
+ * @example
+ * ```ts
+ * import { number, openStore } from 'loggerhead/store'
+ *
+ * await using prices = await openStore('data/prices', { values: number })
+ * await prices.put('apple', 1.2)
+ * await prices.get('apple') // 1.2
+ * ```
  */
 export function openStore<K, V>(
   folder: string | undefined,

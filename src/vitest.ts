@@ -38,7 +38,21 @@ export interface ClusterFixture {
   cluster: EmbeddedCluster
 }
 
-/** Returns a vitest `test` function that starts its brokers with these options. */
+/**
+ * Returns a vitest `test` function that starts its brokers with these options.
+ *
+ * @example
+ * ```ts
+ * import { brokerTest } from 'loggerhead/vitest'
+ * import { expect } from 'vitest'
+ *
+ * const test = brokerTest({ topics: [{ name: 'orders', partitions: 2 }] })
+ *
+ * test('has the topics of its options', ({ broker }) => {
+ *   expect(broker.topic('orders')?.partitions).toHaveLength(2)
+ * })
+ * ```
+ */
 export function brokerTest(options: BrokerTestOptions = {}): TestAPI<BrokerFixture> {
   const { per = 'file', ...wanted } = options
   return vitest.extend<BrokerFixture & { started: EmbeddedBroker }>({
@@ -61,6 +75,20 @@ export function brokerTest(options: BrokerTestOptions = {}): TestAPI<BrokerFixtu
 /**
  * Returns a vitest `test` function that starts its clusters with these options. Before each test, the brokers
  * that a test has killed are started again, and the connections that it has cut are repaired.
+ *
+ * @example
+ * ```ts
+ * import { clusterTest } from 'loggerhead/vitest'
+ * import { expect } from 'vitest'
+ *
+ * const test = clusterTest({ topics: ['orders'] })
+ *
+ * test('keeps a record when its leader dies', async ({ cluster }) => {
+ *   await cluster.produce('orders', [{ value: 'tea' }])
+ *   await cluster.kill(cluster.leaderOf('orders', 0)!)
+ *   expect(await cluster.records('orders')).toMatchObject([{ value: 'tea' }])
+ * })
+ * ```
  */
 export function clusterTest(options: ClusterTestOptions = {}): TestAPI<ClusterFixture> {
   const { per = 'file', ...wanted } = options
@@ -84,5 +112,15 @@ export function clusterTest(options: ClusterTestOptions = {}): TestAPI<ClusterFi
 /**
  * A vitest `test` function with one broker for each test file. The broker has the default settings, and keeps
  * its data in memory.
+ *
+ * @example
+ * ```ts
+ * import { test } from 'loggerhead/vitest'
+ * import { expect } from 'vitest'
+ *
+ * test('begins with an empty broker', ({ broker }) => {
+ *   expect(broker.topics()).toEqual([])
+ * })
+ * ```
  */
 export const test: TestAPI<BrokerFixture> = brokerTest()

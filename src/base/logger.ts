@@ -6,6 +6,7 @@
  * implements the interface.
  */
 
+/** The lowest level of the lines that a logger writes. With `silent`, it writes none. */
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent'
 
 export interface LogFields {

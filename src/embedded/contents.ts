@@ -37,7 +37,14 @@ export interface Contents {
   topics(options?: { internal?: boolean }): TopicView[]
   /** Returns one topic, which may be internal, or undefined if it does not exist. */
   topic(name: string): TopicView | undefined
-  /** Creates a topic, and resolves when clients can use it. Throws a `KafkaError` if it cannot be created. */
+  /**
+   * Creates a topic, and resolves when clients can use it. Throws a `KafkaError` if it cannot be created.
+   *
+   * @example
+   * ```ts
+   * await broker.createTopic('prices', { partitions: 3, config: { 'cleanup.policy': ['compact'] } })
+   * ```
+   */
   createTopic(name: string, options?: NewTopicOptions): Promise<TopicView>
   /** Deletes a topic with its records and the offsets that groups have committed for it. */
   deleteTopic(name: string): Promise<void>
@@ -45,6 +52,13 @@ export interface Contents {
   /**
    * Returns the records that consumers can read now. `as` selects text (the default), buffers, or values
    * parsed from JSON.
+   *
+   * @example
+   * ```ts
+   * await broker.produce('orders', [{ value: '{"total":5}' }])
+   * const [order] = await broker.records<{ total: number }>('orders', { as: 'json' })
+   * order?.value.total // 5
+   * ```
    */
   records(topic: string, options?: ReadOptions & { as?: 'text' }): Promise<TopicRecord[]>
   records(
@@ -55,7 +69,16 @@ export interface Contents {
     topic: string,
     options: ReadOptions & { as: 'json' },
   ): Promise<TopicRecord<Value>[]>
-  /** Appends records, and returns the partition and offset of each. */
+  /**
+   * Appends records, and returns the partition and offset of each. Creates a missing topic, unless
+   * `auto.create.topics.enable` is off. Throws a `KafkaError` if the broker refuses the records.
+   *
+   * @example
+   * ```ts
+   * await broker.produce('orders', [{ key: 'o-1', value: 'tea', headers: { source: 'shop' } }])
+   * // [{ partition: 0, offset: 0 }]
+   * ```
+   */
   produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]>
 
   /** Returns all groups, sorted by id. */

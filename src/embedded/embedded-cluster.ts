@@ -38,7 +38,16 @@ export interface EmbeddedCluster extends Contents {
   /** Returns the id of the broker that leads a partition, or undefined if it has no leader at the moment. */
   leaderOf(topic: string, partition: number): number | undefined
 
-  /** Ends a broker as `kill -9` does: it says goodbye to nobody. What it has written stays. */
+  /**
+   * Ends a broker as `kill -9` does: it says goodbye to nobody. What it has written stays.
+   *
+   * @example
+   * ```ts
+   * await cluster.kill(1)
+   * await cluster.produce('orders', [{ value: 'tea' }]) // two of three brokers are enough
+   * await cluster.start(1)
+   * ```
+   */
   kill(id: number): Promise<void>
   /** Stops a broker as SIGTERM does: another one takes over what it leads before it ends. */
   stop(id: number): Promise<void>
@@ -51,6 +60,13 @@ export interface EmbeddedCluster extends Contents {
   /**
    * Cuts a broker off from the others, but not from clients. With `oneWay`, it still hears the others, but
    * they do not hear it.
+   *
+   * @example
+   * ```ts
+   * cluster.cut(3)
+   * await cluster.produce('orders', [{ value: 'tea' }]) // broker 3 misses this record
+   * cluster.heal() // now it catches up
+   * ```
    */
   cut(id: number, options?: { oneWay?: boolean }): void
   /** Repairs all connections between the brokers. */

@@ -9,6 +9,7 @@ import type { DescribedGroup } from '../protocol/messages/describe-groups.ts'
 import { DecodeError } from '../protocol/reader.ts'
 import type { Nodes } from './nodes.ts'
 
+/** A consumer group at the time of the call. */
 export interface GroupView {
   readonly id: string
   /** Kafka's name for the state: `Empty`, `PreparingRebalance`, `CompletingRebalance` or `Stable`. */
@@ -24,6 +25,7 @@ export interface GroupView {
   readonly lag: number
 }
 
+/** A member of a consumer group. */
 export interface GroupMemberView {
   readonly id: string
   readonly clientId: string
@@ -37,6 +39,7 @@ export interface GroupMemberView {
   readonly assignment: readonly { readonly topic: string; readonly partition: number }[]
 }
 
+/** The offset that a group has committed for one partition. */
 export interface GroupOffset {
   readonly topic: string
   readonly partition: number

@@ -26,10 +26,19 @@ type Written<T> = T extends null
 
 type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
 
-/** Settings of the broker. */
+/**
+ * Settings of the broker, by Kafka's names. A value may also be text, as in `server.properties`.
+ *
+ * @example
+ * ```ts
+ * import type { BrokerSettings } from 'loggerhead'
+ *
+ * const config: BrokerSettings = { 'num.partitions': 3, 'auto.create.topics.enable': false }
+ * ```
+ */
 export type BrokerSettings = { readonly [N in keyof AllSettings]?: WrittenFor<AllSettings[N]> | undefined }
 
-/** Settings of one topic. */
+/** Settings of one topic, by Kafka's names, such as `{ 'retention.ms': 60_000 }`. */
 export type TopicSettings = { readonly [N in TopicSettingName]?: Written<TopicValueOf<N>> | undefined }
 
 /**

@@ -5,6 +5,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import type { Nodes } from './nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'
 
+/** A topic at the time of the call. */
 export interface TopicView {
   readonly name: string
   readonly id: string
@@ -15,6 +16,7 @@ export interface TopicView {
   readonly partitions: readonly PartitionView[]
 }
 
+/** A partition at the time of the call. */
 export interface PartitionView {
   readonly partition: number
   /** The offset of the first record. */
@@ -26,6 +28,7 @@ export interface PartitionView {
   readonly bytes: number
 }
 
+/** The options of `createTopic`. */
 export interface NewTopicOptions {
   /** The number of partitions. The default is the broker's setting `num.partitions`. */
   partitions?: number

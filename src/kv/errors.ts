@@ -119,8 +119,10 @@ const errors = {
   LEADER_MISSING: [Status.UNKNOWN, '"leader" field must be provided'],
 } as const satisfies Record<string, readonly [code: number, text: string]>
 
+/** The names of the errors of the key-value store, such as `LEASE_NOT_FOUND`. */
 export type KvErrorName = keyof typeof errors
 
+/** An error of the key-value store, with the status code and the text that etcd has for it. */
 export class KvError extends Error {
   override name = 'KvError'
   readonly error: KvErrorName

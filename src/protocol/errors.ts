@@ -144,6 +144,7 @@ export const ErrorCode = {
   SHARE_SESSION_LIMIT_REACHED: 133,
 } as const
 
+/** Kafka's names of its error codes, such as `NOT_LEADER_OR_FOLLOWER`. */
 export type ErrorName = keyof typeof ErrorCode
 
 /** Errors after which clients automatically repeat the request. */

@@ -12,7 +12,20 @@
  */
 import { refuse } from '../base/arguments.ts'
 
-/** Translates values of one type to bytes and back. */
+/**
+ * Translates values of one type to bytes and back.
+ *
+ * @example
+ * ```ts
+ * import { type Encoding, number } from 'loggerhead/store'
+ *
+ * const date: Encoding<Date> = {
+ *   byteLength: 8,
+ *   encode: value => number.encode(value.getTime()),
+ *   decode: bytes => new Date(number.decode(bytes)),
+ * }
+ * ```
+ */
 export interface Encoding<T> {
   encode(value: T): Uint8Array
   /** The buffer belongs to the caller of `decode`, so the result may refer to it. */
@@ -52,7 +65,17 @@ export const bytes: Encoding<Buffer> = {
   decode: value => value,
 }
 
-/** Returns an encoding for values that JSON can represent. Not useful for keys, because of their order. */
+/**
+ * Returns an encoding for values that JSON can represent. Not useful for keys, because of their order.
+ *
+ * @example
+ * ```ts
+ * import { json, openStore } from 'loggerhead/store'
+ *
+ * await using users = await openStore('data/users', { values: json<{ name: string }>() })
+ * await users.put('u-1', { name: 'Ann' })
+ * ```
+ */
 export function json<T = unknown>(): Encoding<T> {
   return {
     encode(value) {
@@ -94,6 +117,15 @@ type ValuesOf<Parts extends readonly Encoding<unknown>[]> = {
 /**
  * Returns an encoding for keys with several parts, such as `['orders', 17]`. The prefix of a range can then
  * consist of the first parts.
+ *
+ * @example
+ * ```ts
+ * import { number, openStore, text, tuple } from 'loggerhead/store'
+ *
+ * await using orders = await openStore('data/orders', { keys: tuple(text, number) })
+ * await orders.put(['ann', 17], 'tea')
+ * for await (const [[, id], item] of orders.entries({ prefix: ['ann'] })) console.log(id, item)
+ * ```
  */
 export function tuple<const Parts extends readonly Encoding<unknown>[]>(
   ...parts: Parts

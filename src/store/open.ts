@@ -22,6 +22,7 @@ import { StoreError, storeErrorOf } from './store-error.ts'
 import { StoreState } from './view.ts'
 
 const engineNames = ['lsm', 'btree'] as const
+/** A storage engine: `lsm` is the LSM tree, and `btree` is the B+tree. */
 export type EngineName = (typeof engineNames)[number]
 
 /** The names of all options, except those for encodings. */
@@ -34,6 +35,7 @@ export const optionNames = [
   'errorIfExists',
 ] as const satisfies readonly (keyof StoreOptions)[]
 
+/** The options of `openStore`, besides the encodings. */
 export interface StoreOptions {
   /**
    * The engine of a new store: an LSM tree (`lsm`, the default) or a B+tree (`btree`). A store keeps its

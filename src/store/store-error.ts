@@ -3,6 +3,7 @@ import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/
 import { EngineFailedError } from '../storage/engine.ts'
 import { UnknownVersionError } from '../storage/sealed-file.ts'
 
+/** The causes of a `StoreError`. */
 export type StoreErrorCode =
   /** The store was closed before or during the call. */
   | 'CLOSED'
@@ -29,6 +30,21 @@ export type StoreErrorCode =
   /** A read, a write or a sync has failed. Writes succeed again when the store was closed and opened. */
   | 'FAILED'
 
+/**
+ * An error of a store. A wrong argument causes a `TypeError` or a `RangeError` instead.
+ *
+ * @example
+ * ```ts
+ * import { openStore, StoreError } from 'loggerhead/store'
+ *
+ * try {
+ *   await using prices = await openStore('data/prices', { createIfMissing: false })
+ * } catch (error) {
+ *   if (error instanceof StoreError && error.code === 'MISSING') console.log('there are no prices yet')
+ *   else throw error
+ * }
+ * ```
+ */
 export class StoreError extends Error {
   override name = 'StoreError'
   readonly code: StoreErrorCode

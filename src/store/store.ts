@@ -16,6 +16,7 @@ const SMALLEST_KEY = Buffer.alloc(0)
 /** Comes after all keys. A key that would come after it is refused. */
 const END_OF_KEYS = Buffer.alloc(64, 0xff)
 
+/** The options of one write. */
 export interface WriteOptions {
   /**
    * Whether the write is on the disk when its promise resolves. If false, a crash of the program loses
@@ -38,6 +39,7 @@ export interface StoreParts<K, V> extends Encodings<K, V> {
   readonly end: () => Promise<void>
 }
 
+/** An open store with keys of type `K` and values of type `V`. `openStore` returns it. */
 export class Store<K, V> extends View<K, V> implements AsyncDisposable {
   readonly #parts: StoreParts<K, V>
   readonly #line: WriteLine
@@ -65,7 +67,17 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
     return this.write([{ ...range, type: 'clear' }], options)
   }
 
-  /** Applies all operations in order, as one atomic batch. */
+  /**
+   * Applies all operations in order, as one atomic batch.
+   *
+   * @example
+   * ```ts
+   * await store.write([
+   *   { type: 'clear', prefix: 'fruit/' },
+   *   { type: 'put', key: 'fruit/apple', value: 'red' },
+   * ])
+   * ```
+   */
   async write(batch: readonly StoreOperation<K, V>[], options: WriteOptions = {}): Promise<void> {
     const { state, isDurable } = this.#parts
     state.requireWritable()
@@ -89,6 +101,14 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
   /**
    * Returns a view of all entries as they are now. Later writes do not change it. The store keeps replaced
    * and deleted entries until the snapshot is closed.
+   *
+   * @example
+   * ```ts
+   * await store.put('light', 'red')
+   * using before = store.snapshot()
+   * await store.put('light', 'green')
+   * await before.get('light') // 'red'
+   * ```
    */
   snapshot(): StoreSnapshot<K, V> {
     const { engine, state } = this.#parts

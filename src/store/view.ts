@@ -32,6 +32,7 @@ export interface Range<K> {
 
 export const rangeNames = ['gte', 'gt', 'lte', 'lt', 'prefix'] as const
 
+/** The keys to read, their order and their number. */
 export interface ReadOptions<K> extends Range<K> {
   /** Whether to begin with the largest key. */
   reverse?: boolean
@@ -115,7 +116,14 @@ export class View<K, V> {
     return isPromise(found) ? found.then(value => value !== undefined) : found !== undefined
   }
 
-  /** Reads entries in the order of their keys: `for await (const [key, value] of store.entries())`. */
+  /**
+   * Reads entries in the order of their keys.
+   *
+   * @example
+   * ```ts
+   * for await (const [key, value] of store.entries({ gte: 'a', lt: 'n' })) console.log(key, value)
+   * ```
+   */
   entries(options?: ReadOptions<K>): Results<[key: K, value: V]> {
     return this.#scan(options, false, ({ key, value }) => [
       this.#keys.decode(key),
@@ -178,6 +186,12 @@ export class Results<T> implements AsyncIterable<T> {
   /**
    * Returns the next results: at most `max`, and fewer if they are large. Returns an empty array at the end.
    * Returns a promise only if the disk must be read. This is faster than a loop over single results.
+   *
+   * @example
+   * ```ts
+   * const keys = store.keys()
+   * for (let some = await keys.take(1000); some.length > 0; some = await keys.take(1000)) console.log(some)
+   * ```
    */
   take(max: number): T[] | Promise<T[]> {
     this.#state.requireOpen()

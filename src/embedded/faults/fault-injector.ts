@@ -36,11 +36,32 @@ export interface Faults {
   /**
    * Answers requests with an error. If the API reports an error for each entry of a request, every entry gets
    * the error. Otherwise the whole request gets it.
+   *
+   * @example
+   * ```ts
+   * const fault = broker.faults.error('Produce', 'NOT_LEADER_OR_FOLLOWER', { topic: 'orders', times: 2 })
+   * fault.hits // the number of requests that have failed so far
+   * ```
    */
   error(api: ApiName, error: ErrorName, options?: FaultOptions): Fault
-  /** Delays requests before they are handled. With `when: 'after'`, delays their responses instead. */
+  /**
+   * Delays requests before they are handled. With `when: 'after'`, delays their responses instead.
+   *
+   * @example
+   * ```ts
+   * using slow = broker.faults.delay('Fetch', 200, { clientId: 'billing' }) // until the block ends
+   * ```
+   */
   delay(api: ApiName, ms: number, options?: FaultOptions): Fault
-  /** Drops the connection instead of answering. */
+  /**
+   * Drops the connection instead of answering.
+   *
+   * @example
+   * ```ts
+   * // The broker stores the next batch, but the producer does not hear of it.
+   * broker.faults.disconnect('Produce', { when: 'after', times: 1 })
+   * ```
+   */
   disconnect(api: ApiName, options?: FaultOptions): Fault
   /** Removes all faults. */
   clear(): void

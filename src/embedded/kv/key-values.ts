@@ -20,6 +20,7 @@ import {
 import { type KvChange, type KvWatchOptions, Watch } from './watch.ts'
 import { Writes } from './writes.ts'
 
+/** The entries that `list` returns. */
 export interface KvListOptions {
   /** The beginning of the keys. By default, all keys are listed. */
   readonly prefix?: Bytes
@@ -41,7 +42,17 @@ export interface KeyValues<Text = string> {
   /** A view of the store that returns keys and values as buffers. */
   readonly buffers: KeyValues<Buffer>
 
-  /** Returns a key with its value, or undefined if it does not exist. */
+  /**
+   * Returns a key with its value, or undefined if it does not exist. With `revision`, returns the entry as it
+   * was then.
+   *
+   * @example
+   * ```ts
+   * const { revision } = await broker.kv.put('light', 'red')
+   * await broker.kv.put('light', 'green')
+   * await broker.kv.get('light', { revision }) // { key: 'light', value: 'red', … }
+   * ```
+   */
   get(key: Bytes, options?: { readonly revision?: number }): Promise<KvEntry<Text> | undefined>
   /** Returns the entries with a prefix, sorted by key. */
   list(options?: KvListOptions): Promise<KvEntry<Text>[]>
@@ -53,6 +64,15 @@ export interface KeyValues<Text = string> {
   /**
    * Writes a value if the key has not changed since the program has read `expected`. If `expected` is
    * undefined, the key must not exist. Returns undefined if the key has changed.
+   *
+   * @example
+   * ```ts
+   * // Adds 1, and tries again if another writer was faster.
+   * for (;;) {
+   *   const visits = await broker.kv.get('visits')
+   *   if (await broker.kv.compareAndSet('visits', visits, String(Number(visits?.value ?? 0) + 1))) break
+   * }
+   * ```
    */
   compareAndSet(
     key: Bytes,
@@ -60,7 +80,19 @@ export interface KeyValues<Text = string> {
     value: Bytes,
     options?: { readonly lease?: KvLease },
   ): Promise<KvWrite<Text> | undefined>
-  /** Compares some keys, and then carries out one of two lists of operations in one step. */
+  /**
+   * Compares some keys, and then carries out one of two lists of operations in one step.
+   *
+   * @example
+   * ```ts
+   * const outcome = await broker.kv.transaction({
+   *   compare: [{ key: 'owner', version: 0 }], // the key does not exist
+   *   success: [{ put: 'owner', value: 'ann' }],
+   *   failure: [{ get: 'owner' }],
+   * })
+   * if (!outcome.succeeded) console.log(`${outcome.results[0]?.value} was faster`)
+   * ```
+   */
   transaction<
     const Success extends readonly KvOperation[] = readonly [],
     const Failure extends readonly KvOperation[] = readonly [],
@@ -69,9 +101,25 @@ export interface KeyValues<Text = string> {
   /**
    * Yields every change after the call, in order. Ends when the signal is aborted, the loop is left, or the
    * broker closes.
+   *
+   * @example
+   * ```ts
+   * const signal = AbortSignal.timeout(1_000)
+   * for await (const change of broker.kv.watch({ prefix: 'flags/' }, { existing: true, signal })) {
+   *   console.log(change.key, change.type === 'put' ? change.value : 'was deleted')
+   * }
+   * ```
    */
   watch(keys: KvKeys, options?: KvWatchOptions): AsyncIterableIterator<KvChange<Text>>
-  /** Grants a lease for some seconds, at least 2. It is renewed until it is revoked or the program ends. */
+  /**
+   * Grants a lease for some seconds, at least 2. It is renewed until it is revoked or the program ends.
+   *
+   * @example
+   * ```ts
+   * await using lease = await broker.kv.lease(5)
+   * await broker.kv.put('workers/ann', 'idle', { lease }) // the key is deleted when the block ends
+   * ```
+   */
   lease(seconds: number, options?: KvLeaseOptions): Promise<KvLease>
 }
 

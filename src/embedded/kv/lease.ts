@@ -6,6 +6,7 @@ import { KvError } from '../../kv/errors.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreAccess } from './store-access.ts'
 
+/** The options of `lease`. */
 export interface KvLeaseOptions {
   /**
    * Whether the lease is renewed until it is revoked or the program ends. The default is true. Otherwise it
@@ -14,6 +15,7 @@ export interface KvLeaseOptions {
   readonly keepAlive?: boolean
 }
 
+/** A lease. When it expires or is revoked, the store deletes the keys that were put with it. */
 export interface KvLease {
   readonly id: bigint
   /** Begins the time of the lease again. Throws LEASE_NOT_FOUND if the lease has ended. */

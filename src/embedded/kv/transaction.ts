@@ -18,7 +18,7 @@ import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requi
 /** A comparison of one key. A key that does not exist has the revision and the version 0, and no value. */
 export type KvCondition = {
   readonly key: Bytes
-  /** The comparison. The default is `=`. */
+  /** The comparison: `=` (the default), `!=`, `<` or `>`. */
   readonly is?: keyof typeof RESULTS
 } & (
   | { readonly value: Bytes }
@@ -48,6 +48,7 @@ type Results<Operations extends readonly KvOperation[], Text> = {
   [Index in keyof Operations]: KvResult<Operations[Index], Text>
 }
 
+/** Conditions, and the operations for each of the two outcomes. */
 export interface KvTransaction<
   Success extends readonly KvOperation[] = readonly KvOperation[],
   Failure extends readonly KvOperation[] = readonly KvOperation[],

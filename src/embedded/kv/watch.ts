@@ -11,6 +11,7 @@ import type { Changes } from '../../kv/server/watcher.ts'
 import { type Decode, entryOf, type KvEntry, type KvKeys, rangeOf } from './entry.ts'
 import { isUnsure, type StoreAccess } from './store-access.ts'
 
+/** The options of `watch`. */
 export interface KvWatchOptions {
   /** Ends the watch when it is aborted. */
   readonly signal?: AbortSignal
@@ -35,6 +36,7 @@ export interface KvDeletion<Text = string> {
   readonly previous: KvEntry<Text> | undefined
 }
 
+/** A change that a watch yields. */
 export type KvChange<Text = string> = KvPut<Text> | KvDeletion<Text>
 
 const RETRY_MS = 10
