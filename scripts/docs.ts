@@ -1,7 +1,7 @@
 /**
- * Generates pages of `docs/` from tables in the source: `apis.md` from the list of handlers, and
- * `configuration.md` from the table of settings. `npm run docs` writes these pages and the dashboards for
- * Grafana, and a test checks that they are up to date.
+ * Generates pages of `docs/` from the source: `apis.md` from the list of handlers, `configuration.md` from
+ * the table of settings, and the API reference from the docstrings. `npm run docs` writes these pages and the
+ * dashboards for Grafana, and a test checks that they are up to date.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,6 +14,7 @@ import { findGroupDefault, groupSettings } from '../src/broker/settings/group-se
 import { topicSettings, whyIgnored } from '../src/broker/settings/topic-settings.ts'
 import { apis } from '../src/protocol/messages/index.ts'
 import { Operation } from '../src/security/acl.ts'
+import { apiPages } from './api-reference/pages.ts'
 import { dashboards } from './dashboards.ts'
 
 /** Returns the text of each generated file, by its path in the repository. */
@@ -21,6 +22,7 @@ export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
     ['docs/reference/apis.md', apisPage(handlers)],
     ['docs/reference/configuration.md', configurationPage()],
+    ...apiPages().map(([path, text]) => [path, generated + text] as const),
     ...dashboards(),
   ])
 }

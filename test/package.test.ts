@@ -3,7 +3,7 @@
  *
  * @module-tag system
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
   mkdirSync,
@@ -15,14 +15,17 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { basename, delimiter, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import examples from '../examples/package.json' with { type: 'json' }
 import { ApiVersions } from '../src/protocol/messages/api-versions.ts'
+import { docstringExamples } from './support/docstring-examples.ts'
 import { createTopic, fetchAll, produce } from './support/live-broker.ts'
 import { RawClient } from './support/raw-client.ts'
+import { listFiles } from './support/source-files.ts'
 
 const root = dirname(import.meta.dirname)
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-package-'))
@@ -45,7 +48,8 @@ beforeAll(() => {
   writeFileSync(join(installed, 'package.json'), '{ "private": true, "type": "module" }')
   const tarball = readdirSync(folder).find(name => name.endsWith('.tgz'))!
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error']
-  execFileSync('npm', ['install', ...flags, join(folder, tarball)], { cwd: installed, stdio: 'pipe' })
+  const packages = [join(folder, tarball), `kafkajs@${examples.dependencies.kafkajs}`]
+  execFileSync('npm', ['install', ...flags, ...packages], { cwd: installed, stdio: 'pipe' })
   symlinkSync(join(root, 'node_modules', 'vitest'), join(installed, 'node_modules', 'vitest'))
 }, 120_000)
 
@@ -262,11 +266,33 @@ test.each([
     console.log(text, settings, unknown, total)
     }`,
   )
+  expect(typeErrors(module, [file])).toBe('')
+})
+
+test('the programs of examples/ and the examples in docstrings have no type errors', () => {
+  const programs = listFiles('examples').filter(path => path.endsWith('.ts'))
+  const files = new Map([
+    // Under its own name, vitest would find `orders.test.ts` in the tests below.
+    ...programs.map(
+      path => [basename(path).replace('.test', ''), readFileSync(join(root, path), 'utf8')] as const,
+    ),
+    ...docstringExamples(),
+  ])
+  for (const [name, code] of files) writeFileSync(join(installed, name), code)
+  expect(typeErrors('nodenext', [...files.keys()])).toBe('')
+})
+
+/** Returns what the compiler prints for files of the application. */
+function typeErrors(module: string, files: string[]): string {
   const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
   const flags = ['--noEmit', '--strict', '--module', module, '--target', 'es2024', '--lib', 'esnext']
   const typeRoots = ['--types', 'node', '--typeRoots', join(root, 'node_modules', '@types')]
-  execFileSync(process.execPath, [tsc, ...flags, ...typeRoots, file], { cwd: installed, stdio: 'pipe' })
-})
+  const { status, stdout, stderr } = spawnSync(process.execPath, [tsc, ...flags, ...typeRoots, ...files], {
+    cwd: installed,
+    encoding: 'utf8',
+  })
+  return status === 0 ? '' : `status ${status}: ${stdout}${stderr}`
+}
 
 // With vitest's pool `vmThreads`, as with jest, the broker and Node's own modules have different copies of
 // built-in classes such as `Error`.
