@@ -333,10 +333,10 @@ function openGroups(
     logger,
     onStore: () => store.start(),
   })
-  cluster.onTopicDeleted = topic => {
+  cluster.onTopicDeleted.subscribe(topic => {
     internalTopics.resign(topic)
     void groups.onTopicDeleted(topic)
-  }
+  })
   return { groups, transactions, participants, hanging, internalTopics, store }
 }
 

@@ -92,7 +92,7 @@ function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubbe
     onDamaged,
     replace: replica => replaceDamaged(cluster, replica),
   })
-  if (quorum) quorum.patchPeers.onPeerDamaged = onDamaged
+  quorum?.patchPeers.onPeerDamaged.subscribe(onDamaged)
   scrubber.start()
   repairs.start()
   return { scrubber, repairs }

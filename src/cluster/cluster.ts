@@ -9,6 +9,7 @@
  *
  * This file is long because all requests that change the cluster go through it.
  */
+import { Subscribers } from '../base/subscribers.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { DataFolderError, requireSingle } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -88,9 +89,9 @@ export class Cluster {
    * Called after a topic was deleted, so that other components can discard what they have stored about the
    * topic.
    */
-  onTopicDeleted: (topic: TopicImage) => void = () => {}
+  readonly onTopicDeleted = new Subscribers<[topic: TopicImage]>()
   /** Called after the settings of a resource have changed and were applied to the partitions. */
-  onConfigsChanged: (resourceType: number, resourceName: string) => void = () => {}
+  readonly onConfigsChanged = new Subscribers<[resourceType: number, resourceName: string]>()
 
   private constructor(options: ClusterOptions) {
     this.#options = options
@@ -510,12 +511,12 @@ export class Cluster {
    */
   async #join(quorum: Quorum, replica: Replica): Promise<void> {
     const { leaders } = quorum.replicas
-    leaders.onChange = key => {
+    leaders.onChange.subscribe(key => {
       if (leaders.has(key)) this.#firstLeaders.found(key)
-    }
+    })
     quorum.events.isListed = ({ topicId, partition }) =>
       this.metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition] !== undefined
-    quorum.onIntroduced = () => this.#registration.registerAll()
+    quorum.onIntroduced.subscribe(() => this.#registration.registerAll())
     this.#watchMetadata(replica)
     await quorum.rollbacks.open(this.#metadataDirectory!)
     await quorum.open(replica, this.#registration.image, !this.#isOpen)
@@ -535,7 +536,7 @@ export class Cluster {
     this.metadata.place = place
     if (!this.#isOpen) return this.#followAsStranger(changes)
     const work = deleted.map(topic => {
-      this.onTopicDeleted(topic)
+      this.onTopicDeleted.notify(topic)
       return this.partitions.remove(topic)
     })
     const grown = new Set<string>()
@@ -563,7 +564,7 @@ export class Cluster {
 
   #applyConfigs(resourceType: number, resourceName: string): void {
     if (resourceType === ConfigResource.TOPIC) this.partitions.reconfigure(resourceName)
-    this.onConfigsChanged(resourceType, resourceName)
+    this.onConfigsChanged.notify(resourceType, resourceName)
   }
 
   /** Opens the new partitions of a topic. In a cluster, also waits until they have leaders. */

@@ -59,9 +59,9 @@ export class InternalTopics {
   constructor(options: InternalTopicsOptions) {
     this.#options = options
     const { partitions } = options.cluster
-    partitions.onLead = partition => this.#lead(partition)
-    partitions.onFollow = partition => this.#follow(partition)
-    partitions.onLeave = ({ topic, topicId, index }) => this.#leave(topic, topicId, index)
+    partitions.onLead.subscribe(partition => this.#lead(partition))
+    partitions.onFollow.subscribe(partition => this.#follow(partition))
+    partitions.onLeave.subscribe(({ topic, topicId, index }) => this.#leave(topic, topicId, index))
   }
 
   isInternal(topic: string): boolean {

@@ -53,11 +53,11 @@ export class QuotaLimits {
 
   constructor(quotas: ClientQuotas) {
     for (const quota of quotas.all) this.#add(quota)
-    quotas.onChange = (before, after) => {
+    quotas.onChange.subscribe((before, after) => {
       if (before) this.#remove(before)
       if (after) this.#add(after)
       for (const key of before?.values.keys() ?? []) if (!this.#isUsed(key)) this.onNone(key)
-    }
+    })
   }
 
   /** Returns whether any quota of this kind exists. */

@@ -153,14 +153,14 @@ export function followSettings(settings: SettingsInForce, followers: SettingsFol
     producers.expirationMs = settings.value('producer.id.expiration.ms')
   }
   update()
-  cluster.onConfigsChanged = resourceType => {
+  cluster.onConfigsChanged.subscribe(resourceType => {
     if (resourceType !== ConfigResource.BROKER) return
     update()
     void certificates.reread()
     topics.forgetDefaults()
     cluster.partitions.reconfigureAll()
     cluster.announceDirectories() // `cordoned.log.dirs` may have changed
-  }
+  })
 }
 
 /**

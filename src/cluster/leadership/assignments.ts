@@ -63,7 +63,7 @@ export class Assignments {
         advance: (leaderId, ready) =>
           this.#changeInBackground(() => this.#controller.advance(leaderId, ready, placement())),
       })
-    if (quorum) quorum.onVotersReady = (nodeId, frame) => this.#reassignments!.receive(nodeId, frame)
+    quorum?.onVotersReady.subscribe((nodeId, frame) => this.#reassignments!.receive(nodeId, frame))
   }
 
   /** Number of partitions that this broker leads, and that are moving to other brokers. */

@@ -7,6 +7,7 @@
  *
  * If two brokers claim the same group, the one with the newer term leads: the other has not heard of it yet.
  */
+import { Subscribers } from '../../base/subscribers.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import { encodeMessage, FrameKind, groupKey } from './peer-frame.ts'
@@ -23,7 +24,7 @@ export interface Claim {
 export class Leaders {
   readonly #claims = new Map<string, Claim>()
   /** Called when the leader of a group has changed. */
-  onChange: (key: string) => void = () => {}
+  readonly onChange = new Subscribers<[key: string]>()
 
   find(group: LogIdentity): Claim | undefined {
     return this.#claims.get(groupKey(group))
@@ -50,7 +51,7 @@ export class Leaders {
       if (known && known.term > claim.term) return
       this.#claims.set(key, claim)
     }
-    if (known?.nodeId !== claim.nodeId || claim.inSync.length === 0) this.onChange(key)
+    if (known?.nodeId !== claim.nodeId || claim.inSync.length === 0) this.onChange.notify(key)
   }
 
   /** Forgets what a broker leads, because it cannot be reached, or because its whole list follows. */
@@ -58,7 +59,7 @@ export class Leaders {
     for (const [key, claim] of this.#claims) {
       if (claim.nodeId !== nodeId) continue
       this.#claims.delete(key)
-      this.onChange(key)
+      this.onChange.notify(key)
     }
   }
 

@@ -6,12 +6,14 @@
  *
  * This file is long because every frame of another broker arrives here.
  */
+
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Network } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
 import { newUuid } from '../../protocol/uuid.ts'
@@ -137,9 +139,9 @@ export class Quorum {
   /** False once this broker serves its cluster. Brokers of another cluster cannot stop it then. */
   isStarting = true
   /** Called when a broker has said how it registers itself. */
-  onIntroduced: (nodeId: number, registration: BrokerImage) => void = () => {}
+  readonly onIntroduced = new Subscribers<[nodeId: number, registration: BrokerImage]>()
   /** Called when another broker says that the voters of its partitions may change. */
-  onVotersReady: (nodeId: number, frame: Frame) => void = () => {}
+  readonly onVotersReady = new Subscribers<[nodeId: number, frame: Frame]>()
 
   constructor(options: QuorumOptions) {
     this.#options = options
@@ -198,8 +200,9 @@ export class Quorum {
     this.replicas = new Replicas({ ...options, links: this.#links, isLost })
     const receivers = () => (levels().clusterLevel < FeatureLevel.SELF_REPAIR ? [] : this.#introduced.keys())
     this.rollbacks = new Rollbacks({ ...options, processId: own.processId, receivers, send })
-    this.replicas.onForgotten = ({ log }, leaderId) =>
-      this.rollbacks.report(options.directories.find(({ root }) => root === log.root)!, leaderId)
+    this.replicas.onForgotten.subscribe(({ log }, leaderId) =>
+      this.rollbacks.report(options.directories.find(({ root }) => root === log.root)!, leaderId),
+    )
     // With a foreign folder, they would begin a term, and this broker would become ready.
     void this.replicas.campaigns.holdSoleVoters(this.#heard.promise)
     const reach = () => ({ reached: 1 + this.#links.alive.length, all: options.servers.length })
@@ -382,7 +385,7 @@ export class Quorum {
     if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
     else if (frame.kind === FrameKind.POSITIONS) this.rollbacks.receive(nodeId, frame)
-    else if (frame.kind === FrameKind.VOTERS_READY) this.onVotersReady(nodeId, frame)
+    else if (frame.kind === FrameKind.VOTERS_READY) this.onVotersReady.notify(nodeId, frame)
     else if (frame.kind === FrameKind.GROUPS && !this.admission.isMember(nodeId))
       this.#findInvitation(nodeId, frame)
     else this.replicas.receive(nodeId, frame, ref)
@@ -433,7 +436,7 @@ export class Quorum {
     if (this.#abstention && this.#introduced.size >= this.#options.servers.length - 1) this.#endAbstention()
     this.replicas.checkVoters()
     this.#found()
-    this.onIntroduced(nodeId, registration)
+    this.onIntroduced.notify(nodeId, registration)
   }
 
   /** Returns whether the links with a broker remain. It may have been new when they were opened. */

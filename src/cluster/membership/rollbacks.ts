@@ -18,9 +18,11 @@
  *
  * What a broker has heard is in memory, and in the file `peer-positions` (`docs/formats/peer-positions.md`).
  */
+
 import type { Clock, Timer } from '../../base/clock.ts'
 import { readIfExists, replaceFile } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import type { Run } from '../../storage/directory/checkpoint.ts'
@@ -64,7 +66,7 @@ export class Rollbacks {
   #unstored = 0
   #timer: Timer | undefined
   /** Called when a directory has gone back. Its replicas must leave their groups before the call returns. */
-  onRollback: (directory: LogDirectory) => void = () => {}
+  readonly onRollback = new Subscribers<[directory: LogDirectory]>()
 
   /** Must be called before the directories have started. */
   constructor(options: RollbacksOptions) {
@@ -139,7 +141,7 @@ export class Rollbacks {
     )
     directory.rollback.isPending = true
     this.#renew(directory, generation)
-    this.onRollback(directory)
+    this.onRollback.notify(directory)
     this.#unstored++
     // If the checkpoint fails, the others keep their proof for the next start.
     directory.checkpoint().then(

@@ -3,7 +3,9 @@
  *
  * `broker/quotas` decides which quota applies to a client.
  */
+
 import { canonicalIp } from '../../base/ip-address.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
 /**
@@ -36,7 +38,7 @@ const NO_VALUES: QuotaValues = new Map()
 export class ClientQuotas {
   readonly #quotas = new Map<string, ClientQuota>()
   /** Called after each change, with the old and the new quota. */
-  onChange: (before: ClientQuota | undefined, after: ClientQuota | undefined) => void = () => {}
+  readonly onChange = new Subscribers<[before: ClientQuota | undefined, after: ClientQuota | undefined]>()
 
   get all(): Iterable<ClientQuota> {
     return this.#quotas.values()
@@ -56,7 +58,7 @@ export class ClientQuotas {
     const after = values && values.size > 0 ? { entity, values } : undefined
     if (after) this.#quotas.set(key, after)
     else this.#quotas.delete(key)
-    this.onChange(before, after)
+    this.onChange.notify(before, after)
   }
 
   /**

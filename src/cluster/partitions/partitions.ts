@@ -12,9 +12,11 @@
  *
  * This file is long because opening, replacing and removing a partition all share this queue.
  */
+
 import type { Clock } from '../../base/clock.ts'
 import { isSystemError } from '../../base/disk.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -81,13 +83,13 @@ export class Partitions {
   readonly #turns = new Map<string, Promise<void>>()
   /**
    * Called when this broker begins to lead a partition. If the partition is new, requests find it only after
-   * the returned promise has resolved.
+   * the promises of all subscribers have resolved.
    */
-  onLead: (partition: Partition) => Promise<void> = async () => {}
+  readonly onLead = new Subscribers<[partition: Partition], Promise<void>>()
   /** Called when this broker has a replica of a partition, but does not lead it, or no longer leads it. */
-  onFollow: (partition: Partition) => void = () => {}
+  readonly onFollow = new Subscribers<[partition: Partition]>()
   /** Called when this broker no longer has a replica of a partition, although the topic still exists. */
-  onLeave: (partition: Partition) => void = () => {}
+  readonly onLeave = new Subscribers<[partition: Partition]>()
   /** Must be set if there are other brokers. */
   filter: ReplicaFilter | undefined
   /** Counters for topics that were deleted, and for requests that name an unknown topic. */
@@ -254,7 +256,7 @@ export class Partitions {
       this.#adopt(topic, [undefined], index)
       this.#replicas?.remove(old.replica)
       old.log.onAdvance() // wakes consumers that wait for new records
-      this.onLeave(old)
+      this.onLeave.notify(old)
       const fate = this.filter?.release(old) ?? 'reuse'
       const keepAs = fate === 'reuse' || fate === 'remove' ? undefined : fate
       if (fate !== 'reuse' || !own || isAbandoned(joinedVersionOf(old.replica.id), own))
@@ -432,9 +434,9 @@ export class Partitions {
     const partition = new Partition(names, replica, rules, this.#clock, traffic, this.#validator)
     replica.onServing = isServing => {
       if (isServing) trySkippingLostOffsets(replica, this.#clock)
-      if (isServing) partition.ready = this.onLead(partition)
+      if (isServing) partition.ready = Promise.all(this.onLead.notify(partition)).then(() => {})
       else {
-        this.onFollow(partition)
+        this.onFollow.notify(partition)
         partition.log.onAdvance() // clients that wait for new records hear that they must ask another broker
       }
     }
@@ -454,7 +456,7 @@ export class Partitions {
   admit(partition: Partition): void {
     if (partition.log.isClosed) return
     this.#replicas!.add(partition.replica)
-    this.onFollow(partition)
+    this.onFollow.notify(partition)
   }
 
   /** Deletes the log of a partition, even if the log was opened but never served. */

@@ -65,8 +65,8 @@ export class LostReplicas implements ReplicaFilter {
   constructor(options: LostReplicasOptions) {
     this.#options = options
     options.partitions.filter = this
-    options.quorum.rollbacks.onRollback = directory => this.#rollBack(directory)
-    options.quorum.replicas.onDiverged = replica => this.#diverge(replica)
+    options.quorum.rollbacks.onRollback.subscribe(directory => this.#rollBack(directory))
+    options.quorum.replicas.onDiverged.subscribe(replica => this.#diverge(replica))
   }
 
   /** The replicas that this broker wants to have replaced, for its registration. */

@@ -7,6 +7,7 @@
  * The list of damaged replicas is advice. It shows in Metadata, and a leader prefers other successors. It
  * decides no vote.
  */
+import { Subscribers } from '../../base/subscribers.ts'
 import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
 import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
@@ -44,7 +45,7 @@ export class PatchPeers {
   readonly #waits = new Set<(answer: Buffer) => void>()
   #isClosed = false
   /** Called with this broker's log of a group, when another replica turns out to be damaged. */
-  onPeerDamaged: (log: PartitionLog) => void = () => {}
+  readonly onPeerDamaged = new Subscribers<[log: PartitionLog]>()
 
   constructor(options: PatchPeersOptions) {
     this.#options = options
@@ -92,7 +93,7 @@ export class PatchPeers {
     else this.#damaged.delete(nodeId)
     for (const key of keys) {
       const replica = before?.has(key) ? undefined : this.#options.find(key)
-      if (replica) this.onPeerDamaged(replica.log)
+      if (replica) this.onPeerDamaged.notify(replica.log)
     }
   }
 

@@ -10,9 +10,11 @@
  *
  * This file is long because every message of every group passes through it, in both directions.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import { type Claim, encodeClaims, Leaders } from '../links/leaders.ts'
@@ -100,9 +102,9 @@ export class Replicas implements ReplicaNetwork {
   /** While this is true, no replica of this broker votes or asks for votes. */
   abstains = false
   /** Called if a leader knows that a replica of this broker has confirmed more than it has. */
-  onForgotten: (replica: Replica, leaderId: number) => void = () => {}
+  readonly onForgotten = new Subscribers<[replica: Replica, leaderId: number]>()
   /** Called if a leader lacks records that a replica of this broker has as committed. */
-  onDiverged: (replica: Replica) => void = () => {}
+  readonly onDiverged = new Subscribers<[replica: Replica]>()
 
   constructor(options: ReplicasOptions) {
     this.#options = options
@@ -333,8 +335,8 @@ export class Replicas implements ReplicaNetwork {
     // The candidate asks again.
     if (message.type === 'vote request' && !message.isTransfer && this.#mustNotVote(replica)) return
     const forgetful = replica.findForgetful(message)
-    if (forgetful === 'follower') this.onForgotten(replica, nodeOf(message.from))
-    else if (forgetful === 'leader') this.onDiverged(replica)
+    if (forgetful === 'follower') this.onForgotten.notify(replica, nodeOf(message.from))
+    else if (forgetful === 'leader') this.onDiverged.notify(replica)
     if (replica.isSuspended) return
     replica.receive(message, bytes, ref)
     if (replica.term > term && replica.leaderId === -1 && replica.votedFor !== -1)
