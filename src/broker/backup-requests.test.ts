@@ -23,7 +23,7 @@ import { ElectionType, electLeaders } from '../client/elections.ts'
 import { Producer } from '../client/producer.ts'
 import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'
-import { AppendPauses } from '../cluster/append-pauses.ts'
+import { findEnds } from '../cluster/append-pauses.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../storage/directory/cut-files.ts'
 import { repairPartition } from '../storage/directory/repair.ts'
@@ -390,8 +390,8 @@ describe('a cluster', () => {
     SimulatedCluster.play(async cluster => {
       await cluster.createTopic('events', [[2, 3]])
       await cluster.client.requireTopic('events')
-      const pauses = new AppendPauses(cluster.brokers.get(1)!.context.cluster, cluster.hosts.get(1)!.clock)
-      await new Promise(paused => void pauses.findEnds('id', () => new Promise(() => paused(undefined))))
+      const caller = cluster.brokers.get(1)!.context.cluster
+      await new Promise(paused => void findEnds(caller, 'id', () => new Promise(() => paused(undefined))))
       const begun = cluster.client.clock.mono()
       await write(cluster, 'events', 'a', '1')
       expect(cluster.client.clock.mono() - begun).toBeGreaterThan(900)

@@ -40,14 +40,14 @@ const POLL_MS = 100
 
 export class BackupRequests {
   /** Lets this broker take part in the cuts of all brokers of its cluster. */
-  readonly pauses: AppendPauses
+  readonly #pauses: AppendPauses
   readonly #options: BackupRequestsOptions
   #isServing = false
   #isClosed = false
 
   private constructor(options: BackupRequestsOptions) {
     this.#options = options
-    this.pauses = new AppendPauses(options.cluster, options.clock)
+    this.#pauses = new AppendPauses(options.cluster, options.clock)
   }
 
   /** Removes the files of the last run, whose pins are gone. Call this before compaction starts. */
@@ -69,7 +69,7 @@ export class BackupRequests {
 
   close(): void {
     this.#isClosed = true
-    this.pauses.close()
+    this.#pauses.close()
   }
 
   async #check(root: string): Promise<void> {
@@ -110,7 +110,6 @@ export class BackupRequests {
     const { directories, clock, time, random } = this.#options
     const options: CutOptions = {
       ...this.#options,
-      pauses: this.pauses,
       newId: () => random.bytes(12).toString('base64url'),
       isPinned: log => pinned.has(log),
     }

@@ -14,7 +14,6 @@
  *
  * This file is long because it connects all parts of the broker.
  */
-
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry } from '../base/metrics.ts'
@@ -22,7 +21,6 @@ import type { Address, Network } from '../base/network.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
 import { Cluster } from '../cluster/cluster.ts'
-import type { ForwardedRequest, ForwardedResponse } from '../cluster/links/forwarding.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import type { Readiness } from '../cluster/readiness.ts'
@@ -30,7 +28,6 @@ import type { CoordinatorLogger } from '../coordinator/coordinator-logger.ts'
 import { GROUP_TOPIC, GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../coordinator/transaction-coordinator.ts'
 import { KV_TOPIC } from '../kv/region/region-log.ts'
-import { KafkaError } from '../protocol/errors.ts'
 import { PasswordLogins } from '../security/password-logins.ts'
 import { DataFolderError, ForeignFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -53,7 +50,6 @@ import { StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
 import { startHousekeeping } from './housekeeping.ts'
 import { KeyCounter } from './key-counter.ts'
-import { isAccessRequest } from './kv/access-request.ts'
 import { KeyValueStore } from './kv/key-value-store.ts'
 import { withStoreSettings } from './kv/log-settings.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
@@ -67,7 +63,7 @@ import { reportAssignment } from './replica-assignment.ts'
 import { AckDeadlines } from './requests/ack-deadlines.ts'
 import { advertisedApis, Dispatcher } from './requests/dispatch.ts'
 import { askController } from './requests/forward.ts'
-import { serveAnywhere, serveForwarded } from './requests/forwarded-request.ts'
+import { serveOtherBrokers } from './requests/forwarded-request.ts'
 import { LimitHits } from './requests/limit-hits.ts'
 import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
 import { ConfigAlterations } from './settings/alter.ts'
@@ -136,12 +132,6 @@ type Stop = () => Promise<void> | void
 
 /** The options with which the broker is started, and the objects that all stages of the start share. */
 interface Start extends StartOptions {
-  /** Serves a request that another broker has passed on. */
-  serveForwarded: (request: ForwardedRequest) => Promise<ForwardedResponse>
-  /** Serves a request of another broker for the key-value store. */
-  serveStore: (request: ForwardedRequest) => Promise<ForwardedResponse>
-  /** Serves a request that another broker sends on its own behalf. */
-  serveBroker: (request: ForwardedRequest) => Promise<ForwardedResponse>
   /** The addresses at which clients of etcd connect. */
   storeListeners: readonly StoreAddress[]
   /** Functions that close the parts started so far. They run in reverse order. */
@@ -174,9 +164,6 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     limitHits,
     limiter: new ConnectionLimiter({ ...options, settings: options.config, limitHits, descriptors }),
     directories: undefined,
-    serveForwarded: refuseEarly,
-    serveStore: refuseEarly,
-    serveBroker: refuseEarly,
     storeListeners: [],
   }
   const close = onceInReverse(start.stops)
@@ -197,7 +184,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   start.stops.push(() => readiness.close())
   const groups = openGroups(start, storage, { ...cluster, readiness })
   const context = contextOf(start, storage, cluster, groups)
-  const open = await listen(start, storage, groups, context)
+  const open = await listen(start, storage, context)
   await context.internalTopics.start()
   const metrics = registerMetrics(start, storage, cluster, context, open)
   return {
@@ -320,7 +307,6 @@ function openGroups(
     () => hanging.close(),
   )
   const store = new KeyValueStore({ ...start, ...others, cluster, directories })
-  start.serveStore = request => store.serve(request)
   stops.push(() => store.close())
   const internalTopics = new InternalTopics({
     config,
@@ -337,7 +323,7 @@ function openGroups(
     internalTopics.resign(topic)
     void groups.onTopicDeleted(topic)
   })
-  return { groups, transactions, participants, hanging, internalTopics, store }
+  return { groups, transactions, participants, internalTopics, store }
 }
 
 /** Returns a logger for coordinators, whose messages belong to an event. */
@@ -407,7 +393,7 @@ function contextOf(
   return context
 }
 
-async function listen(start: Start, { pool }: OpenStorage, { hanging }: OpenGroups, context: BrokerContext) {
+async function listen(start: Start, { pool }: OpenStorage, context: BrokerContext) {
   const { config, clock, network, limiter, stops } = start
   const dispatcher = new Dispatcher(context, handlers)
   const { credentials } = context.cluster.metadata
@@ -431,14 +417,7 @@ async function listen(start: Start, { pool }: OpenStorage, { hanging }: OpenGrou
     parked.cancel()
   })
   if (config.quorum) {
-    start.serveBroker = request =>
-      start.backups?.pauses.serve(request) ??
-      hanging.serve(request) ??
-      serveAnywhere(context, dispatcher, request)
-    start.serveForwarded = request =>
-      isAccessRequest(request.frame)
-        ? context.store.changeAccess(request)
-        : serveForwarded(context, dispatcher, request)
+    serveOtherBrokers(context, dispatcher)
     if (config.listeners.some(({ port }) => port === 0))
       await context.cluster.reregister(registrationOf(config, start.storeListeners, server.ports))
     // Clients learn who takes over while this broker still answers them.
@@ -501,11 +480,6 @@ function descriptorsOf(
       return open ? unopenedFilesOf(open) : openFilesMaxOf(config.value('loggerhead.open.files.max'), max, 1)
     },
   })
-}
-
-/** Refuses a forwarded request while the broker starts. The broker that has sent it tries again. */
-async function refuseEarly(): Promise<never> {
-  throw new KafkaError('NOT_CONTROLLER')
 }
 
 function openTelemetry({ config, clock, random }: StartOptions, { metadata }: Cluster): ClientTelemetry {

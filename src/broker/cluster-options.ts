@@ -7,7 +7,6 @@ import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterOptions } from '../cluster/cluster-options.ts'
-import type { ForwardedRequest, ForwardedResponse } from '../cluster/links/forwarding.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import type { Certificates } from './certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
@@ -26,12 +25,6 @@ interface QuorumParts {
   readonly network: Network
   readonly peerNetwork?: Network
   readonly certificates: Certificates
-  /** Serves a request that another broker has passed on. */
-  readonly serveForwarded: (request: ForwardedRequest) => Promise<ForwardedResponse>
-  /** Serves a request for the leader of the key-value store. */
-  readonly serveStore: (request: ForwardedRequest) => Promise<ForwardedResponse>
-  /** Serves a request that another broker sends on its own behalf. */
-  readonly serveBroker: (request: ForwardedRequest) => Promise<ForwardedResponse>
 }
 
 /** Returns how this broker reaches the others of its cluster, or undefined if it is alone. */
@@ -48,9 +41,6 @@ export function quorumOf(start: QuorumParts, pool: BufferPool): ClusterOptions['
     returnsMs: config.value('auto.leader.rebalance.enable')
       ? config.value('leader.imbalance.check.interval.seconds') * 1_000
       : null,
-    serve: request => start.serveForwarded(request),
-    serveStore: request => start.serveStore(request),
-    serveBroker: request => start.serveBroker(request),
   }
 }
 

@@ -1,5 +1,6 @@
 /** Requests between brokers that arrive after their sender has given up; see docs/decisions/0044. */
 import { expect, test } from 'vitest'
+import { interceptCalls } from '../../test/support/intercept-calls.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
 import {
   committedValues,
@@ -9,6 +10,7 @@ import {
   startProducer,
 } from '../../test/support/transaction-scenes.ts'
 import { fetchCommitted } from '../client/group-offsets.ts'
+import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { GROUP_TOPIC } from '../coordinator/group-coordinator.ts'
 import { KV_TOPIC } from '../kv/region/region-log.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
@@ -78,15 +80,13 @@ test('a late marker does not end the next transaction', () =>
 test('a marker for an earlier leader epoch is refused, even if it meets its deadline', () =>
   SimulatedCluster.play(cluster =>
     playLateMarkers(cluster, async () => {
-      const quorum = contextOf(cluster, 1).cluster.quorum!
-      const send = quorum.askBroker.bind(quorum)
-      const held: Parameters<typeof send>[] = []
-      quorum.askBroker = (...request) => {
-        quorum.askBroker = send
-        held.push(request)
+      const held: (() => Promise<Buffer>)[] = []
+      const end = interceptCalls(contextOf(cluster, 1).cluster.peers, PeerMethod.SERVE_BROKER, send => {
+        end()
+        held.push(send)
         return Promise.reject(new KafkaError('REQUEST_TIMED_OUT'))
-      }
-      return () => send(...held[0]!)
+      })
+      return () => held[0]!()
     }),
   ))
 
@@ -176,15 +176,15 @@ test('a write that waits until the leader has opened the store does not count in
 test('a write that finds a leader at the last moment expires before its client hears of the timeout', () =>
   SimulatedCluster.play(async cluster => {
     const { put } = await openStore(cluster)
-    const quorum = contextOf(cluster, 2).cluster.quorum!
+    const { peers } = contextOf(cluster, 2).cluster
     const { clock } = cluster.client
     const electedAt = clock.mono() + 4_900
     let givesUpAt = 0
-    quorum.askStore = async (_nodeId, _frame, timeoutMs) => {
+    interceptCalls(peers, PeerMethod.CALL_KV_LEADER, async (_, timeoutMs) => {
       if (clock.mono() < electedAt) throw new KafkaError('NOT_COORDINATOR')
       givesUpAt = clock.mono() + timeoutMs
       return new Promise(() => {})
-    }
+    })
     await expect(put(2, 'given up')).rejects.toMatchObject({ error: 'TIMED_OUT' })
     expect(givesUpAt).toBeGreaterThan(electedAt)
     expect(givesUpAt).toBeLessThan(clock.mono())

@@ -16,13 +16,9 @@ import { decode, encode } from '../protocol/codec.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { arrayOf, bool, int32, int64, message, string, struct } from '../protocol/schema.ts'
 import type { Cluster } from './cluster.ts'
-import type { ForwardedResponse } from './links/forwarding.ts'
+import { PeerMethod } from './links/peer-methods.ts'
 import type { Partition } from './partitions/partition.ts'
 
-/**
- * The first bytes of a request. Requests of Kafka begin with the number of their API, and none is negative.
- */
-const PAUSE_REQUEST = Buffer.of(0xff, 0xf0)
 /** Longest time for which appends wait. */
 const PAUSE_MS_MAX = 1_000
 const RESUME_MS_MAX = 3_000
@@ -61,6 +57,41 @@ interface Pause {
   readonly timer: Timer
 }
 
+/**
+ * Pauses all brokers that can be reached, and calls `atMoment` with the end of the newest metadata that one
+ * of them knows. Resolves with the ends of the partitions at that time. A partition is missing if it had no
+ * leader, or if its leader has not answered in time. `pauseId` must be unique in the cluster.
+ */
+export async function findEnds(
+  cluster: Cluster,
+  pauseId: string,
+  atMoment: (metadataEnd: number) => Promise<void>,
+): Promise<PartitionEnd[]> {
+  const askAll = async (nodeIds: readonly number[], isResume: boolean) => {
+    const asked = nodeIds.map(nodeId => ask(cluster, nodeId, pauseId, isResume).catch(() => undefined))
+    return (await Promise.all(asked)).filter(answer => answer !== undefined)
+  }
+  const nodeIds = cluster.nodes.map(({ nodeId }) => nodeId)
+  const paused = await askAll(nodeIds, false)
+  const moment = atMoment(Math.max(0, ...paused.map(({ metadataEnd }) => metadataEnd)))
+  await moment.catch(() => {}) // the brokers resume in any case
+  // A broker that has not answered may have paused only after the others have resumed.
+  const resumed = await askAll(nodeIds, true)
+  await moment
+  return paused.length === nodeIds.length ? resumed.flatMap(({ ends }) => ends) : []
+}
+
+async function ask(cluster: Cluster, nodeId: number, pauseId: string, isResume: boolean) {
+  const request = encode(PauseRequest, 0, { pauseId, isResume })
+  const timeoutMs = isResume ? RESUME_MS_MAX : PAUSE_MS_MAX
+  return decode(
+    PauseResponse,
+    0,
+    await cluster.peers.call(nodeId, PeerMethod.PAUSE_APPENDS, request, timeoutMs),
+  )
+}
+
+/** Pauses the appends of this broker when one calls `findEnds`. */
 export class AppendPauses {
   readonly #cluster: Cluster
   readonly #clock: Clock
@@ -69,51 +100,17 @@ export class AppendPauses {
   constructor(cluster: Cluster, clock: Clock) {
     this.#cluster = cluster
     this.#clock = clock
-  }
-
-  /**
-   * Pauses all brokers that can be reached, and calls `atMoment` with the end of the newest metadata that one
-   * of them knows. Resolves with the ends of the partitions at that time. A partition is missing if it had no
-   * leader, or if its leader has not answered in time. `pauseId` must be unique in the cluster.
-   */
-  async findEnds(pauseId: string, atMoment: (metadataEnd: number) => Promise<void>): Promise<PartitionEnd[]> {
-    const askAll = async (nodeIds: readonly number[], isResume: boolean) => {
-      const asked = nodeIds.map(nodeId => this.#ask(nodeId, pauseId, isResume).catch(() => undefined))
-      return (await Promise.all(asked)).filter(answer => answer !== undefined)
-    }
-    const nodeIds = this.#cluster.nodes.map(({ nodeId }) => nodeId)
-    const paused = await askAll(nodeIds, false)
-    const moment = atMoment(Math.max(0, ...paused.map(({ metadataEnd }) => metadataEnd)))
-    await moment.catch(() => {}) // the brokers resume in any case
-    // A broker that has not answered may have paused only after the others have resumed.
-    const resumed = await askAll(nodeIds, true)
-    await moment
-    return paused.length === nodeIds.length ? resumed.flatMap(({ ends }) => ends) : []
-  }
-
-  /** Serves a request of another broker. Returns undefined if it is not one for a pause. */
-  serve({ frame }: { readonly frame: Buffer }): Promise<ForwardedResponse> | undefined {
-    if (!frame.subarray(0, PAUSE_REQUEST.length).equals(PAUSE_REQUEST)) return undefined
-    const { pauseId, isResume } = decode(PauseRequest, 0, frame.subarray(PAUSE_REQUEST.length))
-    return this.#answer(pauseId, isResume).then(answer => {
-      return { metadataEnd: -1, frame: encode(PauseResponse, 0, answer) }
-    })
+    cluster.peers.handle(PeerMethod.PAUSE_APPENDS, ({ body }) => this.#serve(body))
   }
 
   close(): void {
     for (const pauseId of this.#pauses.keys()) void this.#end(pauseId)
   }
 
-  async #ask(nodeId: number, pauseId: string, isResume: boolean) {
-    if (nodeId === this.#cluster.nodeId) return this.#answer(pauseId, isResume)
-    const request = Buffer.concat([PAUSE_REQUEST, encode(PauseRequest, 0, { pauseId, isResume })])
-    const timeoutMs = isResume ? RESUME_MS_MAX : PAUSE_MS_MAX
-    return decode(PauseResponse, 0, await this.#cluster.quorum!.askBroker(nodeId, request, timeoutMs))
-  }
-
-  async #answer(pauseId: string, isResume: boolean): Promise<{ metadataEnd: number; ends: PartitionEnd[] }> {
+  async #serve(request: Buffer): Promise<Buffer> {
+    const { pauseId, isResume } = decode(PauseRequest, 0, request)
     const ends = isResume ? await this.#resume(pauseId) : await this.#pause(pauseId).then(() => [])
-    return { metadataEnd: this.#cluster.metadataLog.replayedEnd, ends }
+    return encode(PauseResponse, 0, { metadataEnd: this.#cluster.metadataLog.replayedEnd, ends })
   }
 
   async #pause(pauseId: string): Promise<void> {

@@ -42,7 +42,7 @@ export interface ClusterOptions {
         | 'throttle'
         | 'onBroken'
         | 'onMisfit'
-        | 'describeCopy'
+        | 'peerMetadata'
         | 'isLost'
         | 'directories'
       >

@@ -35,8 +35,9 @@ import { CopyThrottle } from './leadership/copy-throttle.ts'
 import { findLeadership, type Leadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
 import { PreferredLeaders } from './leadership/preferred-leaders.ts'
-import type { ForwardedRequest } from './links/forwarding.ts'
 import { groupKey } from './links/peer-frame.ts'
+import { PeerMethod } from './links/peer-methods.ts'
+import { type PeerMetadata, Peers } from './links/peers.ts'
 import { followUuid, prepareIdentity, uuidChanges } from './membership/cluster-uuid.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
 import { type OwnRegistration, Registration } from './membership/registration.ts'
@@ -67,6 +68,8 @@ export class Cluster {
   readonly levels: LevelRange
   readonly metadata: Metadata
   readonly partitions: Partitions
+  /** The calls between brokers. A node that is alone can call itself. */
+  readonly peers: Peers
   readonly moves: ReplicaMoves
   readonly assignments: Assignments
   /** Undefined if this node is alone. */
@@ -106,11 +109,20 @@ export class Cluster {
     const onMisfit = (reason: string) => onBroken(new DataFolderError(`this broker cannot join: ${reason}`))
     const throttle = new CopyThrottle({ ...shared, metadata: this.metadata })
     const { directories, metadata } = options
-    const describeCopy = (request: Buffer) => describeOwnCopy(this.partitions, directories, request)
+    const peerMetadata: PeerMetadata = {
+      requireLevel: level => metadata.requireLevel(level),
+      controllerId: () => this.controllerId,
+      replayedEnd: () => this.#log.replayedEnd,
+      whenReplayed: end => this.#log.whenReplayed(end),
+    }
     const isLost = isLostIn(metadata)
     this.#quorum =
       quorum &&
-      new Quorum({ ...quorum, ...shared, directories, describeCopy, isLost, levels, onMisfit, throttle })
+      new Quorum({ ...quorum, ...shared, directories, peerMetadata, isLost, levels, onMisfit, throttle })
+    this.peers = this.#quorum?.peers ?? new Peers(this.nodeId, peerMetadata)
+    this.peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) =>
+      describeOwnCopy(this.partitions, directories, body),
+    )
     this.#preferredLeaders =
       this.#quorum && new PreferredLeaders({ ...options, ...shared, replicas: this.#quorum.replicas })
     if (quorum && quorum.returnsMs !== null) this.#preferredLeaders?.start(quorum.returnsMs)
@@ -327,16 +339,6 @@ export class Cluster {
     if (log === replica.log) return replica.heldByAllEnd
     const { topicId, partition } = log.identity
     return this.partitions.findById(topicId.toString('base64url'), partition)?.replica.heldByAllEnd ?? 0
-  }
-
-  /** Passes a client's request to the controller, and waits until this node has replayed its outcome. */
-  async forward(request: ForwardedRequest, timeoutMs: number): Promise<Buffer> {
-    const { controllerId } = this
-    if (controllerId < 0)
-      throw new KafkaError('NOT_CONTROLLER', 'the cluster has no controller at the moment')
-    const { frame, metadataEnd } = await this.#quorum!.forward(controllerId, request, timeoutMs)
-    await this.#log.whenReplayed(metadataEnd)
-    return frame
   }
 
   /** Resolves when this node has been the controller after the call. Rejects if it no longer is. */

@@ -11,7 +11,7 @@ import type { Cut, CutLog } from '../storage/directory/cut-files.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
-import { type AppendPauses, withinPause } from './append-pauses.ts'
+import { findEnds, withinPause } from './append-pauses.ts'
 import type { Cluster } from './cluster.ts'
 import { FeatureLevel } from './metadata/feature-level.ts'
 import { nodesOf } from './metadata/metadata.ts'
@@ -19,7 +19,6 @@ import { nodesOf } from './metadata/metadata.ts'
 export interface CutOptions {
   cluster: Cluster
   directories: readonly LogDirectory[]
-  pauses: AppendPauses
   clock: Clock
   /** Returns a name that no other call returns, on any broker. */
   newId: () => string
@@ -51,19 +50,17 @@ const names = new WeakMap<PartitionLog, string>()
 
 /** Returns the ends of all logs at one moment. If the result has flaws, another call may have none. */
 export async function findMoment(options: CutOptions): Promise<Moment> {
-  const { cluster, pauses, clock, newId } = options
+  const { cluster, clock, newId } = options
   if (!cluster.hasOthers) return ownMoment(options)
   if (cluster.metadata.featureLevel < FeatureLevel.CONSISTENT_CUT) {
     const flaw = `the cluster has feature level ${cluster.metadata.featureLevel}; run loggerhead cluster upgrade`
     return { ...ownMoment(options), flaws: [flaw] }
   }
   let moment: Moment | undefined
-  const ends = await pauses
-    .findEnds(newId(), async metadataEnd => {
-      await withinPause(clock, cluster.metadataLog.whenReplayed(metadataEnd))
-      moment = ownMoment(options)
-    })
-    .catch(() => [])
+  const ends = await findEnds(cluster, newId(), async metadataEnd => {
+    await withinPause(clock, cluster.metadataLog.whenReplayed(metadataEnd))
+    moment = ownMoment(options)
+  }).catch(() => [])
   moment ??= { ...ownMoment(options), flaws: ['this broker lags behind the metadata of the cluster'] }
   const byPartition = new Map(ends.map(end => [`${end.topicId} ${end.index}`, end]))
   for (const { log, replica } of moment.entries.filter(({ needsLeader }) => needsLeader)) {

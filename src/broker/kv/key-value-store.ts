@@ -4,7 +4,7 @@
  */
 import type { RpcLimits, RpcMethods } from '../../base/rpc.ts'
 import type { WebRequest, WebResponse } from '../../base/web.ts'
-import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreStats } from '../../kv/server/store-stats.ts'
@@ -31,6 +31,9 @@ export class KeyValueStore {
 
   constructor(options: KeyValueStoreOptions) {
     this.#options = options
+    const { peers } = options.cluster
+    peers.handle(PeerMethod.CALL_KV_LEADER, async ({ body }) => (await this.#load()).serve(body))
+    peers.handle(PeerMethod.CHANGE_KV_ACCESS, async ({ body }) => (await this.#load()).accounts.serve(body))
   }
 
   /** The state of the store in numbers. Undefined until it is open. */
@@ -99,16 +102,6 @@ export class KeyValueStore {
     // The partition may have a leader before it can be found.
     await cluster.whenUsable(cluster.metadata.findTopic(KV_TOPIC))
     if (cluster.partitions.find(KV_TOPIC, 0)) (await this.#load()).start()
-  }
-
-  /** Serves a request of another broker, because this one leads the store. */
-  async serve(request: ForwardedRequest): Promise<ForwardedResponse> {
-    return (await this.#load()).serve(request)
-  }
-
-  /** Changes users and roles for another broker, because this one is the controller. */
-  async changeAccess(request: ForwardedRequest): Promise<ForwardedResponse> {
-    return (await this.#load()).accounts.serve(request)
   }
 
   async close(): Promise<void> {

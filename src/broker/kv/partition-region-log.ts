@@ -9,6 +9,7 @@
  */
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { isEnd, type LoggedRecord } from '../../coordinator/coordinator-log.ts'
@@ -207,7 +208,8 @@ export class PartitionRegionLog implements RegionLog {
     const topic = cluster.metadata.findTopicById(partition.topicId)
     const leader = topic && cluster.quorum?.replicas.leaders.find(identityOf(topic, partition.index))
     if (!leader || leader.nodeId === cluster.nodeId) throw new KafkaError('NOT_COORDINATOR')
-    return cluster.quorum!.askStore(leader.nodeId, Buffer.concat([Buffer.of(kind), content]), timeoutMs)
+    const body = Buffer.concat([Buffer.of(kind), content])
+    return cluster.peers.call(leader.nodeId, PeerMethod.CALL_KV_LEADER, body, timeoutMs)
   }
 }
 

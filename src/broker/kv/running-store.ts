@@ -12,7 +12,6 @@ import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { RpcMethod, RpcMethods } from '../../base/rpc.ts'
-import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
 import { CallCounts } from '../../kv/etcd/call-counts.ts'
@@ -179,12 +178,12 @@ export class RunningStore {
   }
 
   /** Serves a request of another broker, because this one leads the store. */
-  async serve({ frame }: ForwardedRequest): Promise<ForwardedResponse> {
+  async serve(body: Buffer): Promise<Buffer> {
     const partition = this.#options.cluster.partitions.find(KV_TOPIC, 0)
     if (!partition) throw new KafkaError('NOT_COORDINATOR')
     const { leaderEpoch } = partition
     const { log } = await this.#open() // this takes long if the state is being rebuilt
-    return { metadataEnd: -1, frame: await log.serve(frame[0]!, frame.subarray(1), leaderEpoch) }
+    return log.serve(body[0]!, body.subarray(1), leaderEpoch)
   }
 
   async close(): Promise<void> {

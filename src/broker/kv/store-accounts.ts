@@ -8,7 +8,7 @@ import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import {
   AccessCommand,
@@ -27,7 +27,6 @@ import type { PasswordLogins } from '../../security/password-logins.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import { superUsersOf } from '../access-rules.ts'
 import type { Config } from '../settings/load.ts'
-import { ACCESS_REQUEST } from './access-request.ts'
 
 export interface StoreAccountsOptions {
   readonly config: Config
@@ -145,19 +144,19 @@ export class StoreAccounts implements Accounts {
   }
 
   /** Serves a command that another broker has passed on, because this one is the controller. */
-  async serve({ frame }: ForwardedRequest): Promise<ForwardedResponse> {
+  async serve(encoded: Buffer): Promise<Buffer> {
     const { cluster } = this.#options
     if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
     let answer: { error: string; detail: string } = { error: '', detail: '' }
     try {
-      await this.#decide(frame.subarray(ACCESS_REQUEST.length))
+      await this.#decide(encoded)
     } catch (error) {
       if (errorCodeOf(error) === ErrorCode.NOT_CONTROLLER) throw error
       const failure = failureOf(error)
       if (!(failure instanceof KvError)) throw failure
       answer = { error: failure.error, detail: failure.detail ?? '' }
     }
-    return { metadataEnd: cluster.metadataLog.replayedEnd, frame: encodeMessage(EncodedResponse, answer) }
+    return encodeMessage(EncodedResponse, answer)
   }
 
   noteRefusal(user: string | undefined): void {
@@ -182,9 +181,8 @@ export class StoreAccounts implements Accounts {
   }
 
   async #pass(encoded: Buffer): Promise<void> {
-    const nobody = { user: '', clientHost: '', clientPort: 0, listenerName: '' }
-    const frame = Buffer.concat([ACCESS_REQUEST, encoded])
-    const answer = await this.#options.cluster.forward({ ...nobody, frame }, TIMEOUT_MS)
+    const { peers } = this.#options.cluster
+    const answer = await peers.callController(PeerMethod.CHANGE_KV_ACCESS, encoded, TIMEOUT_MS)
     const { error, detail } = decodeMessage(EncodedResponse, answer)
     if (error !== '') throw new KvError(error as KvErrorName, detail || undefined)
   }

@@ -1,7 +1,7 @@
 /** Encodes requests of Kafka's protocol that go from one broker to another, and decodes the responses. */
 import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
-import { KafkaError } from '../../protocol/errors.ts'
 import { encodeRequest, readResponseHeader } from '../../protocol/header.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { AnyApi, Api, Encodable, Fields, ResponseOf } from '../../protocol/schema.ts'
@@ -29,13 +29,12 @@ export function readResponse(api: AnyApi, version: number, frame: Buffer): AnyBo
  * whether the request was carried out.
  */
 export async function askBroker<Request extends Fields, Response extends Fields>(
-  { quorum }: Cluster,
+  { peers }: Cluster,
   nodeId: number,
   { api, version, timeoutMs }: { api: Api<Request, Response>; version: number; timeoutMs: number },
   request: Encodable<Request>,
 ): Promise<ResponseOf<Api<Request, Response>>> {
-  if (!quorum) throw new KafkaError('NOT_COORDINATOR', `there is no broker ${nodeId}`)
   const frame = frameOf(api, version, null, request as AnyBody)
-  const answer = await quorum.askBroker(nodeId, frame, timeoutMs)
+  const answer = await peers.call(nodeId, PeerMethod.SERVE_BROKER, frame, timeoutMs)
   return readResponse(api, version, answer) as ResponseOf<Api<Request, Response>>
 }

@@ -4,9 +4,9 @@
  * Clients may send such requests to any broker. The asked broker answers when it has replayed the outcome
  * itself, so that the client finds it there with its next request.
  */
-
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import type { AnyBody, RequestContext } from '../context.ts'
@@ -69,12 +69,13 @@ export async function askController(
   request: AnyBody,
 ): Promise<AnyBody> {
   const frame = frameOf(api, version, clientId, request)
-  const forwarded = { ...encodeSender(sender), frame }
+  const client = encodeSender(sender)
   const deadline = clock.mono() + ELECTION_MS
   const timeoutMs = typeof request.timeoutMs === 'number' ? Math.max(request.timeoutMs, 1_000) : TIMEOUT_MS
   for (;;) {
     try {
-      return readResponse(api, version, await cluster.forward(forwarded, timeoutMs))
+      const response = await cluster.peers.callController(PeerMethod.FORWARD, frame, timeoutMs, client)
+      return readResponse(api, version, response)
     } catch (error) {
       // The controller has just changed, and the request was not carried out.
       if (errorCodeOf(error) !== ErrorCode.NOT_CONTROLLER || clock.mono() >= deadline) throw error

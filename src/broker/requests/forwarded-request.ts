@@ -1,6 +1,6 @@
 /** Serves requests that other brokers have passed on, or have sent on their own behalf. */
-
-import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { NO_CLIENT, type PeerClient } from '../../cluster/links/peers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext, ClientSoftware, Held, Session } from '../context.ts'
 import type { EncodedResponse } from './dispatch.ts'
@@ -18,25 +18,16 @@ interface RequestDispatcher {
   ): EncodedResponse | Promise<EncodedResponse>
 }
 
-/**
- * Serves a client's request that only the controller can serve. Returns the response with the end of the
- * metadata that it reflects.
- */
-export async function serveForwarded(
-  context: BrokerContext,
-  dispatcher: RequestDispatcher,
-  request: ForwardedRequest,
-): Promise<ForwardedResponse> {
-  if (!context.cluster.isController) throw new KafkaError('NOT_CONTROLLER')
-  return serveAnywhere(context, dispatcher, request)
+/** Begins to serve the requests of Kafka's protocol that come from other brokers. */
+export function serveOtherBrokers({ cluster }: BrokerContext, dispatcher: RequestDispatcher): void {
+  cluster.peers.handle(PeerMethod.FORWARD, ({ body, client }) => {
+    if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
+    return serve(dispatcher, body, client)
+  })
+  cluster.peers.handle(PeerMethod.SERVE_BROKER, ({ body }) => serve(dispatcher, body, NO_CLIENT))
 }
 
-/** Serves a request of another broker. */
-export async function serveAnywhere(
-  { cluster }: Pick<BrokerContext, 'cluster'>,
-  dispatcher: RequestDispatcher,
-  { frame, ...client }: ForwardedRequest,
-): Promise<ForwardedResponse> {
+async function serve(dispatcher: RequestDispatcher, frame: Buffer, client: PeerClient): Promise<Buffer> {
   const session: Session = {
     ...decodeSender(client),
     software: UNKNOWN,
@@ -46,10 +37,7 @@ export async function serveAnywhere(
     mute: nothing,
   }
   const answer = await dispatcher.dispatch(frame, session, null, { held: null, heldBytes: 0 })
-  return {
-    metadataEnd: cluster.metadataLog.replayedEnd,
-    frame: Buffer.concat(answer ?? []).subarray(SIZE_BYTES),
-  }
+  return Buffer.concat(answer ?? []).subarray(SIZE_BYTES)
 }
 
 const UNKNOWN: ClientSoftware = { name: 'unknown', version: 'unknown' }

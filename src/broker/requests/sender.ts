@@ -8,12 +8,10 @@
  * two functions of this file are the only ones that know it.
  */
 import { assert } from '../../base/assert.ts'
-import type { ForwardedRequest } from '../../cluster/links/forwarding.ts'
+import type { PeerClient } from '../../cluster/links/peers.ts'
 import { ANONYMOUS, type Session } from '../context.ts'
 
 export type Sender = Pick<Session, 'user' | 'clientHost' | 'clientPort' | 'listenerName' | 'isInternal'>
-
-type EncodedSender = Omit<ForwardedRequest, 'frame'>
 
 /** The sender of requests that a broker makes for itself. They count towards no quota. */
 export const INTERNAL_PRINCIPAL: Sender = {
@@ -25,17 +23,11 @@ export const INTERNAL_PRINCIPAL: Sender = {
 }
 
 /** Returns the fields with which a request tells another broker who has sent it. */
-export function encodeSender({
-  user,
-  clientHost,
-  clientPort,
-  listenerName,
-  isInternal,
-}: Sender): EncodedSender {
+export function encodeSender({ user, clientHost, clientPort, listenerName, isInternal }: Sender): PeerClient {
   assert(isInternal === (listenerName === ''), 'a client without a listener would get all rights')
   return { user, clientHost, clientPort, listenerName }
 }
 
-export function decodeSender({ user, clientHost, clientPort, listenerName }: EncodedSender): Sender {
+export function decodeSender({ user, clientHost, clientPort, listenerName }: PeerClient): Sender {
   return { user, clientHost, clientPort, listenerName, isInternal: listenerName === '' }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { interceptCalls } from '../../../test/support/intercept-calls.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import {
   committedValues,
@@ -9,6 +10,7 @@ import {
 import type { TransactionalClient } from '../../../test/support/transactional-client.ts'
 import { ElectionType } from '../../client/elections.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { recoverQuorum } from '../../cluster/membership/recover-quorum.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
@@ -102,13 +104,12 @@ test('a committed transaction is not aborted while its markers are on their way'
     await createTransactionTopics(cluster, { coordinator: [1, 3, 2], records: [2, 3, 1] })
     const producer = await startProducer(cluster, 'new')
     await write(producer, 'committed', 1)
-    const quorum = contextOf(cluster, 1).cluster.quorum!
-    const { askBroker } = quorum
-    quorum.askBroker = () => Promise.reject(new Error('the markers are lost'))
+    const lose = () => Promise.reject(new Error('the markers are lost'))
+    const endLoss = interceptCalls(contextOf(cluster, 1).cluster.peers, PeerMethod.SERVE_BROKER, lose)
     await producer.end(true)
     await cluster.pause(SEARCHES_MS)
     expect(openTopics(cluster, 2)).toEqual([PLACE.topic, GROUP_TOPIC])
-    quorum.askBroker = askBroker
+    endLoss()
     await cluster.until(() => openTopics(cluster, 2).length === 0)
     expect(await committedValues(cluster, 2)).toEqual(['committed'])
   }))

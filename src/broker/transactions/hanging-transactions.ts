@@ -15,8 +15,8 @@
  */
 import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { ForwardedRequest, ForwardedResponse } from '../../cluster/links/forwarding.ts'
 import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
@@ -31,8 +31,6 @@ const INTERVAL_MS = 5_000
 const TIMEOUT_MS = 5_000
 /** Number of transactions in one question, and so in one turn of the event loop. */
 const QUESTION_SIZE = 2_000
-/** The beginning of a question. Other requests begin with the number of their API, which is not negative. */
-const PREFIX = Buffer.of(0xff, 0xfe)
 
 type Question = DecodedOf<typeof FindTransactions>
 
@@ -60,19 +58,16 @@ export class HangingTransactions {
 
   constructor(options: HangingTransactionsOptions) {
     this.#options = options
+    options.cluster.peers.handle(PeerMethod.FIND_TRANSACTIONS, async ({ body }) => {
+      const known = await this.#findKnown(decode(FindTransactions, 0, body))
+      return encode(FoundTransactions, 0, { known })
+    })
     this.#searchLater()
   }
 
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
-  }
-
-  /** Answers the question of another broker. Returns undefined if the request is something else. */
-  serve({ frame }: ForwardedRequest): Promise<ForwardedResponse> | undefined {
-    if (!frame.subarray(0, PREFIX.length).equals(PREFIX)) return undefined
-    const found = this.#findKnown(decode(FindTransactions, 0, frame.subarray(PREFIX.length)))
-    return found.then(known => ({ metadataEnd: -1, frame: encode(FoundTransactions, 0, { known }) }))
   }
 
   #searchLater(): void {
@@ -122,10 +117,10 @@ export class HangingTransactions {
   }
 
   async #ask(nodeId: number, question: Question): Promise<readonly number[]> {
-    const { cluster } = this.#options
-    if (nodeId === cluster.nodeId) return this.#findKnown(question)
-    const frame = Buffer.concat([PREFIX, encode(FindTransactions, 0, question)])
-    return decode(FoundTransactions, 0, await cluster.quorum!.askBroker(nodeId, frame, TIMEOUT_MS)).known
+    const { peers } = this.#options.cluster
+    const body = encode(FindTransactions, 0, question)
+    const response = await peers.call(nodeId, PeerMethod.FIND_TRANSACTIONS, body, TIMEOUT_MS)
+    return decode(FoundTransactions, 0, response).known
   }
 
   async #findKnown({ coordinators, transactions }: Question): Promise<number[]> {

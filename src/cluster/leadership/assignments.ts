@@ -144,7 +144,7 @@ export class Assignments {
     if (!quorum || (metadata.featureLevel < FeatureLevel.SELF_REPAIR && left.length === 1)) return left[0]
     if (left.length * 2 > topic.partitions[index]!.voters.length) return left[0]
     metadata.requireLevel(FeatureLevel.SELF_REPAIR)
-    return findBestCopy(topic, index, isAlive, (nodeId, request) => quorum.askForCopy(nodeId, request))
+    return findBestCopy(topic, index, isAlive, quorum.peers)
   }
 
   /** Begins the moves that follow from a change of the brokers: some are new or gone, or have lost a disk. */

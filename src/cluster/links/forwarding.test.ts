@@ -12,6 +12,7 @@ const requestOf = (text: string) => ({
   clientHost: '',
   clientPort: 0,
   listenerName: '',
+  method: 0,
   frame: Buffer.from(text),
 })
 let processes = 0
@@ -29,7 +30,7 @@ class Peer {
     random: new SeededRandom(++processes),
     loadOf: () => undefined,
     send: (_, parts) => this.outbox.push(parts) > 0,
-    serve: async ({ frame }) => {
+    serve: async (_, { frame }) => {
       this.served.push(String(frame))
       return { metadataEnd: 0, frame }
     },

@@ -1,6 +1,5 @@
 /**
- * Passes requests to another broker, and returns its responses. The controller gets requests of clients, the
- * leader of the key-value store gets commands and questions, and leaders of partitions get markers.
+ * Carries the calls of one channel to other brokers, and their responses back. `peers` is its only user.
  *
  * A frame can be late by any time, and its sender acts on a failure: it tries elsewhere, or lets its client
  * go on. So each request has a deadline for its arrival, on the clock of the receiver:
@@ -39,7 +38,7 @@ export interface ForwardingOptions {
   clock: Clock
   random: Random
   /** Serves a request that another broker has forwarded. */
-  serve: (request: ForwardedRequest) => Promise<ForwardedResponse>
+  serve: (nodeId: number, request: ForwardedRequest) => Promise<ForwardedResponse>
 }
 
 /**
@@ -149,7 +148,7 @@ export class Forwarding {
     const isProbe = isStale && link?.hasFlowControl && pending.request.frame.length > SMALL_FRAME_BYTES
     const reading = isProbe ? undefined : known
     const request = isProbe ? { ...pending.request, frame: NO_ANSWER.frame } : pending.request
-    const stream = streamOf(kinds.request, request.frame)
+    const stream = streamOf(kinds.request, request.method, request.frame)
     const roundTripMs = Math.max(reading?.roundTripMs ?? 0, link?.roundTripMs ?? 0)
     const transitMs = TRANSIT_MS + 2 * roundTripMs + transferMsOf(request, link, stream)
     pending.expiresAt = Math.min(pending.sentAt + Math.min(transitMs, TRANSIT_MS_MAX), timeoutAt)
@@ -166,7 +165,7 @@ export class Forwarding {
     let answer = NO_ANSWER
     try {
       // The frame's memory is reused after `receive`.
-      if (!isExpired) answer = await serve({ ...request, frame: Buffer.from(request.frame) })
+      if (!isExpired) answer = await serve(nodeId, { ...request, frame: Buffer.from(request.frame) })
     } catch (error) {
       errorCode = errorCodeOf(error)
     }
@@ -175,7 +174,7 @@ export class Forwarding {
     send(
       nodeId,
       encodeMessage(kinds.response, ResponseMessage, response),
-      streamOf(kinds.response, answer.frame),
+      streamOf(kinds.response, request.method, answer.frame),
     )
   }
 
@@ -213,9 +212,12 @@ export class Forwarding {
   }
 }
 
-/** Returns the stream for a request or a response. Small ones do not wait for large ones. */
-function streamOf(kind: FrameKind, body: Buffer): string {
-  return body.length > SMALL_FRAME_BYTES ? `large frames of kind ${kind}` : 'requests'
+/**
+ * Returns the stream for a request or a response. Small ones do not wait for large ones, and large ones of
+ * different methods take turns.
+ */
+function streamOf(kind: FrameKind, method: number, body: Buffer): string {
+  return body.length > SMALL_FRAME_BYTES ? `large frames of kind ${kind}, method ${method}` : 'requests'
 }
 
 /** Returns the time that a request needs on a slow link, after those that wait before it in its stream. */

@@ -8,7 +8,7 @@ test.each([0, 100, 5_000, 100_000, 3_000_000])(
   size => {
     const frame = Buffer.alloc(size, 'request')
     const client = { user: 'alice', clientHost: '::1', clientPort: 2, listenerName: 'A' }
-    const request = { id: 1, ...client, frame, clockId: 3, deadline: 4 }
+    const request = { id: 1, ...client, frame, clockId: 3, deadline: 4, method: 5 }
     const sent = Buffer.concat(encodeMessage(FrameKind.REQUEST, ForwardedRequest, request))
     expect(decodeFrom(openFrame(sent.subarray(4)).reader, ForwardedRequest, 0)).toEqual(request)
 

@@ -49,6 +49,8 @@ export const FrameKind = {
   POSITIONS: 26,
   COPY_REQUEST: 27,
   COPY_RESPONSE: 28,
+  CALL_REQUEST: 29,
+  CALL_RESPONSE: 30,
 } as const
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 

@@ -7,17 +7,13 @@
  *     INTRODUCTION                  how a broker registers itself, and whom it knows as voters of the metadata
  *     LEADERS                       the groups that the sender leads
  *     CONFIRM ─► CONFIRMED          whether the sender still leads some groups, so that it may answer reads
- *     REQUEST ─► RESPONSE           a client's request that only the controller can serve
- *     STORE_REQUEST ─► STORE_RESPONSE   a command or a question for the leader of the key-value store
- *     BROKER_REQUEST ─► BROKER_RESPONSE   a request between coordinators and leaders of partitions
+ *     …REQUEST ─► …RESPONSE         a call of a method; `peer-methods` lists them
  *     HAND_OVER                     groups that the receiver leads, and who shall lead them
  *     VOTERS_READY                  partitions that the sender leads, and whose voters may change
  *     READERS ─► COMMITTED          groups whose next records consumers await on the sender, a follower; how far
  *                                   the leader has committed them
  *     DAMAGED                       groups whose replicas on the sender have damaged segments
- *     PATCH_REQUEST ─► PATCH_RESPONSE   the batches of a group from an offset on, for a damaged segment
  *     POSITIONS                     how far the sender's log directories are, in case they go back
- *     COPY_REQUEST ─► COPY_RESPONSE   how much the receiver has of a partition that shall be recovered
  */
 import {
   arrayOf,
@@ -172,7 +168,7 @@ export const Readers = define('Readers', { groups: arrayOf(group) })
 
 export const Committed = define('Committed', { groups: arrayOf({ ...group, committedEnd: int64 }) })
 
-/** Asks the coordinators of some partitions of `__transaction_state`. It is part of a BROKER_REQUEST. */
+/** Asks the coordinators of some partitions of `__transaction_state`. The body of FIND_TRANSACTIONS. */
 export const FindTransactions = define('FindTransactions', {
   coordinators: arrayOf(int32),
   transactions: arrayOf({ producerId: int64, topic: string, partition: int32 }),
@@ -186,7 +182,7 @@ export const FoundTransactions = define('FoundTransactions', {
 /** The list is always complete. In this message and the next, the term has no meaning. */
 export const Damaged = define('Damaged', { groups: arrayOf(group) })
 
-/** Travels in a `ForwardedRequest`. The response has whole batches. */
+/** The body of FETCH_PATCH. The response has whole batches. */
 export const PatchRequest = define('PatchRequest', { ...group, offset: int64 })
 
 export const ForwardedRequest = define('ForwardedRequest', {
@@ -195,16 +191,20 @@ export const ForwardedRequest = define('ForwardedRequest', {
   clientHost: string,
   clientPort: int32,
   listenerName: string,
-  /** The request with its header, as the client has sent it. */
+  /** The body of the call, after the prefix of its method, if that has one. */
   frame: bytes,
   /** The receiver's clock, and the time in milliseconds from which on it refuses the request. */
   clockId: int32.tagged(0),
   deadline: int64.tagged(1),
+  /**
+   * The number of the method. It is 0, and so not written, for the methods from before there were numbers.
+   */
+  method: int32.tagged(2),
 })
 
 export const ForwardedResponse = define('ForwardedResponse', {
   id: int32,
-  /** The reason why the controller has not served the request; 0 if it has. */
+  /** The reason why the receiver has not served the request; 0 if it has. */
   errorCode: int16,
   /** End of the metadata log after the request. The asking broker replays it up to here before it answers. */
   metadataEnd: int64,

@@ -2,11 +2,10 @@
  * Connects this broker with the others of its cluster.
  *
  * It opens the links, lets the replicas of this broker talk to those of others, founds the cluster or joins
- * it, and passes requests to the controller. The controller is the broker that leads the metadata log.
+ * it, and carries the calls between brokers. The controller is the broker that leads the metadata log.
  *
  * This file is long because every frame of another broker arrives here.
  */
-
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
@@ -21,19 +20,13 @@ import { ForeignFolderError } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { ClusterId } from '../links/cluster-id.ts'
-import type {
-  ForwardedRequest,
-  ForwardedResponse,
-  Forwarding,
-  ForwardingOptions,
-} from '../links/forwarding.ts'
 import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
-import { type Call, PeerCalls, serving } from '../links/peer-calls.ts'
 import { decodeGroups, encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
 import type { PeerLevels } from '../links/peer-levels.ts'
 import { PeerLinks, type PeerLinksOptions, type PeerTraffic } from '../links/peer-links.ts'
 import { Introduction } from '../links/peer-messages.ts'
 import type { PeerTls } from '../links/peer-tls.ts'
+import { type PeerMetadata, Peers } from '../links/peers.ts'
 import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
 import { METADATA_LOG, METADATA_TOPIC, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import type { BrokerImage } from '../metadata/metadata-records.ts'
@@ -49,14 +42,8 @@ import { QuorumEventLog } from './quorum-event-log.ts'
 import { Rollbacks } from './rollbacks.ts'
 
 export interface QuorumOptions
-  extends Pick<PeerLinksOptions, 'servers' | 'listener' | 'timeoutMs' | 'onMisfit'>,
-    Pick<ForwardingOptions, 'serve'> {
-  /** Serves what another broker asks this one, because it leads the key-value store. */
-  serveStore: ForwardingOptions['serve']
-  /** Serves a request that another broker sends on its own behalf. */
-  serveBroker: ForwardingOptions['serve']
-  /** Says how much this broker has of a partition; see `best-copy`. */
-  describeCopy: (request: Buffer) => Buffer
+  extends Pick<PeerLinksOptions, 'servers' | 'listener' | 'timeoutMs' | 'onMisfit'> {
+  peerMetadata: PeerMetadata
   /** Returns whether the metadata says that a voter of a partition no longer votes. */
   isLost: (group: LogIdentity, voter: ReplicaId) => boolean
   directories: readonly LogDirectory[]
@@ -80,8 +67,6 @@ export interface QuorumOptions
   /** Time between two returns of partitions to their preferred leaders. Null if only clients ask for it. */
   returnsMs: number | null
 }
-
-const COPY_TIMEOUT_MS = 10_000
 
 /** A broker that replicates the metadata, as far as the controller knows it. */
 export interface MetadataReplica {
@@ -110,15 +95,9 @@ export class Quorum {
   readonly events: QuorumEventLog
   readonly rollbacks: Rollbacks
   readonly admission: PeerAdmission
-  /** Sends a command or a question to the broker that leads the key-value store. */
-  askStore: Call
-  /** Sends a request of Kafka's protocol to another broker, on behalf of this one. */
-  askBroker: Call
+  readonly peers: Peers
   readonly #options: QuorumOptions
   readonly #links: PeerLinks
-  readonly #forwarding: Forwarding
-  readonly #calls: PeerCalls
-  readonly #askForCopy: Call
   readonly #introduced = new Map<number, Introduced>()
   #metadata: Replica | undefined
   /** The name of the replica that will replace `#metadata`, if that is lost. */
@@ -175,24 +154,15 @@ export class Quorum {
     const send = (other: number, parts: readonly Buffer[], stream?: string) =>
       this.#links.send(other, parts, undefined, stream)
     const loadOf = (other: number) => this.#links.loadOf(other)
-    const calls = new PeerCalls({ send, loadOf, clock, random: random.fork('forwarding') })
-    this.#calls = calls
-    this.#forwarding = calls.add(FrameKind.REQUEST, FrameKind.RESPONSE, options.serve)
-    this.askStore = calls.addOwn(FrameKind.STORE_REQUEST, FrameKind.STORE_RESPONSE, options.serveStore)
-    this.askBroker = calls.addOwn(FrameKind.BROKER_REQUEST, FrameKind.BROKER_RESPONSE, options.serveBroker)
-    const servePatch = serving(request => this.patchPeers.serve(request))
+    const transport = { send, loadOf, clock, random: random.fork('forwarding') }
+    this.peers = new Peers(nodeId, options.peerMetadata, transport)
     this.patchPeers = new PatchPeers({
       nodeId,
       links: this.#links,
       isEnabled: () => levels().clusterLevel >= FeatureLevel.SELF_REPAIR,
       find: key => this.replicas.find(key),
-      ask: calls.addOwn(FrameKind.PATCH_REQUEST, FrameKind.PATCH_RESPONSE, servePatch),
+      peers: this.peers,
     })
-    this.#askForCopy = calls.addOwn(
-      FrameKind.COPY_REQUEST,
-      FrameKind.COPY_RESPONSE,
-      serving(options.describeCopy),
-    )
     const isLost = (group: LogIdentity, voter: ReplicaId) =>
       group.topicId.equals(METADATA_TOPIC_ID)
         ? (this.#introduced.get(nodeOf(voter))?.replica ?? voter) !== voter
@@ -346,18 +316,6 @@ export class Quorum {
     return this.#introduced
   }
 
-  /** Passes a client's request to the broker that was the controller a moment ago. That may be this one. */
-  forward(nodeId: number, request: ForwardedRequest, timeoutMs: number): Promise<ForwardedResponse> {
-    if (nodeId === this.#options.nodeId) return this.#options.serve(request)
-    return this.#forwarding.ask(nodeId, request, timeoutMs)
-  }
-
-  /** Asks a broker, or this one, how much it has of a partition; see `best-copy`. */
-  async askForCopy(nodeId: number, frame: Buffer): Promise<Buffer> {
-    if (nodeId === this.#options.nodeId) return this.#options.describeCopy(frame)
-    return this.#askForCopy(nodeId, frame, COPY_TIMEOUT_MS)
-  }
-
   /** The feature level with which the cluster begins; see `firstLevelOf`. */
   get firstLevel(): number {
     return firstLevelOf(this.#metadata!.voters)
@@ -365,7 +323,7 @@ export class Quorum {
 
   #connected(nodeId: number): void {
     // What was sent on the last connection may be lost, even if the broker was never missed.
-    this.#calls.lost(nodeId)
+    this.peers.lost(nodeId)
     this.#introduceTo(nodeId)
     this.replicas.connected(nodeId)
     this.patchPeers.connected(nodeId)
@@ -373,7 +331,7 @@ export class Quorum {
 
   #lost(nodeId: number): void {
     this.#introduced.delete(nodeId)
-    this.#calls.lost(nodeId)
+    this.peers.lost(nodeId)
     const led = this.replicas.leaders.ledBy(nodeId).map(({ group }) => group)
     this.replicas.lost(nodeId)
     this.patchPeers.lost(nodeId)
@@ -381,7 +339,7 @@ export class Quorum {
   }
 
   #received(nodeId: number, frame: Frame, ref: BufferRef | null): void {
-    if (this.#calls.receive(nodeId, frame)) return
+    if (this.peers.receive(nodeId, frame)) return
     if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
     else if (frame.kind === FrameKind.POSITIONS) this.rollbacks.receive(nodeId, frame)

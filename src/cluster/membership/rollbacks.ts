@@ -18,7 +18,6 @@
  *
  * What a broker has heard is in memory, and in the file `peer-positions` (`docs/formats/peer-positions.md`).
  */
-
 import type { Clock, Timer } from '../../base/clock.ts'
 import { readIfExists, replaceFile } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'

@@ -3,7 +3,6 @@
  *
  * `broker/quotas` decides which quota applies to a client.
  */
-
 import { canonicalIp } from '../../base/ip-address.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'

@@ -11,8 +11,8 @@
  *   frame, and a new file format need a new level, with a line below. Ask `metadata.featureLevel` before you
  *   write or send one. Never change what an earlier level writes or sends.
  * - A tagged field needs no new level if an older build may ignore it.
+ * - This file imports nothing, so the layers below the metadata may name levels too.
  */
-import type { BrokerImage } from './metadata-records.ts'
 
 /** The name of the level in the metadata, and for clients of Kafka. */
 export const LEVEL_FEATURE = 'loggerhead.version'
@@ -45,6 +45,8 @@ export const FeatureLevel = {
   GUARD_END_OFFSET: 7,
   /** A transaction of the key-value store is written in parts, and its large reads are deferred. */
   LARGE_KV_TRANSACTIONS: 8,
+  /** Brokers call each other's methods by number: they serve each other's clients, and ask leaders. */
+  NUMBERED_CALLS: 9,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -57,10 +59,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   6: 'replicas repair themselves, and brokers refuse late requests and folders of other clusters',
   7: 'brokers notice a segment that is missing after a compacted one',
   8: 'transactions of the key-value store can read and delete any number of keys, in little memory',
+  9: 'services can reach the partitions and internal topics on other brokers',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 8
+export const NEWEST_LEVEL = 9
 
 /** The levels that a build supports. */
 export interface LevelRange {
@@ -70,13 +73,20 @@ export interface LevelRange {
 
 export const OWN_LEVELS: LevelRange = { oldest: FeatureLevel.FIRST, newest: NEWEST_LEVEL }
 
+/** A feature in the registration of a broker. */
+interface RegisteredFeature {
+  readonly name: string
+  readonly level: number
+  readonly oldestLevel: number
+}
+
 /** Returns how a broker with this build registers its levels. */
-export function registeredLevels({ oldest, newest }: LevelRange): BrokerImage['features'] {
+export function registeredLevels({ oldest, newest }: LevelRange): RegisteredFeature[] {
   return [{ name: LEVEL_FEATURE, level: newest, oldestLevel: oldest }]
 }
 
 /** Returns the levels that a registered broker supports. The first builds did not register any. */
-export function levelsOf({ features }: BrokerImage): LevelRange {
+export function levelsOf({ features }: { readonly features: readonly RegisteredFeature[] }): LevelRange {
   const feature = features.find(({ name }) => name === LEVEL_FEATURE)
   return { oldest: feature?.oldestLevel ?? FeatureLevel.FIRST, newest: feature?.level ?? FeatureLevel.FIRST }
 }

@@ -12,7 +12,6 @@
  *
  * This file is long because opening, replacing and removing a partition all share this queue.
  */
-
 import type { Clock } from '../../base/clock.ts'
 import { isSystemError } from '../../base/disk.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'

@@ -8,14 +8,14 @@
 import { decode, encode } from '../../protocol/codec.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { CopyRequest, CopyResponse } from '../links/peer-messages.ts'
+import { PeerMethod } from '../links/peer-methods.ts'
+import type { Peers } from '../links/peers.ts'
 import { replicasOf, type TopicImage } from '../metadata/metadata.ts'
 import type { ReplicaImage } from '../metadata/metadata-records.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
 
-/** Sends a `CopyRequest` to a broker, which may be this one, and returns its `CopyResponse`. */
-export type AskForCopy = (nodeId: number, request: Buffer) => Promise<Buffer>
-
+const TIMEOUT_MS = 10_000
 const NO_COPY = { term: -1, endOffset: -1 }
 
 /**
@@ -26,13 +26,14 @@ export async function findBestCopy(
   { topicId, partitions }: TopicImage,
   partition: number,
   isAlive: (nodeId: number) => boolean,
-  ask: AskForCopy,
+  peers: Peers,
 ): Promise<ReplicaImage | undefined> {
   const reached = replicasOf(partitions[partition]!).filter(({ nodeId }) => isAlive(nodeId))
   const copies = await Promise.all(
     reached.map(async replica => {
       const request = encode(CopyRequest, 0, { topicId, partition, joinedVersion: replica.joinedVersion })
-      return { replica, ...decode(CopyResponse, 0, await ask(replica.nodeId, request)) }
+      const response = await peers.call(replica.nodeId, PeerMethod.DESCRIBE_COPY, request, TIMEOUT_MS)
+      return { replica, ...decode(CopyResponse, 0, response) }
     }),
   )
   const found = copies.filter(({ endOffset }) => endOffset >= 0)

@@ -14,6 +14,8 @@ import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { encodeMessage, type Frame, FrameKind, groupKey } from '../links/peer-frame.ts'
 import { Damaged, groupFields, namedGroup, PatchRequest } from '../links/peer-messages.ts'
+import { PeerMethod } from '../links/peer-methods.ts'
+import type { Peers } from '../links/peers.ts'
 import { release } from './recent-records.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
@@ -25,8 +27,7 @@ export interface PatchPeersOptions {
   /** Returns whether the feature level of the cluster allows these frames. */
   isEnabled: () => boolean
   find: (key: string) => Replica | undefined
-  /** Lets another broker call `serve`, and returns its answer. */
-  ask: (nodeId: number, request: Buffer, timeoutMs: number) => Promise<Buffer>
+  peers: Peers
 }
 
 /** Maximum size of an answer, unless its first batch is larger. */
@@ -49,6 +50,7 @@ export class PatchPeers {
 
   constructor(options: PatchPeersOptions) {
     this.#options = options
+    options.peers.handle(PeerMethod.FETCH_PATCH, ({ body }) => this.#serve(body))
   }
 
   get isEnabled(): boolean {
@@ -113,7 +115,7 @@ export class PatchPeers {
     const refused = (error: unknown) =>
       resolve(errorCodeOf(error) === ErrorCode.OFFSET_OUT_OF_RANGE ? null : NOTHING)
     this.#waits.add(resolve)
-    this.#options.ask(nodeId, request, TIMEOUT_MS).then(resolve, refused)
+    this.#options.peers.call(nodeId, PeerMethod.FETCH_PATCH, request, TIMEOUT_MS).then(resolve, refused)
     return promise.finally(() => this.#waits.delete(resolve))
   }
 
@@ -127,7 +129,7 @@ export class PatchPeers {
    * Returns the batches for which another broker asks. Rejects with OFFSET_OUT_OF_RANGE if they were
    * compacted or deleted here.
    */
-  async serve(request: Buffer): Promise<Buffer> {
+  async #serve(request: Buffer): Promise<Buffer> {
     const { offset, ...group } = decode(PatchRequest, 0, request)
     const log = this.#options.find(groupKey(namedGroup(group)))?.log
     if (!log) return NOTHING

@@ -10,7 +10,6 @@
  *
  * This file is long because every message of every group passes through it, in both directions.
  */
-
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'

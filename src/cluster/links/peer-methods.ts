@@ -1,0 +1,108 @@
+/**
+ * The table of all calls between brokers. It is the only place that says how a method is recognised on the
+ * wire. To add one, see docs/internals/peer-calls.md.
+ *
+ * A new method has a number, and travels in the frames CALL_REQUEST and CALL_RESPONSE. The methods from
+ * before feature level 9 keep their own frames and prefixes, because older builds know them only that way.
+ *
+ * Invariants:
+ * - A row never changes once it is released, and its number is never used again.
+ * - The body of a method without a prefix never begins with the prefix of another one in the same frames.
+ *   These bodies are requests of Kafka, which begin with the number of their API, and none is negative.
+ */
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import { FrameKind } from './peer-frame.ts'
+
+/** The kinds of the frames that carry the requests and responses of some methods. */
+export interface Channel {
+  readonly request: FrameKind
+  readonly response: FrameKind
+}
+
+const CONTROLLER: Channel = { request: FrameKind.REQUEST, response: FrameKind.RESPONSE }
+const STORE: Channel = { request: FrameKind.STORE_REQUEST, response: FrameKind.STORE_RESPONSE }
+const BROKER: Channel = { request: FrameKind.BROKER_REQUEST, response: FrameKind.BROKER_RESPONSE }
+const PATCH: Channel = { request: FrameKind.PATCH_REQUEST, response: FrameKind.PATCH_RESPONSE }
+const COPY: Channel = { request: FrameKind.COPY_REQUEST, response: FrameKind.COPY_RESPONSE }
+const NUMBERED: Channel = { request: FrameKind.CALL_REQUEST, response: FrameKind.CALL_RESPONSE }
+
+export const CHANNELS: readonly Channel[] = [CONTROLLER, STORE, BROKER, PATCH, COPY, NUMBERED]
+
+/** A row of the table. `ForClient` says whether a call carries the client on whose behalf it is made. */
+export interface PeerMethod<ForClient extends boolean = boolean> {
+  /** The feature level from which on brokers may call it. */
+  readonly level: number
+  readonly forClient: ForClient
+  readonly channel: Channel
+  /** Its number in the channel; 0 for the methods from before there were numbers. */
+  readonly number: number
+  /** The bytes before its body, which tell it from the other methods without a number in its channel. */
+  readonly prefix?: Buffer
+  /** Whether a response says how far the metadata was, which `Peers.callController` needs. */
+  readonly hasMetadataEnd: boolean
+}
+
+export const PeerMethod = {
+  /**
+   * A client's request of Kafka's protocol, which any broker serves. The body is its frame without the size.
+   */
+  SERVE_CLIENT: forClient(numbered(1, FeatureLevel.NUMBERED_CALLS)),
+  /** A request for the leader of a partition of an internal topic. */
+  CALL_LEADER: numbered(2, FeatureLevel.NUMBERED_CALLS),
+
+  /** A client's request of Kafka's protocol, which only the controller serves. */
+  FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),
+  /** A change of the users and roles of the key-value store, for the controller. */
+  CHANGE_KV_ACCESS: legacy(CONTROLLER, FeatureLevel.ACCESS_RULES, {
+    prefix: Buffer.of(0xff, 0xff),
+    hasMetadataEnd: true,
+  }),
+  /** A command or a question for the leader of the key-value store. */
+  CALL_KV_LEADER: legacy(STORE, FeatureLevel.FIRST),
+  /** A broker's own request of Kafka's protocol, such as the markers of a transaction. */
+  SERVE_BROKER: legacy(BROKER, FeatureLevel.TRANSACTIONS, { hasMetadataEnd: true }),
+  /** Asks coordinators whether they know some open transactions; see `hanging-transactions`. */
+  FIND_TRANSACTIONS: legacy(BROKER, FeatureLevel.HANGING_TRANSACTIONS, { prefix: Buffer.of(0xff, 0xfe) }),
+  /** Pauses or resumes the appends of a leader, for a backup; see `append-pauses`. */
+  PAUSE_APPENDS: legacy(BROKER, FeatureLevel.CONSISTENT_CUT, { prefix: Buffer.of(0xff, 0xf0) }),
+  /** Asks for the batches that a damaged segment lacks; see `patch-peers`. */
+  FETCH_PATCH: legacy(PATCH, FeatureLevel.SELF_REPAIR),
+  /** Asks how much a broker has of a partition that shall be recovered; see `best-copy`. */
+  DESCRIBE_COPY: legacy(COPY, FeatureLevel.SELF_REPAIR),
+} as const
+
+/** Returns the row of a method. `number` is the next one that no row has ever had. */
+function numbered(number: number, level: number): PeerMethod<false> {
+  return { level, forClient: false, channel: NUMBERED, number, hasMetadataEnd: true }
+}
+
+/** Lets the calls of a method carry a client. */
+function forClient(method: PeerMethod<false>): PeerMethod<true> {
+  return { ...method, forClient: true }
+}
+
+function legacy(
+  channel: Channel,
+  level: number,
+  wire: Partial<Pick<PeerMethod, 'prefix' | 'hasMetadataEnd'>> = {},
+): PeerMethod<false> {
+  return { level, forClient: false, channel, number: 0, hasMetadataEnd: false, ...wire }
+}
+
+const METHODS: readonly PeerMethod[] = Object.values(PeerMethod)
+
+/** Returns the method of a request that has arrived, or undefined if this build does not know it. */
+export function findMethod(channel: Channel, number: number, frame: Buffer): PeerMethod | undefined {
+  let withoutPrefix: PeerMethod | undefined
+  for (const method of METHODS) {
+    if (method.channel !== channel || method.number !== number) continue
+    if (!method.prefix) withoutPrefix = method
+    else if (method.prefix.equals(frame.subarray(0, method.prefix.length))) return method
+  }
+  return withoutPrefix
+}
+
+/** Returns the name of a method, for the text of an error. */
+export function nameOf(method: PeerMethod): string {
+  return Object.keys(PeerMethod)[METHODS.indexOf(method)] ?? `method ${method.number}`
+}

@@ -1,0 +1,160 @@
+import { describe, expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { openOneNode } from '../../../test/support/one-node.ts'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { AssertionError } from '../../base/assert.ts'
+import { MemoryDisk } from '../../base/memory-disk.ts'
+import { SeededRandom } from '../../base/random.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { FeatureLevel, NEWEST_LEVEL } from '../metadata/feature-level.ts'
+import { openFrame } from './peer-frame.ts'
+import { findMethod, PeerMethod } from './peer-methods.ts'
+import { Peers } from './peers.ts'
+
+const ALICE = { user: 'alice', clientHost: '::1', clientPort: 2, listenerName: 'A' }
+const BODY = Buffer.from('hi')
+const METHODS: [string, PeerMethod][] = Object.entries(PeerMethod)
+
+/** Returns the brokers 1 and 2 on a direct link, and the frames that they send. */
+function connect() {
+  const clock = new ManualClock()
+  const frames: Buffer[] = []
+  const replayed: number[] = []
+  const [one, two] = [1, 2].map(nodeId => {
+    const metadata = {
+      requireLevel: () => {},
+      controllerId: () => 2,
+      replayedEnd: () => 7,
+      whenReplayed: async (end: number) => void replayed.push(end),
+    }
+    const send = (_: number, parts: readonly Buffer[]) => {
+      const frame = Buffer.concat(parts)
+      frames.push(frame)
+      return (nodeId === 1 ? two : one).receive(nodeId, openFrame(frame.subarray(4)))
+    }
+    return new Peers(nodeId, metadata, { send, clock, random: new SeededRandom(1), loadOf: () => undefined })
+  }) as [Peers, Peers]
+  return { one, two, frames, replayed }
+}
+
+describe('the table', () => {
+  test.each(METHODS)('tells %s from all other methods, and names a level that exists', (_, method) => {
+    const frame = Buffer.concat([method.prefix ?? Buffer.alloc(0), BODY])
+    expect(findMethod(method.channel, method.number, frame)).toBe(method)
+    expect(method.level).toBeLessThanOrEqual(NEWEST_LEVEL)
+    expect(method.level >= FeatureLevel.NUMBERED_CALLS).toBe(method.number > 0)
+  })
+
+  // Each request and response is from the last build without the table. The frames begin with their kind.
+  test.each([
+    [
+      'FORWARD',
+      'Cj7h6zMGYWxpY2UEOjoxAAAAAgJBA2hpAgAEH294awEIAAAAAAAAALQ=',
+      'Cz7h6zMAAAAAAAAAAAAHA2hpAQAEH294aw==',
+    ],
+    [
+      'CHANGE_KV_ACCESS',
+      'Cj7h6zMBAQAAAAABBf//aGkCAAQfb3hrAQgAAAAAAAAAtA==',
+      'Cz7h6zMAAAAAAAAAAAAHA2hpAQAEH294aw==',
+    ],
+    [
+      'CALL_KV_LEADER',
+      'DUNZ5L0BAQAAAAABA2hpAgAEf+6K/AEIAAAAAAAAALQ=',
+      'DkNZ5L0AAP//////////A2hpAQAEf+6K/A==',
+    ],
+    ['SERVE_BROKER', 'EgP94L4BAQAAAAABA2hpAgAEIGPgwQEIAAAAAAAAALQ=', 'EwP94L4AAAAAAAAAAAAHA2hpAQAEIGPgwQ=='],
+    [
+      'FIND_TRANSACTIONS',
+      'EgP94L4BAQAAAAABBf/+aGkCAAQgY+DBAQgAAAAAAAAAtA==',
+      'EwP94L4AAP//////////A2hpAQAEIGPgwQ==',
+    ],
+    [
+      'PAUSE_APPENDS',
+      'EgP94L4BAQAAAAABBf/waGkCAAQgY+DBAQgAAAAAAAAAtA==',
+      'EwP94L4AAP//////////A2hpAQAEIGPgwQ==',
+    ],
+    ['FETCH_PATCH', 'FXThf9sBAQAAAAABA2hpAgAEZWL+JQEIAAAAAAAAALQ=', 'FnThf9sAAP//////////A2hpAQAEZWL+JQ=='],
+    ['DESCRIBE_COPY', 'Gxzsz3wBAQAAAAABA2hpAgAEE3W6ZAEIAAAAAAAAALQ=', 'HBzsz3wAAP//////////A2hpAQAEE3W6ZA=='],
+  ] as const)('sends %s in the bytes that older builds know', async (name, request, response) => {
+    const { one, two, frames } = connect()
+    const method: PeerMethod = PeerMethod[name]
+    two.handle(method, ({ body }) => body)
+    const client: [typeof ALICE] | [] = method.forClient ? [ALICE] : []
+    expect(await one.call(2, method, BODY, 1_000, ...client)).toEqual(BODY)
+    expect(frames.slice(-2).map(frame => frame.toString('base64', 12))).toEqual([request, response])
+  })
+})
+
+test.each([
+  ['another broker', 2],
+  ['the same broker', 1],
+])('a handler on %s learns the caller, and the client if its method carries one', async (_, nodeId) => {
+  const { one, two } = connect()
+  const requests: unknown[] = []
+  const note = (request: { body: Buffer }) => Buffer.of(requests.push(request))
+  const receiver = nodeId === 1 ? one : two
+  receiver.handle(PeerMethod.SERVE_CLIENT, note)
+  receiver.handle(PeerMethod.CALL_LEADER, note)
+  const session = { ...ALICE, isClosed: false }
+  expect(await one.call(nodeId, PeerMethod.SERVE_CLIENT, BODY, 1_000, session)).toEqual(Buffer.of(1))
+  expect(await one.call(nodeId, PeerMethod.CALL_LEADER, BODY, 1_000)).toEqual(Buffer.of(2))
+  expect(requests).toEqual([
+    { nodeId: 1, body: BODY, client: ALICE },
+    { nodeId: 1, body: BODY, client: undefined },
+  ])
+})
+
+test('a caller gets a retriable error until there is a handler, and then the error of the handler', async () => {
+  const { one, two } = connect()
+  const call = () => one.call(2, PeerMethod.CALL_LEADER, BODY, 1_000)
+  await expect(call()).rejects.toMatchObject({ error: 'NOT_CONTROLLER' })
+  two.handle(PeerMethod.CALL_LEADER, () => {
+    throw new KafkaError('NOT_COORDINATOR')
+  })
+  await expect(call()).rejects.toMatchObject({ error: 'NOT_COORDINATOR' })
+})
+
+test('a second handler for a method is a defect', () => {
+  const { one } = connect()
+  const register = () => one.handle(PeerMethod.CALL_LEADER, ({ body }) => body)
+  register()
+  expect(register).toThrow(new AssertionError('CALL_LEADER has a handler already'))
+})
+
+test('a call to the controller waits for the metadata that the controller had after its handler', async () => {
+  const { one, two, replayed } = connect()
+  two.handle(PeerMethod.CALL_LEADER, ({ body }) => body)
+  expect(await one.callController(PeerMethod.CALL_LEADER, BODY, 1_000)).toEqual(BODY)
+  expect(replayed).toEqual([7])
+})
+
+test('a broker alone calls itself at any feature level, and reaches no other', async () => {
+  const disk = new MemoryDisk({ folders: ['/a', '/b'] })
+  const { peers, nodeId } = (await openOneNode(disk, { levels: { oldest: 1, newest: 1 } })).cluster
+  peers.handle(PeerMethod.CALL_LEADER, ({ body }) => body)
+  expect(await peers.call(nodeId, PeerMethod.CALL_LEADER, BODY, 1_000)).toBe(BODY)
+  await expect(peers.call(nodeId + 1, PeerMethod.CALL_LEADER, BODY, 1_000)).rejects.toThrow(
+    'cannot be reached',
+  )
+})
+
+describe('in a cluster', () => {
+  const peersOf = (cluster: SimulatedCluster, nodeId: number) =>
+    cluster.brokers.get(nodeId)!.context.cluster.peers
+
+  test('a call below the level of its method is refused with the remedy', () => {
+    const story = async (cluster: SimulatedCluster) => {
+      const call = peersOf(cluster, 1).call(2, PeerMethod.CALL_LEADER, BODY, 1_000)
+      await expect(call).rejects.toThrow(/needs feature level 9.*loggerhead cluster upgrade/)
+    }
+    return SimulatedCluster.play(story, {}, 1, { oldest: 1, newest: FeatureLevel.NUMBERED_CALLS - 1 })
+  })
+
+  test('an unknown method gets an error, and the link stays', () =>
+    SimulatedCluster.play(async cluster => {
+      const { quorum } = cluster.brokers.get(1)!.context.cluster
+      const call = peersOf(cluster, 1).call(2, { ...PeerMethod.CALL_LEADER, number: 30_000 }, BODY, 1_000)
+      await expect(call).rejects.toMatchObject({ error: 'UNSUPPORTED_VERSION' })
+      expect(quorum!.isAlive(2)).toBe(true)
+    }))
+})
