@@ -1,6 +1,6 @@
 /**
  * Reads the programs with which the pages in `docs/guides` begin, so that tests can run them as they are
- * written. A `txt` block directly after a program has lines that the program must print.
+ * written. After a program, "The output includes:" introduces lines that the program must print.
  */
 import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -21,7 +21,7 @@ export interface Guide {
 export const guides: readonly Guide[] = listFiles('docs/guides').map(path => {
   const page = readFileSync(join(root, path), 'utf8')
   const [, introduction = page, language = '', program = '', printed] =
-    /^(.*?)```(\w*)\n(.*?)```\n(?:\n```txt\n(.*?)\n```)?/s.exec(page) ?? []
+    /^(.*?)```(\w*)\n(.*?)```\n(?:\nThe output includes:\n\n```txt\n(.*?)\n```)?/s.exec(page) ?? []
   return { name: basename(path), introduction, language, program, printed: printed?.split('\n') ?? [] }
 })
 
