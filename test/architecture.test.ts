@@ -30,6 +30,7 @@ test('a folder imports only from those below it', () => {
     ['cluster', 'store'],
     ['coordinator', 'kv'],
     ['broker'],
+    ['services'],
     ['server'],
     ['embedded'],
     ['cli'],

@@ -94,11 +94,11 @@ test('fixed limits have the values of the source', () => {
       'LIST_BYTES_MAX = 16 << 20',
     ],
     'memory for large responses of the key-value store with HTTP/1.1': [
-      'src/base/node/web-server.ts',
+      'src/base/node/http1-server.ts',
       'partsBytes: 64 << 20',
     ],
     'bodies of all HTTP/1.1 requests to the key-value store that are under way': [
-      'src/base/node/web-server.ts',
+      'src/base/node/http1-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],
     'changes that wait for one watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
@@ -116,7 +116,7 @@ test('fixed limits have the values of the source', () => {
       'ANSWERS_MAX = 10_000',
     ],
     'connections with HTTP/1.1 to the key-value store': [
-      'src/base/node/web-server.ts',
+      'src/base/node/http1-server.ts',
       'connectionsMax: 1_000',
     ],
     'time until a client of the key-value store with gRPC has made its first call': [
@@ -137,7 +137,7 @@ test('fixed limits have the values of the source', () => {
       'TRACKED_CLIENTS_MAX = 10_000',
     ],
     'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
-    'connections to health checks and metrics': ['src/base/node/node-http.ts', 'connectionsMax: 100'],
+    'connections to health checks and metrics': ['src/server/health-port.ts', 'connectionsMax: 100'],
   }
   const limits = [...fixed.matchAll(/^\| ([a-z][^|]*) \|/gm)].map(([, limit]) => limit!)
   expect(limits).toEqual(Object.keys(places))

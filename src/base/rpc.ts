@@ -1,10 +1,4 @@
-/**
- * The interface to a server for remote procedure calls. Messages are bytes. `base/node/node-rpc` implements
- * it with gRPC.
- */
-import type { Address, AdmitConnection, Listener } from './network.ts'
-import type { TlsServer } from './tls.ts'
-import type { WebHandler } from './web.ts'
+/** Remote procedure calls, whose messages are bytes. An `HttpServer` serves them with gRPC. */
 
 /** An error with the status code that the client receives. Any other error is reported as internal. */
 export interface RpcFailure extends Error {
@@ -102,23 +96,13 @@ export interface RpcLimits {
   readonly onFullMemory: () => void
 }
 
-/** The procedures for clients with gRPC, and the limits of these clients. */
-export interface OpenRpc {
-  readonly methods: RpcMethods
-  readonly limits: RpcLimits
-}
-
-export interface RpcServices {
-  readonly admit: AdmitConnection
-  /** Called when the first client connects with HTTP/2. */
-  readonly open: () => Promise<OpenRpc>
-  /** Answers the requests on the same port that do not use gRPC. */
-  readonly answer: WebHandler
-  /** Size of the largest body that such a client can send. */
-  readonly bodyBytesMax: number
-}
-
-export interface Rpc {
-  /** Listens for clients, with TLS if `tls` is given. Rejects if the server cannot listen on the address. */
-  serve(address: Address, services: RpcServices, tls?: TlsServer): Promise<Listener>
+/** The limits for clients with HTTP/2, unless a port has its own. */
+export const DEFAULT_RPC_LIMITS: RpcLimits = {
+  messageBytes: 4 << 20,
+  calls: 1_000,
+  onRefusedCall: () => {},
+  idleMs: 600_000,
+  onIdle: () => {},
+  memoryBytes: 192 << 20,
+  onFullMemory: () => {},
 }

@@ -8,7 +8,7 @@
 export const STALL_CHECK_MS = 2_000
 /** Time in milliseconds that a client may stall while it holds memory that others need. */
 const IN_THE_WAY_MS = 10_000
-/** Time in milliseconds that a client may stall in a streamed answer, which keeps a snapshot of the store. */
+/** Time in milliseconds that a client may stall in a stream, which may keep a snapshot of the store. */
 const STREAMING_MS = 60_000
 /** Smallest number of bytes that count as progress. A byte now and then must not keep memory for days. */
 const PROGRESS_BYTES = 16 << 10
@@ -22,7 +22,7 @@ export class StallWatch {
     return this.#stalledMs > IN_THE_WAY_MS
   }
 
-  /** Whether a streamed answer must end. */
+  /** Whether a streamed request or answer must end. */
   get isDead(): boolean {
     return this.#stalledMs > STREAMING_MS
   }

@@ -71,7 +71,7 @@ import { coordinatorSettingsOf } from './settings/group-settings.ts'
 import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
-import type { StoreAddress } from './settings/store-listeners.ts'
+import type { Endpoint } from './settings/store-listeners.ts'
 import { ClientTelemetry } from './telemetry/client-telemetry.ts'
 import { TokenIssuer } from './token-issuer.ts'
 import { type AskController, TopicCreation } from './topic-creation.ts'
@@ -88,7 +88,7 @@ export interface StartOptions extends World {
    * connect. Returns where the caller serves the key-value store, with the hosts of the setting. If the
    * callback throws, the broker does not start.
    */
-  onLocked?: (limiter: ConnectionLimiter) => Promise<readonly StoreAddress[]>
+  onLocked?: (limiter: ConnectionLimiter) => Promise<readonly Endpoint[]>
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
   levels?: LevelRange
 }
@@ -133,7 +133,7 @@ type Stop = () => Promise<void> | void
 /** The options with which the broker is started, and the objects that all stages of the start share. */
 interface Start extends StartOptions {
   /** The addresses at which clients of etcd connect. */
-  storeListeners: readonly StoreAddress[]
+  storeListeners: readonly Endpoint[]
   /** Functions that close the parts started so far. They run in reverse order. */
   stops: Stop[]
   /** The certificates of the listeners with TLS. */

@@ -12,7 +12,7 @@ import type { Certificates } from './certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { announcedAddress } from './settings/quorum.ts'
-import { registeredStore, type StoreAddress } from './settings/store-listeners.ts'
+import { type Endpoint, registeredStore } from './settings/store-listeners.ts'
 
 /**
  * The name under which brokers register where they serve the key-value store. It cannot be the name of a
@@ -60,7 +60,7 @@ export function readinessOf(
  */
 export function registrationOf(
   config: Config,
-  store: readonly StoreAddress[],
+  store: readonly Endpoint[],
   ports: readonly number[] = [],
 ): ClusterOptions['registration'] {
   const listeners = config.listeners.map((listener, index) => {

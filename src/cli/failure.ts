@@ -10,7 +10,7 @@ import { ConfigError } from '../broker/settings/load.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { DecodeError } from '../protocol/reader.ts'
-import { HttpServerError } from '../server/http-server.ts'
+import { PortError } from '../server/port.ts'
 import { DataFolderError } from '../storage/directory/data-folder.ts'
 import { LogRefusedError } from '../storage/log/recovery/log-refused-error.ts'
 import { StoreError } from '../store/store-error.ts'
@@ -37,7 +37,7 @@ export function explain(error: unknown): Failure {
   if (error instanceof UsageError) return { lines: [error.message], exitCode: 2 }
   if (error instanceof InputError) return failed(error.message)
   if (error instanceof DataFolderError) return failed(error.message)
-  if (error instanceof HttpServerError) return failed(error.message)
+  if (error instanceof PortError) return failed(error.message)
   if (error instanceof StoreError) return failed(error.message)
   if (error instanceof UnlockableError) return failed(error.message)
   if (error instanceof LockedError) {

@@ -10,8 +10,8 @@ import type { SimulatedHost } from '../../test/simulation/simulation.ts'
 import { loggedLines } from '../../test/support/logged-lines.ts'
 import { OperatedCluster } from '../../test/support/operated-cluster.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import type { HttpRequest } from '../base/http.ts'
 import type { MemoryDisk } from '../base/memory-disk.ts'
-import type { WebRequest } from '../base/web.ts'
 import { alterConfigs } from '../client/configs.ts'
 import { ElectionType, electLeaders } from '../client/elections.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
@@ -167,7 +167,7 @@ test('a node that is being filled says so on all its endpoints, and serves clien
   Story.play([ALL], async world => {
     const { cluster } = world
     const statusOf = async (url: string) => {
-      const request = { method: 'GET', url, header: () => undefined } as unknown as WebRequest
+      const request = { method: 'GET', url, header: () => undefined } as unknown as HttpRequest<Buffer>
       return (await world.broker(3).context.store.answer(request)).status
     }
     const statuses = () =>

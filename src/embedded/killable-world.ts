@@ -8,18 +8,11 @@
  */
 import type { Clock, Timer } from '../base/clock.ts'
 import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../base/disk.ts'
+import type { ReadDocument } from '../base/documents.ts'
 import type { HostProcess } from '../base/host-process.ts'
-import type { Http, Respond } from '../base/http.ts'
-import type {
-  Address,
-  AdmitConnection,
-  Connection,
-  ConnectionEvents,
-  Listener,
-  Network,
-} from '../base/network.ts'
+import type { HttpServer } from '../base/http.ts'
+import type { Address, Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
-import type { Rpc } from '../base/rpc.ts'
 import type { TlsServer } from '../base/tls.ts'
 import type { World } from '../base/world.ts'
 
@@ -96,28 +89,21 @@ export class KillableWorld implements World {
   readonly random: Random
   readonly disk: Disk
   readonly network: Network
-  readonly http: Http
-  readonly rpc: Rpc
+  readonly http: HttpServer
+  readonly readDocument: ReadDocument
   readonly host: HostProcess
   readonly #life = new Life()
 
-  constructor({ clock, random, disk, network, http, rpc, host }: World) {
+  constructor({ clock, random, disk, network, http, readDocument, host }: World) {
     this.clock = new LifeClock(this.#life, clock)
     this.random = random
     this.disk = new LifeDisk(this.#life, disk)
     this.network = new LifeNetwork(this.#life, network)
     this.http = {
-      serve: (address: Address, respond: Respond, admit: AdmitConnection, tls?: TlsServer) => {
-        const serving = async () => listenerOf(this.#life, await http.serve(address, respond, admit, tls))
-        return this.#life.wait(serving)
-      },
-      read: (url, limits) => this.#life.wait(() => http.read(url, limits)),
+      serve: (address, options) =>
+        this.#life.wait(async () => listenerOf(this.#life, await http.serve(address, options))),
     }
-    this.rpc = {
-      serve: (address, open, tls) => {
-        return this.#life.wait(async () => listenerOf(this.#life, await rpc.serve(address, open, tls)))
-      },
-    }
+    this.readDocument = (url, limits) => this.#life.wait(() => readDocument(url, limits))
     this.host = host
   }
 

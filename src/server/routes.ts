@@ -3,7 +3,7 @@
  *
  *     /health/live    200 while the process works; 503 if only a restart can help
  *     /health/ready   200 if the broker serves clients normally; otherwise 503 with the reasons
- *     /metrics        all metrics in the text format of Prometheus; `web-login` has who may read them
+ *     /metrics        all metrics in the text format of Prometheus; `authentication` has who may read them
  *
  * `/health`, `/livez` and `/readyz` are those of the key-value store, because etcd has them beside its
  * metrics.
@@ -25,8 +25,8 @@ export interface Sources {
   health(): HealthReport
   /** Returns all metrics as text, or undefined while the broker is starting. */
   metrics(): Promise<string> | undefined
-  /** Returns the answer to a client that may not read the metrics. */
-  refuse(request: HttpRequest): Promise<HttpResponse | undefined>
+  /** Throws an `HttpError` if the client may not read the metrics. */
+  authorize(request: HttpRequest): Promise<void>
   /** Returns the answer of the key-value store to a probe, or undefined unless the broker runs. */
   answerAsEtcd(request: HttpRequest): Promise<HttpResponse | undefined>
 }
@@ -46,8 +46,7 @@ export async function route(request: HttpRequest, sources: Sources): Promise<Htt
     return json(405, { error: `${path} supports only GET and HEAD` }, { allow: 'GET, HEAD' })
   }
   if (path === '/metrics') {
-    const refusal = await sources.refuse(request)
-    if (refusal) return refusal
+    await sources.authorize(request)
     const text = await sources.metrics()
     return text === undefined
       ? json(503, { error: 'the broker is starting' })

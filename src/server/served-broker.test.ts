@@ -6,10 +6,8 @@ import { createServer } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { TLSSocket } from 'node:tls'
 import { expect, test } from 'vitest'
-import { admitAll } from '../../test/support/admit-all.ts'
 import { certificateText } from '../../test/support/certificates.ts'
 import { createTopic, produce, startLiveBroker, temporaryFolder } from '../../test/support/live-broker.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
 import { readPrometheusText } from '../../test/support/prometheus-text.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
 import { type LogFields, type Logger, silentLogger } from '../base/logger.ts'
@@ -19,11 +17,13 @@ import { SeededRandom } from '../base/random.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import { createBroker } from '../index.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../security/credentials.ts'
-import { openHttpServer } from './http-server.ts'
-import type { Sources } from './routes.ts'
 import { type ServedBroker, startServedBroker } from './served-broker.ts'
 
-async function start(overrides: Record<string, string | number>, logger: Logger = silentLogger) {
+async function start(
+  overrides: Record<string, string | number>,
+  logger: Logger = silentLogger,
+  world = nodeWorld(),
+) {
   const config = loadConfig({
     overrides: {
       listeners: 'PLAINTEXT://127.0.0.1:0',
@@ -34,7 +34,7 @@ async function start(overrides: Record<string, string | number>, logger: Logger 
     },
   })
   const disk = new MemoryDisk({ folders: ['/data', '/data/a', '/data/b'] })
-  return { disk, served: await startServedBroker({ ...nodeWorld(), disk, config, logger }) }
+  return { disk, served: await startServedBroker({ ...world, disk, config, logger }) }
 }
 
 const urlOf = ({ http }: ServedBroker) => `http://127.0.0.1:${http[0]!.port}`
@@ -127,11 +127,12 @@ test('a default port in use disables health and metrics only', async () => {
     warn: (fields: LogFields, text: string) => lines.push(`${fields.event}: ${text}`),
   }
   const taken = { serve: () => Promise.reject(Object.assign(new Error('taken'), { code: 'EADDRINUSE' })) }
-  const world = { disk: new MemoryDisk(), clock: new ManualClock(), http: taken }
-  const server = await openHttpServer({ config: loadConfig(), ...world, logger }, {} as Sources, admitAll)
-  expect(server.addresses).toEqual([])
-  expect(lines).toEqual([expect.stringMatching(/^http-port-taken: .*loggerhead.http.port=9644 is in use/)])
-  await server.close()
+  const { served } = await start({}, logger, { ...nodeWorld(), http: taken })
+  expect(served.http).toEqual([])
+  expect(lines).toContainEqual(
+    expect.stringMatching(/^http-port-taken: .*loggerhead.http.port=9644 is in use/),
+  )
+  await served.close()
 })
 
 test('an invalid address prevents the start', async () => {
@@ -201,7 +202,6 @@ test('answers while the broker starts and stops', async () => {
       await look(listener.address.port)
       return listener
     },
-    read: world.http.read,
   }
   const config = loadConfig({
     overrides: {
@@ -234,9 +234,9 @@ test('answers while the broker starts and stops', async () => {
 test('clients of etcd wait while the broker starts, and are disconnected if it cannot', async () => {
   const world = nodeWorld()
   const answers: Promise<number>[] = []
-  const rpc = {
-    serve: async (...args: Parameters<typeof world.rpc.serve>) => {
-      const listener = await world.rpc.serve(...args)
+  const http = {
+    serve: async (...args: Parameters<typeof world.http.serve>) => {
+      const listener = await world.http.serve(...args)
       const asked = fetch(`http://127.0.0.1:${listener.address.port}/health`)
       answers.push(asked.then(({ status }) => status).catch(() => 0))
       await new Promise(resolve => setTimeout(resolve, 50)) // the request arrives in the meantime
@@ -251,12 +251,12 @@ test('clients of etcd wait while the broker starts, and are disconnected if it c
   const startOn = (listeners: string) => {
     const config = loadConfig({ overrides: { ...settings, listeners } })
     const disk = new MemoryDisk({ folders: ['/data'] })
-    return startServedBroker({ ...world, rpc, disk, config, logger: silentLogger })
+    return startServedBroker({ ...world, http, disk, config, logger: silentLogger })
   }
   const served = await startOn('PLAINTEXT://127.0.0.1:0')
   expect(await answers[0]).toBe(200)
   await expect(startOn(`PLAINTEXT://127.0.0.1:${served.broker.listeners[0]!.port}`)).rejects.toThrow('in use')
-  expect([0, 500]).toContain(await answers[1])
+  expect([0, 503]).toContain(await answers[1])
   await served.close()
 })
 

@@ -11,10 +11,13 @@ import type { Address } from '../base/network.ts'
 import { type Broker, type StartOptions, startBroker } from '../broker/broker.ts'
 import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
 import { bodyBytesOf, type KeyValueStore } from '../broker/kv/key-value-store.ts'
-import { type HttpServer, openHttpServer } from './http-server.ts'
+import type { Config } from '../broker/settings/load.ts'
+import { type Port, type PortHandlers, parseEndpoint } from '../services/port.ts'
+import { authorizeMetrics } from './authentication.ts'
+import { hostNamesOf } from './cross-site.ts'
+import { openHealthPort } from './health-port.ts'
+import { type OpenPort, openPort } from './port.ts'
 import { type HealthReport, route, type Sources } from './routes.ts'
-import { openStoreServer, type StoreServer } from './store-server.ts'
-import { refuseStranger } from './web-login.ts'
 
 /** A running broker with its HTTP server. */
 export interface ServedBroker {
@@ -31,23 +34,16 @@ export async function startServedBroker(options: StartOptions): Promise<ServedBr
   const phase = new Phase()
   const keys = Promise.withResolvers<KeyValueStore>()
   keys.promise.catch(() => {}) // there may be no clients that wait
-  let server: HttpServer | undefined
-  let store: StoreServer | undefined
+  let server: OpenPort | undefined
+  let store: OpenPort | undefined
   const onLocked = async (limiter: ConnectionLimiter) => {
-    server = await openHttpServer(options, phase, limiter.admitToHttp)
-    store = await openStoreServer(options, {
-      admit: limiter.admitToStore,
-      open: async () => {
-        const opened = await keys.promise
-        return { methods: await opened.methods(), limits: opened.rpcLimits }
-      },
-      // Clients of etcd expect the metrics on the port of the store.
-      answer: async request =>
-        /^\/metrics(\?|$)/.test(request.url) ? route(request, phase) : (await keys.promise).answer(request),
-      needsLogin: async () => (await keys.promise).needsLogin(),
-      bodyBytesMax: bodyBytesOf(options.config),
-    })
-    return store.listeners
+    const { config } = options
+    const port = storePortOf(config)
+    const metrics = (request: HttpRequest) => route(request, phase)
+    const context = { ...options, limiter, hostNames: hostNamesOf(config, [port]), metrics }
+    server = await openHealthPort(context, metrics)
+    store = await openPort(context, port, async () => storeHandlersOf(await keys.promise, config))
+    return store.endpoints
   }
   try {
     const broker = await startBroker({ ...options, onLocked })
@@ -67,6 +63,29 @@ export async function startServedBroker(options: StartOptions): Promise<ServedBr
     keys.reject(error)
     await Promise.all([store?.close(), server?.close()])
     throw error
+  }
+}
+
+function storePortOf(config: Config): Port {
+  return {
+    name: 'kv',
+    title: 'the key-value store',
+    setting: 'loggerhead.kv.listeners',
+    endpoints: config.value('loggerhead.kv.listeners').map(parseEndpoint),
+    advertised: config.value('loggerhead.kv.advertised.listeners').map(parseEndpoint),
+    clients: 'clients of etcd',
+    protection: 'a login is enabled (docs/guides/kv.md)',
+    servesMetrics: true,
+  }
+}
+
+async function storeHandlersOf(store: KeyValueStore, config: Config): Promise<PortHandlers> {
+  const bodyBytesMax = bodyBytesOf(config)
+  return {
+    http: async request => store.answer({ ...request, body: await request.body.read(bodyBytesMax) }),
+    grpc: await store.methods(),
+    needsLogin: () => store.needsLogin(),
+    limits: store.rpcLimits,
   }
 }
 
@@ -94,14 +113,13 @@ class Phase implements Sources {
     return this.#broker?.metrics()
   }
 
-  async refuse(request: HttpRequest): Promise<HttpResponse | undefined> {
-    return this.#broker && refuseStranger(request, this.#broker.context)
+  async authorize(request: HttpRequest): Promise<void> {
+    if (this.#broker) await authorizeMetrics(request, this.#broker.context)
   }
 
   async answerAsEtcd(request: HttpRequest): Promise<HttpResponse | undefined> {
     if (this.isStopping || this.#hasFailed) return undefined
-    const whole = { ...request, body: Buffer.alloc(0), signal: new AbortController().signal }
-    return this.#broker?.context.store.answer(whole) as Promise<HttpResponse> | undefined
+    return this.#broker?.context.store.answer({ ...request, body: Buffer.alloc(0) })
   }
 
   #status(isReady: boolean): string {

@@ -92,11 +92,8 @@ export class SimulatedHost {
       random: this.#random.fork(`start ${++this.#starts}`),
       disk: this.disk,
       network: network.host(this.name, this.clock),
-      http: {
-        serve: () => Promise.reject(new Error('a simulated host serves no HTTP')),
-        read: () => Promise.reject(new Error('a simulated host has no web')),
-      },
-      rpc: { serve: () => Promise.reject(new Error('a simulated host serves no gRPC')) },
+      http: { serve: () => Promise.reject(new Error('a simulated host serves no HTTP')) },
+      readDocument: () => Promise.reject(new Error('a simulated host has no web')),
       host: idleProcess,
     }
   }

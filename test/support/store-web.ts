@@ -1,6 +1,6 @@
+import type { HttpResponse } from '../../src/base/http.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import type { WebResponse } from '../../src/base/web.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
 import { kvMethods } from '../../src/kv/etcd/kv-service.ts'
 import { leaseMethods } from '../../src/kv/etcd/lease-service.ts'
@@ -78,7 +78,7 @@ export async function openWeb(
   /** Sends a request such as `PUT /kv/v1/keys/a`. Returns the status, the body and the ETag. */
   const ask = async (line: string, { headers = {}, body = '' }: Sent = {}) => {
     const [method, url] = line.split(' ') as [string, string]
-    let answer: WebResponse | undefined
+    let answer: HttpResponse | undefined
     const answering = web
       .answer({
         method,
@@ -117,7 +117,7 @@ export async function openWeb(
   }
 }
 
-export async function textOf({ body = '' }: WebResponse): Promise<string> {
+export async function textOf({ body = '' }: HttpResponse): Promise<string> {
   if (typeof body !== 'function') return Buffer.from(body as string).toString()
   let text = ''
   await body(async part => {

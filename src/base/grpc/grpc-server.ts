@@ -8,14 +8,15 @@
  * something to ask.
  */
 import type { Clock, Timer } from '../clock.ts'
+import type { HttpHandler } from '../http.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
 import { STALL_CHECK_MS } from '../stall-watch.ts'
 import { GrpcCall, isGrpc } from './grpc-call.ts'
+import { HttpCall } from './http-call.ts'
 import { Http2Connection, type OpenStream } from './http2-connection.ts'
 import { accountsOf, type Memory, poolsOf } from './http2-memory.ts'
-import { WebCall, type WebOptions } from './web-call.ts'
 
 /**
  * Longest time in milliseconds until a client makes its first call. Many clients connect to every server of a
@@ -23,23 +24,23 @@ import { WebCall, type WebOptions } from './web-call.ts'
  */
 const FIRST_CALL_MS = 60_000
 
-const ONLY_GRPC: WebOptions = { answer: async () => ({ status: 415 }), bodyBytesMax: 0 }
+const ONLY_GRPC: HttpHandler = async () => ({ status: 415 })
 
 export class GrpcServer {
   readonly memory: Memory<MemoryPool>
   readonly #methods: RpcMethods
   readonly #clock: Clock
   readonly #limits: RpcLimits
-  readonly #web: WebOptions
+  readonly #handler: HttpHandler
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
-  constructor(methods: RpcMethods, clock: Clock, limits: RpcLimits, web = ONLY_GRPC) {
+  constructor(methods: RpcMethods, clock: Clock, limits: RpcLimits, handler = ONLY_GRPC) {
     this.memory = poolsOf(clock, limits.memoryBytes)
     this.#methods = methods
     this.#clock = clock
     this.#limits = limits
-    this.#web = web
+    this.#handler = handler
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
@@ -50,7 +51,7 @@ export class GrpcServer {
     const open: OpenStream = (stream, headers) =>
       isGrpc(headers)
         ? new GrpcCall({ stream, headers, methods, clock, messageBytes, client })
-        : new WebCall(stream, headers, this.#web, client.remote.host)
+        : new HttpCall(stream, headers, this.#handler, client.remote.host)
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open)
     this.#checkStallsLater()
     this.#connections.add(http2)

@@ -44,6 +44,8 @@ const OVERDRAFT = 8
 export interface StreamEvents {
   /** Whether the request may have had an effect. If not, the client can repeat it. */
   readonly hasBegun: boolean
+  /** Whether a handler waits for more of the request. Then the client must not stall. */
+  readonly awaitsRequest?: boolean
   /** Receives a part of the request. The bytes are valid only during the call. */
   data(bytes: Buffer): void
   /** Called when the request is complete. */
@@ -170,6 +172,13 @@ export class Http2Stream {
     this.#unused -= bytes
     this.#endUpload()
     this.keep(moreBytes)
+    this.#allowMore()
+  }
+
+  /** Notes that the owner has taken a part of a request, and keeps the room for the next one. */
+  usePart(bytes: number): void {
+    this.#unused -= bytes
+    this.#count()
     this.#allowMore()
   }
 
@@ -395,11 +404,15 @@ export class Http2Stream {
     // An answer that takes this long, such as a lock, may wait for one of the calls that need the room.
     this.#endReservation()
     const isUnread = this.#sendWindow <= 0 && (this.#unsent.length > 0 || this.#ready !== undefined)
-    const isUnsent = this.#uploadBytes > 0 && !this.hasWholeRequest
+    const { awaitsRequest = false } = this.events
+    // A client that may not send, and has nothing to read, waits for the server.
+    const isHeldBack = this.#requestWindow <= 0 && this.#unsent.length === 0 && !this.#ready
+    const isUnsent = (this.#uploadBytes > 0 || awaitsRequest) && !this.hasWholeRequest && !isHeldBack
     if (isUnread || isUnsent) this.#stall ??= new StallWatch()
     this.#stall?.check(isUnread || isUnsent, isUnsent ? this.#receivedBytes : this.#sentBytes)
     if (this.isCancelled) return false
     if (this.#isStreaming && (ofConnection.isDead || this.#stall?.isDead)) return true
+    if (awaitsRequest && this.#stall?.isDead) return true
     if (!this.#stall?.isStalled) return false
     if (this.#uploadBytes > 0 && this.#connection.memory.uploads.isInTheWay) return true
     return this.#room?.isInTheWay || this.#unsent.some(({ account }) => account.isInTheWay)

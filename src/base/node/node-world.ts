@@ -3,10 +3,10 @@ import type { World } from '../world.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { NodeHostProcess } from './node-host-process.ts'
-import { NodeHttp } from './node-http.ts'
+import { NodeHttpServer } from './node-http-server.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
-import { NodeRpc } from './node-rpc.ts'
+import { readDocument } from './read-document.ts'
 
 export function nodeWorld(): World {
   return {
@@ -14,8 +14,8 @@ export function nodeWorld(): World {
     random: new NodeRandom(),
     disk: new NodeDisk(),
     network: new NodeNetwork(),
-    http: new NodeHttp(),
-    rpc: new NodeRpc(),
+    http: new NodeHttpServer(),
+    readDocument,
     host: new NodeHostProcess(),
   }
 }

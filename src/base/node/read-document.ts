@@ -3,7 +3,7 @@
  * process trusts, and answer with status 200. Redirects are not followed.
  */
 import type { IncomingMessage } from 'node:http'
-import type { DocumentLimits } from '../http.ts'
+import type { DocumentLimits } from '../documents.ts'
 import { DIAL_OPTIONS } from './name-cache.ts'
 
 /** Reads a document. `authorities` are the certificates to trust in place of the usual ones, as PEM. */

@@ -5,7 +5,7 @@ import { certificateText } from '../../../test/support/certificates.ts'
 import type { Listener } from '../network.ts'
 import type { RpcMethod } from '../rpc.ts'
 import type { TlsServer } from '../tls.ts'
-import { NodeRpc } from './node-rpc.ts'
+import { NodeHttpServer } from './node-http-server.ts'
 import { RpcClient } from './rpc-client.ts'
 
 const ended: (() => unknown)[] = []
@@ -47,11 +47,11 @@ async function serve(messageBytes = 2 << 20, tls?: TlsServer): Promise<Listener>
   }
   const services = {
     admit: admitAll,
-    open: async () => ({ methods, limits }),
-    answer: async () => ({ status: 404 }),
-    bodyBytesMax: 0,
+    http2: async () => ({ methods, limits }),
+    handler: async () => ({ status: 404 }),
+    tls,
   }
-  const listener = await new NodeRpc().serve({ host: '127.0.0.1', port: 0 }, services, tls)
+  const listener = await new NodeHttpServer().serve({ host: '127.0.0.1', port: 0 }, services)
   ended.push(() => listener.close())
   return listener
 }

@@ -1,6 +1,6 @@
 /**
  * Decides which new connections of clients may stay open. The limits count those of Kafka's listeners and
- * those of the key-value store together, so that neither port is a way around them.
+ * those of the services together, so that no port is a way around them.
  *
  * The limits for each address and for new connections do not apply to loopback addresses. But
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
@@ -27,7 +27,7 @@ export class ConnectionLimiter {
   #settings: SettingsReader
   readonly #perAddress = new Map<string, number>()
   #count = 0
-  #ofStore = 0
+  readonly #perPort = new Map<string, number>()
   #overrides: { text: string; byAddress: ReadonlyMap<string, number> } = { text: '', byAddress: new Map() }
   readonly #rate: ConnectionRate
 
@@ -37,9 +37,9 @@ export class ConnectionLimiter {
     this.#rate = new ConnectionRate(options.clock)
   }
 
-  /** Number of open connections to the key-value store. */
-  get ofStore(): number {
-    return this.#ofStore
+  /** Returns the number of open connections to the port of a service. */
+  connectionsTo(port: string): number {
+    return this.#perPort.get(port) ?? 0
   }
 
   /** Reads the limits from settings that may change while the broker runs. */
@@ -47,24 +47,27 @@ export class ConnectionLimiter {
     this.#settings = settings
   }
 
-  /** Admits the clients of the key-value store. */
-  readonly admitToStore: AdmitConnection = connection => {
-    const { host } = connection.remote
-    const limit = this.findLimit(connection)
-    if (limit) {
-      this.refused(host, limit)
-      return undefined
-    }
-    this.enter(host)
-    this.#ofStore++
-    return () => {
-      this.leave(host)
-      this.#ofStore--
+  /** Returns the function that admits clients to the port of a service. */
+  admitTo(port: string): AdmitConnection {
+    const count = (change: number) => this.#perPort.set(port, this.connectionsTo(port) + change)
+    return connection => {
+      const { host } = connection.remote
+      const limit = this.findLimit(connection)
+      if (limit) {
+        this.refused(host, limit)
+        return undefined
+      }
+      this.enter(host)
+      count(1)
+      return () => {
+        this.leave(host)
+        count(-1)
+      }
     }
   }
 
-  /** Admits the clients of the HTTP port, which has a limit of its own for their number. */
-  readonly admitToHttp: AdmitConnection = ({ remote, descriptor }) => {
+  /** Admits clients even if others have used up the limits. Their port must limit their number itself. */
+  readonly admitFromReserve: AdmitConnection = ({ remote, descriptor }) => {
     if (this.#options.descriptors.mayBeTakenByHttp(descriptor)) return () => {}
     this.refused(remote.host, 'loggerhead.open.files.reserve')
     return undefined

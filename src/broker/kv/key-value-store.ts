@@ -2,8 +2,9 @@
  * The key-value store of a broker. Its code is loaded when the store is used, so a broker without keys is
  * neither larger nor slower to start.
  */
+
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
 import type { RpcLimits, RpcMethods } from '../../base/rpc.ts'
-import type { WebRequest, WebResponse } from '../../base/web.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
@@ -80,7 +81,7 @@ export class KeyValueStore {
   }
 
   /** Answers a client that does not use gRPC. */
-  async answer(request: WebRequest): Promise<WebResponse> {
+  async answer(request: HttpRequest<Buffer>): Promise<HttpResponse> {
     return (await this.#load()).web.answer(request)
   }
 

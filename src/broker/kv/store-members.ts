@@ -11,14 +11,14 @@ import type { NodeIdentity, NodeReadiness, StoreMember, StoreNode } from '../../
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import { KV_LISTENER } from '../cluster-options.ts'
 import type { Config } from '../settings/load.ts'
-import { announcedStore, type StoreAddress } from '../settings/store-listeners.ts'
+import { announcedStore, type Endpoint } from '../settings/store-listeners.ts'
 
 export interface MemberOptions {
   readonly config: Config
   readonly cluster: Cluster
   readonly readiness: NodeReadiness
   /** The addresses at which clients of etcd connect to this broker. */
-  readonly storeListeners: readonly StoreAddress[]
+  readonly storeListeners: readonly Endpoint[]
 }
 
 /** The brokers that have registered, by their ids. */

@@ -5,7 +5,7 @@
  * `loadConfig` makes sure that they choose exactly one of the two.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Http } from '../../base/http.ts'
+import type { ReadDocument } from '../../base/documents.ts'
 import type { Logger } from '../../base/logger.ts'
 import { signedTokens, type TokenRules, unsignedTokens } from '../../security/bearer-tokens.ts'
 import { KeySet } from '../../security/key-set.ts'
@@ -15,7 +15,7 @@ import type { Config } from '../settings/load.ts'
 export interface BearerParts {
   readonly config: Config
   readonly clock: Clock
-  readonly http: Http
+  readonly readDocument: ReadDocument
   readonly logger: Logger
   /** Registers a function that runs when the broker closes. */
   readonly onClose: (close: () => void) => void
@@ -35,7 +35,7 @@ export function bearerMechanism(parts: BearerParts, listener: string): OAuthBear
 }
 
 function checkOf(parts: BearerParts, listener: string): CheckToken {
-  const { config, clock, http, logger, onClose } = parts
+  const { config, clock, readDocument, logger, onClose } = parts
   const rules: TokenRules = {
     audiences: config.valueFor(listener, 'sasl.oauthbearer.expected.audience'),
     issuer: config.valueFor(listener, 'sasl.oauthbearer.expected.issuer') || null,
@@ -53,7 +53,7 @@ function checkOf(parts: BearerParts, listener: string): CheckToken {
     Math.max(READ_MS_MIN, config.valueFor(listener, `sasl.oauthbearer.jwks.endpoint.${name}`))
   const keys = new KeySet({
     url,
-    read: () => http.read(url, KEYS_LIMITS),
+    read: () => readDocument(url, KEYS_LIMITS),
     refreshMs: msOf('refresh.ms'),
     retryMs: msOf('retry.backoff.ms'),
     retryMsMax: msOf('retry.backoff.max.ms'),

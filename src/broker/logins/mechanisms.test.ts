@@ -31,7 +31,7 @@ beforeEach(() => {
   const fail = () => Promise.reject(new Error('no network'))
   parts = {
     ...own,
-    http: { read: fail, serve: fail },
+    readDocument: fail,
     onClose: () => {},
     credentials: metadata.credentials,
     tokens,

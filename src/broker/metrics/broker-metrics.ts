@@ -127,10 +127,8 @@ function addressOf(config: Config, server: Server): string {
 function registerConnections(metrics: Metrics, { settings, server, limiter }: MeasuredParts): void {
   const { counters } = server
   metrics.gauge('loggerhead_connections', 'Open connections of Kafka clients.', () => server.connectionCount)
-  metrics.gauge(
-    'loggerhead_kv_connections',
-    'Open connections to the key-value store.',
-    () => limiter.ofStore,
+  metrics.gauge('loggerhead_kv_connections', 'Open connections to the key-value store.', () =>
+    limiter.connectionsTo('kv'),
   )
   metrics.gauge('loggerhead_connections_max', 'The setting max.connections.', () =>
     settings.value('max.connections'),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { loadConfig } from './load.ts'
-import { announcedStore, registeredStore, type StoreAddress } from './store-listeners.ts'
+import { announcedStore, type Endpoint, registeredStore } from './store-listeners.ts'
 
 type Settings = Record<string, string>
 
@@ -19,9 +19,9 @@ const member = (hosts: readonly string[], settings: Settings = {}) => ({
 const machines = member(['kafka-1', 'kafka-2', 'kafka-3'])
 const processes = member(['127.0.0.1', 'localhost', '[::1]'])
 
-function urls(settings: Settings, served: readonly StoreAddress[] = local) {
+function urls(settings: Settings, served: readonly Endpoint[] = local) {
   const config = loadConfig({ overrides: settings })
-  const textsOf = (all: readonly StoreAddress[]) => all.map(({ host, port }) => `${host}:${port}`)
+  const textsOf = (all: readonly Endpoint[]) => all.map(({ host, port }) => `${host}:${port}`)
   return [textsOf([...announcedStore(config, served)]), textsOf([...registeredStore(config, served)])]
 }
 

@@ -7,23 +7,23 @@ import { isLoopback } from './listeners.ts'
 import type { Config } from './load.ts'
 import { announcedAddress, areAllLocal, isWildcard, ownHost } from './quorum.ts'
 
-/** An address of the store, with the first part of its URL: `http`, or `https` for TLS. */
-export interface StoreAddress extends Address {
+/** An address of a port, with the first part of its URL: `http`, or `https` for TLS. */
+export interface Endpoint extends Address {
   readonly scheme: 'http' | 'https'
 }
 
 /** Returns the scheme of the first address at which the store is served. */
-export function storeScheme(config: Config): StoreAddress['scheme'] {
-  return parseStoreAddress(config.value('loggerhead.kv.listeners')[0] ?? '').scheme
+export function storeScheme(config: Config): Endpoint['scheme'] {
+  return parseEndpoint(config.value('loggerhead.kv.listeners')[0] ?? '').scheme
 }
 
 /** Returns `https` if the port for health and metrics has TLS. Otherwise returns `http`. */
-export function httpScheme(config: Config): string {
+export function httpScheme(config: Config): Endpoint['scheme'] {
   return config.value('loggerhead.http.tls') ? 'https' : 'http'
 }
 
 /** Returns the parts of an address in the settings. */
-export function parseStoreAddress(text: string): StoreAddress {
+export function parseEndpoint(text: string): Endpoint {
   const scheme = text.startsWith('https:') ? 'https' : 'http'
   const usual = scheme === 'https' ? '443' : '80'
   const [, host = '', port = usual] = /^https?:\/\/(.*?)(?::(\d+))?\/?$/.exec(text) ?? []
@@ -35,10 +35,10 @@ export function parseStoreAddress(text: string): StoreAddress {
  * on which it listens, with the hosts of the setting. An empty host means the address to which the client has
  * connected.
  */
-export function announcedStore(config: Config, served: readonly StoreAddress[]): readonly StoreAddress[] {
+export function announcedStore(config: Config, served: readonly Endpoint[]): readonly Endpoint[] {
   const [first] = served
   if (!first) return []
-  const advertised = config.value('loggerhead.kv.advertised.listeners').map(parseStoreAddress)
+  const advertised = config.value('loggerhead.kv.advertised.listeners').map(parseEndpoint)
   if (advertised.length > 0) return advertised.map(one => ({ ...one, port: one.port || first.port }))
   return served.map(one => ({ ...one, host: isWildcard(one.host) ? hostOf(config) : one.host }))
 }
@@ -48,7 +48,7 @@ export function announcedStore(config: Config, served: readonly StoreAddress[]):
  * machines, a loopback address would lead clients to another broker. So it is left out, unless the settings
  * advertise it.
  */
-export function registeredStore(config: Config, served: readonly StoreAddress[]): readonly StoreAddress[] {
+export function registeredStore(config: Config, served: readonly Endpoint[]): readonly Endpoint[] {
   const announced = announcedStore(config, served)
   const isAdvertised = config.value('loggerhead.kv.advertised.listeners').length > 0
   if (isAdvertised || !config.quorum || areAllLocal(config.quorum)) return announced

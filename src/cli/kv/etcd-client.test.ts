@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { admitAll } from '../../../test/support/admit-all.ts'
-import { NodeRpc } from '../../base/node/node-rpc.ts'
-import type { RpcFailure, RpcMethod } from '../../base/rpc.ts'
+import { NodeHttpServer } from '../../base/node/node-http-server.ts'
+import { DEFAULT_RPC_LIMITS, type RpcFailure, type RpcMethod } from '../../base/rpc.ts'
 import { RangeResponse } from '../../kv/messages.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { EtcdClient, type EtcdLogin, procedures } from './etcd-client.ts'
@@ -50,17 +50,12 @@ async function serve({ hasLogins = true } = {}) {
       },
     ],
   ])
-  const limits = {
-    ...{ messageBytes: 1000, calls: 9, onRefusedCall() {}, memoryBytes: 1 << 20, onFullMemory() {} },
-    ...{ idleMs: 600_000, onIdle() {} },
-  }
   const services = {
     admit: admitAll,
-    open: async () => ({ methods, limits }),
-    answer: async () => ({ status: 404 }),
-    bodyBytesMax: 0,
+    http2: async () => ({ methods, limits: DEFAULT_RPC_LIMITS }),
+    handler: async () => ({ status: 404 }),
   }
-  const listener = await new NodeRpc().serve({ host: '127.0.0.1', port: 0 }, services)
+  const listener = await new NodeHttpServer().serve({ host: '127.0.0.1', port: 0 }, services)
   ended.push(() => listener.close())
   const connect = async (login?: EtcdLogin) => {
     const options = { dialTimeoutMs: 5_000, callTimeoutMs: 5_000, login }

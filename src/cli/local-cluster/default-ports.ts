@@ -5,7 +5,7 @@
 import type { Logger } from '../../base/logger.ts'
 import type { Network } from '../../base/network.ts'
 import type { Config } from '../../broker/settings/load.ts'
-import { parseStoreAddress } from '../../broker/settings/store-listeners.ts'
+import { parseEndpoint } from '../../broker/settings/store-listeners.ts'
 import { areFree } from './free-ports.ts'
 import { httpPortOf, type NodeSettings } from './node-settings.ts'
 
@@ -26,7 +26,7 @@ export async function replaceTakenPorts(nodeIds: readonly number[], parts: Parts
   const { config, network, logger } = parts
   const httpPorts = config.isChosen(HTTP_PORT) ? [] : nodeIds.map(nodeId => httpPortOf(nodeId, config))
   const settings: NodeSettings = (await areFree(network, httpPorts)) ? {} : { [HTTP_PORT]: 0 }
-  const first = config.isChosen(STORE) ? [] : config.value(STORE).map(text => parseStoreAddress(text).port)
+  const first = config.isChosen(STORE) ? [] : config.value(STORE).map(text => parseEndpoint(text).port)
   const ports = first.flatMap(port => nodeIds.map(nodeId => port + nodeId - 1))
   if (await areFree(network, ports)) return settings
   const remedy = `stop the program that uses it, or choose other ports with --set ${STORE}=http://localhost:12379`

@@ -4,7 +4,7 @@
  */
 import { formatAddress } from '../../base/network.ts'
 import type { Config } from '../../broker/settings/load.ts'
-import { parseStoreAddress } from '../../broker/settings/store-listeners.ts'
+import { parseEndpoint } from '../../broker/settings/store-listeners.ts'
 import type { ConfigOptions } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import type { ClusterIdentity } from './cluster-folder.ts'
@@ -107,7 +107,7 @@ export function httpPortOf(nodeId: number, config: Config): number {
 /** Returns where a node serves the key-value store, and where clients find it. The ports count up, too. */
 function storeListenersOf(nodeId: number, config: Config) {
   const countUp = (text: string) => {
-    const { scheme, host, port } = parseStoreAddress(text)
+    const { scheme, host, port } = parseEndpoint(text)
     return `${scheme}://${formatAddress({ host, port: port === 0 ? 0 : port + nodeId - 1 })}`
   }
   const names = ['loggerhead.kv.listeners', 'loggerhead.kv.advertised.listeners'] as const

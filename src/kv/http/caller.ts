@@ -1,8 +1,9 @@
 /** Describes the client of an HTTP request as procedures need it. */
-import type { RpcCaller } from '../../base/rpc.ts'
-import type { WebRequest } from '../../base/web.ts'
 
-export function callerOf({ signal }: WebRequest): RpcCaller {
+import type { HttpRequest } from '../../base/http.ts'
+import type { RpcCaller } from '../../base/rpc.ts'
+
+export function callerOf({ signal }: HttpRequest<Buffer>): RpcCaller {
   return {
     get hasGone() {
       return signal.aborted

@@ -3,7 +3,7 @@
  *
  * The table of paths names procedures that the store may lack. They are answered as unimplemented.
  */
-import type { WebRequest, WebResponse, WritePart } from '../../base/web.ts'
+import type { HttpRequest, HttpResponse, WritePart } from '../../base/http.ts'
 import { messageFromJson, messageToJson } from '../../protocol/protobuf/json-message.ts'
 import { JsonError, JsonParser } from '../../protocol/protobuf/json-parser.ts'
 import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
@@ -99,9 +99,9 @@ export type OpenServices = () => Promise<Readonly<Record<string, EtcdMethods>>>
 /** Answers a request whose path begins with `/v3/`. */
 export async function answerGateway(
   path: string,
-  request: WebRequest,
+  request: HttpRequest<Buffer>,
   open: OpenServices,
-): Promise<WebResponse> {
+): Promise<HttpResponse> {
   const route = routes.get(path)
   if (!route) return json(404, { code: Status.NOT_FOUND, message: 'Not Found' })
   if (request.method !== 'POST')
@@ -132,7 +132,7 @@ function answerWith(
   fields: ProtobufFields,
   response: AnyMessage<ProtobufFields>,
   gone: AbortSignal,
-): WebResponse {
+): HttpResponse {
   if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
   // A piece of the body may take long, and nobody needs it if the client has gone.
   if (gone.aborted) response.release()
@@ -164,9 +164,9 @@ function textOf(body: Buffer): string {
 async function answerStream(
   method: Streaming,
   text: string,
-  { header, signal }: WebRequest,
+  { header, signal }: HttpRequest<Buffer>,
   hasManyAnswers: boolean,
-): Promise<WebResponse> {
+): Promise<HttpResponse> {
   // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
   for (const _ of messagesOf(method, text));
   const serve = (send: MessageStream['send']) =>
@@ -192,7 +192,7 @@ async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
 async function answerInLines(
   method: Streaming,
   serve: (send: MessageStream['send']) => Promise<void>,
-): Promise<WebResponse> {
+): Promise<HttpResponse> {
   const writer = Promise.withResolvers<WritePart>()
   const started = Promise.withResolvers<void>()
   const served = serve(async response => {

@@ -1,5 +1,5 @@
 /** Answers `/health`, `/livez`, `/readyz` and `/version`, as etcd does. */
-import type { WebResponse } from '../../base/web.ts'
+import type { HttpResponse } from '../../base/http.ts'
 import { ETCD_VERSION } from '../etcd/maintenance-service.ts'
 import type { NodeReadiness, StoreNode } from '../etcd/store-node.ts'
 import { AlarmType, nameOfAlarm } from '../machine/alarms.ts'
@@ -22,7 +22,7 @@ export interface HealthSources {
  * replica. `?exclude=NOSPACE` ignores an alarm. A store that nobody has used yet is healthy if the cluster
  * could create it.
  */
-export async function answerHealth(query: URLSearchParams, sources: HealthSources): Promise<WebResponse> {
+export async function answerHealth(query: URLSearchParams, sources: HealthSources): Promise<HttpResponse> {
   const serializable = query.get('serializable') === 'true'
   const findFault = async () => {
     const alarm = await findAlarm(sources, name => !query.getAll('exclude').includes(name))
@@ -89,7 +89,7 @@ export async function answerProbe(
   path: string,
   query: URLSearchParams,
   sources: HealthSources,
-): Promise<WebResponse | undefined> {
+): Promise<HttpResponse | undefined> {
   const [, probe = '', name, ...rest] = path.split('/')
   const checks = Object.hasOwn(probes, probe) ? Object.entries(probes[probe]!) : []
   const excluded = name === undefined ? query.getAll('exclude') : []
@@ -106,6 +106,6 @@ export async function answerProbe(
   return text(200, `${query.has('verbose') ? lines.join('') : ''}ok\n`)
 }
 
-export function answerVersion(): WebResponse {
+export function answerVersion(): HttpResponse {
   return json(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION })
 }

@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts'
-import type { WebRequest, WebResponse } from '../../base/web.ts'
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import type { ClientRights, KvAuthorizer } from '../access/kv-authorizer.ts'
@@ -39,7 +39,7 @@ const LIMIT = 1_000
 const WAIT_MS = 60_000
 
 export interface KeyRequest {
-  readonly request: WebRequest
+  readonly request: HttpRequest<Buffer>
   readonly query: URLSearchParams
   readonly store: KvStore
   readonly clock: Clock
@@ -50,7 +50,7 @@ export interface KeyRequest {
 }
 
 /** Answers a request. `path` is the part of the path after `KEYS_PATH`. */
-export async function answerKeys(path: string, one: KeyRequest): Promise<WebResponse> {
+export async function answerKeys(path: string, one: KeyRequest): Promise<HttpResponse> {
   const { method } = one.request
   const isList = path === '' || path === '/'
   const key = keyOf(path)
@@ -71,7 +71,7 @@ function keyOf(path: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-async function get(key: Buffer, { request, query, store, transaction }: KeyRequest): Promise<WebResponse> {
+async function get(key: Buffer, { request, query, store, transaction }: KeyRequest): Promise<HttpResponse> {
   const found = transaction
     ? await transaction.get(key)
     : (
@@ -87,10 +87,10 @@ async function get(key: Buffer, { request, query, store, transaction }: KeyReque
 }
 
 /** A client chooses with `?serializable=true`, as in etcd, or with headers. */
-const freshnessOf = ({ header }: WebRequest, query: URLSearchParams) =>
+const freshnessOf = ({ header }: HttpRequest<Buffer>, query: URLSearchParams) =>
   readingOf(header, query.get('serializable') === 'true')
 
-function show(item: Item): WebResponse {
+function show(item: Item): HttpResponse {
   const headers = { 'content-type': 'application/octet-stream', ...headersOf(item) }
   return { status: 200, headers, body: item.value }
 }
@@ -107,7 +107,7 @@ const etagOf = ({ revision }: Pick<Item, 'revision'>) =>
 async function wait(
   key: Buffer,
   { request, query, store, clock, authorizer, transaction }: KeyRequest,
-): Promise<WebResponse> {
+): Promise<HttpResponse> {
   if (transaction) throw new RequestError('a transaction sees no changes of others: leave out wait')
   const isAfter = query.get('wait') !== ''
   const revision = isAfter ? numberOf(query, 'wait')! : 0
@@ -135,7 +135,7 @@ async function wait(
   }
 }
 
-async function list({ request, query, store, rights, transaction }: KeyRequest): Promise<WebResponse> {
+async function list({ request, query, store, rights, transaction }: KeyRequest): Promise<HttpResponse> {
   const prefix = Buffer.from(query.get('prefix') ?? '')
   const after = query.get('after')
   const first = prefix.length === 0 ? Buffer.of(0) : prefix
@@ -163,7 +163,7 @@ function textOrBytes(name: string, bytes: Buffer): Record<string, string> {
   return Buffer.from(text).equals(bytes) ? { [name]: text } : { [`${name}_base64`]: bytes.toString('base64') }
 }
 
-async function put(key: Buffer, one: KeyRequest): Promise<WebResponse> {
+async function put(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
   const { request, query, store, rights, transaction } = one
   const value = request.body
   const lease = leaseOf(query)
@@ -178,7 +178,7 @@ async function put(key: Buffer, one: KeyRequest): Promise<WebResponse> {
   return refusal ?? { status: response?.put?.prevKv ? 204 : 201, headers: { etag: `"${revision}"` } }
 }
 
-async function remove(key: Buffer, one: KeyRequest): Promise<WebResponse> {
+async function remove(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
   const { request, rights, transaction } = one
   rights.requireWrite(key)
   if (transaction) {
@@ -221,7 +221,7 @@ async function changeIf(
   return { refusal: json(412, { message }, headers) }
 }
 
-function conditionsOf(key: Buffer, { header }: WebRequest): Compare[] {
+function conditionsOf(key: Buffer, { header }: HttpRequest<Buffer>): Compare[] {
   const conditions: Compare[] = []
   const add = (result: number, modRevision: number) =>
     conditions.push(completeMessage(Compare, { key, target: CompareTarget.MOD, result, modRevision }))
@@ -233,7 +233,7 @@ function conditionsOf(key: Buffer, { header }: WebRequest): Compare[] {
   return conditions
 }
 
-function refuseConditions({ header }: WebRequest): void {
+function refuseConditions({ header }: HttpRequest<Buffer>): void {
   if (header('if-match') !== undefined || header('if-none-match') !== undefined)
     throw new RequestError(
       'a transaction compares by itself what it has read: leave out If-Match and If-None-Match',

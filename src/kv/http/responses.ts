@@ -1,5 +1,5 @@
 /** Makes answers with JSON, and turns errors into them. */
-import type { WebResponse } from '../../base/web.ts'
+import type { HttpResponse } from '../../base/http.ts'
 import { JsonError } from '../../protocol/protobuf/json-parser.ts'
 import { Status } from '../errors.ts'
 
@@ -13,7 +13,7 @@ export function json(
   status: number,
   value: unknown,
   headers: Readonly<Record<string, string>> = {},
-): WebResponse {
+): HttpResponse {
   return { status, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(value) }
 }
 
@@ -21,7 +21,7 @@ export function text(
   status: number,
   body: string,
   headers: Readonly<Record<string, string>> = {},
-): WebResponse {
+): HttpResponse {
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8', ...headers }, body }
 }
 

@@ -4,7 +4,7 @@
  * The store starts with the first request for keys. Until then, health, version and metrics are answered
  * without it.
  */
-import type { WebRequest, WebResponse } from '../../base/web.ts'
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
 import { ALL_RIGHTS } from '../access/kv-authorizer.ts'
 import { KvError, type KvErrorName } from '../errors.ts'
 import type { EtcdMethods } from '../etcd/method.ts'
@@ -50,7 +50,7 @@ export class StoreWeb {
     this.#transactions.close()
   }
 
-  async answer(request: WebRequest): Promise<WebResponse> {
+  async answer(request: HttpRequest<Buffer>): Promise<HttpResponse> {
     const [target, query] = splitUrl(request.url)
     const path = target.replace(/^\/v3beta\//, '/v3/')
     if (path.startsWith('/v3/')) return answerGateway(path, request, () => this.#servicesFor(path, request))
@@ -65,7 +65,10 @@ export class StoreWeb {
     return probe ? (onlyGet(request) ?? probe) : text(404, '404 page not found\n')
   }
 
-  async #servicesFor(path: string, { header, signal }: WebRequest): Promise<ServedStore['services']> {
+  async #servicesFor(
+    path: string,
+    { header, signal }: HttpRequest<Buffer>,
+  ): Promise<ServedStore['services']> {
     const isStatus = path === '/v3/maintenance/status'
     try {
       return (await this.#opening.wait({ headers: header, signal }, isStatus)).services
@@ -75,7 +78,11 @@ export class StoreWeb {
     }
   }
 
-  async #answerKeys(path: string, query: URLSearchParams, request: WebRequest): Promise<WebResponse> {
+  async #answerKeys(
+    path: string,
+    query: URLSearchParams,
+    request: HttpRequest<Buffer>,
+  ): Promise<HttpResponse> {
     try {
       requireKnownParameters(query)
       const { authorizer } = this.#options
@@ -123,6 +130,6 @@ function addressOfLeader({ leaderId, memberId, members }: StoreNode): string | u
   return members().find(({ id }) => id === leaderId)?.clientUrls[0]
 }
 
-function onlyGet({ method }: WebRequest): WebResponse | undefined {
+function onlyGet({ method }: HttpRequest<Buffer>): HttpResponse | undefined {
   return method === 'GET' ? undefined : text(405, 'Method Not Allowed\n', { allow: 'GET' })
 }

@@ -10,8 +10,8 @@
  * Once a commit may have reached the log, its transaction can be neither changed nor rolled back.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
 import type { Random } from '../../base/random.ts'
-import type { WebRequest, WebResponse } from '../../base/web.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { ClientRights, KvAuthorizer } from '../access/kv-authorizer.ts'
 import { KvError, Status } from '../errors.ts'
@@ -45,7 +45,7 @@ interface Open {
 }
 
 interface StepResponse {
-  readonly answer: Promise<WebResponse>
+  readonly answer: Promise<HttpResponse>
   readonly session: Session | undefined
   /** `unknown` if the store has not answered. The commit may take effect all the same. */
   outcome: 'pending' | 'known' | 'unknown'
@@ -53,7 +53,7 @@ interface StepResponse {
 }
 
 export interface TransactionRequest {
-  readonly request: WebRequest
+  readonly request: HttpRequest<Buffer>
   readonly store: KvStore
   readonly authorizer: KvAuthorizer
   readonly rights: ClientRights
@@ -70,7 +70,7 @@ export class Transactions {
   }
 
   /** Answers a request. `path` is the part of the path after `TRANSACTIONS_PATH`. */
-  async answer(path: string, one: TransactionRequest): Promise<WebResponse> {
+  async answer(path: string, one: TransactionRequest): Promise<HttpResponse> {
     const { method } = one.request
     const [, id = '', action] = path.split('/')
     if (id === '') return method === 'POST' ? this.#begin(one) : refuse('POST')
@@ -115,7 +115,7 @@ export class Transactions {
     return user === undefined ? [] : [...this.#open.values()].filter(one => one.user === user)
   }
 
-  async #begin({ store, rights: { user } }: TransactionRequest): Promise<WebResponse> {
+  async #begin({ store, rights: { user } }: TransactionRequest): Promise<HttpResponse> {
     await store.region.whenCurrent()
     const { limits } = store
     const { transactions: max } = limits.max
@@ -127,7 +127,7 @@ export class Transactions {
     return json(201, { id, revision: transaction.revision }, { location: `${TRANSACTIONS_PATH}/${id}` })
   }
 
-  #rollBack(id: string, store: KvStore): WebResponse {
+  #rollBack(id: string, store: KvStore): HttpResponse {
     const { outcome = 'known' } = this.#answered.get(id) ?? {}
     if (outcome !== 'known')
       return json(409, { message: 'the commit may have taken effect, so it is too late for a rollback' })
@@ -139,7 +139,7 @@ export class Transactions {
   async #commit(
     id: string,
     { request, store, authorizer, rights }: TransactionRequest,
-  ): Promise<WebResponse> {
+  ): Promise<HttpResponse> {
     const session = await sessionOf(request.header, authorizer)
     const answered = this.#answered.get(id)
     if (answered) return session && canRecall(answered, session) ? recall(store, session) : answered.answer
@@ -162,7 +162,7 @@ export class Transactions {
   }
 
   /** Keeps the answer to a commit for a while. */
-  #keep(id: string, answer: Promise<WebResponse>, session: Session | undefined): StepResponse {
+  #keep(id: string, answer: Promise<HttpResponse>, session: Session | undefined): StepResponse {
     const [oldest] = this.#answered.keys()
     if (this.#answered.size >= ANSWERS_MAX) this.#forget(oldest!)
     const { clock, idleMs } = this.#options
@@ -202,7 +202,7 @@ function canRecall({ outcome, session: first }: StepResponse, { lease, sequence,
  * Returns the answer to a commit that a session has sent before: in vain, to another broker, or long ago. If
  * it was not carried out, it never will be, because the session has used its number now.
  */
-async function recall(store: KvStore, session: Session): Promise<WebResponse> {
+async function recall(store: KvStore, session: Session): Promise<HttpResponse> {
   const never = { key: Buffer.of(0), target: CompareTarget.VERSION, result: CompareResult.LESS, version: 0 }
   const { succeeded, header } = await store.transact({ compare: [completeMessage(Compare, never)] }, session)
   if (succeeded) return json(200, { revision: header?.revision })
@@ -214,6 +214,6 @@ function isRefusal(error: unknown): boolean {
   return error instanceof KvError && error.code !== Status.UNAVAILABLE
 }
 
-function refuse(allow: string): WebResponse {
+function refuse(allow: string): HttpResponse {
   return json(405, { message: `use ${allow}` }, { allow })
 }

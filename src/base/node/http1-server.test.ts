@@ -2,9 +2,10 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { admitAll } from '../../../test/support/admit-all.ts'
-import type { HttpRequest, Respond } from '../http.ts'
+import type { HttpRequest, HttpResponse } from '../http.ts'
 import type { Listener } from '../network.ts'
-import { NodeHttp, type NodeHttpLimits } from './node-http.ts'
+import type { Http1ServerLimits } from './http1-server.ts'
+import { NodeHttpServer } from './node-http-server.ts'
 
 const listeners: Listener[] = []
 afterEach(async () => {
@@ -12,11 +13,12 @@ afterEach(async () => {
 })
 
 async function serve(
-  respond: Respond,
-  limits: Partial<NodeHttpLimits> = {},
+  respond: (request: HttpRequest) => HttpResponse | Promise<HttpResponse>,
+  limits: Partial<Http1ServerLimits> = {},
   admit = admitAll,
 ): Promise<{ url: string; listener: Listener }> {
-  const listener = await new NodeHttp(limits).serve({ host: '127.0.0.1', port: 0 }, respond, admit)
+  const handler = async (request: HttpRequest) => respond(request)
+  const listener = await new NodeHttpServer(limits).serve({ host: '127.0.0.1', port: 0 }, { handler, admit })
   listeners.push(listener)
   return { url: `http://127.0.0.1:${listener.address.port}`, listener }
 }
@@ -56,7 +58,7 @@ test('answers with 500 and goes on if the handler fails', async () => {
   expect((await fetch(url)).status).toBe(200)
 })
 
-test('does not read a request body, and closes the connection after the response', async () => {
+test('closes the connection after the response if the handler has not read the body', async () => {
   const { url } = await serve(() => hello)
   const response = await fetch(url, { method: 'POST', body: 'x'.repeat(1_000) })
   expect(response.headers.get('connection')).toBe('close')
@@ -94,7 +96,10 @@ test('a port in use is an error, and closing the server closes open connections'
   const { url, listener } = await serve(() => hello)
   await (await fetch(url)).text()
   const { port } = listener.address
-  const again = new NodeHttp().serve({ host: '127.0.0.1', port }, () => hello, admitAll)
+  const again = new NodeHttpServer().serve(
+    { host: '127.0.0.1', port },
+    { handler: async () => hello, admit: admitAll },
+  )
   await expect(again).rejects.toMatchObject({ code: 'EADDRINUSE' })
   const socket = connect(port, '127.0.0.1')
   await once(socket, 'connect')

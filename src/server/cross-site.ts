@@ -10,9 +10,10 @@
  * The name does not matter if clients must log in, because a browser keeps passwords by name. Nor does it for
  * health and metrics, whose clients use any name. Pages cannot use gRPC, which needs no such checks.
  */
-import type { WebRequest, WebResponse } from '../base/web.ts'
+import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
+import { responseTo } from '../base/http-exchange.ts'
 import type { Config } from '../broker/settings/load.ts'
-import { parseStoreAddress } from '../broker/settings/store-listeners.ts'
+import type { Port } from '../services/port.ts'
 
 const SETTING = 'loggerhead.http.names'
 /** The names that no web site can have, although they have a dot. */
@@ -20,16 +21,15 @@ const PRIVATE_NAMES = ['*.localhost', '*.svc', '*.cluster.local', '*.docker.inte
 const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:[/?]|$)/
 const HEADERS = { 'x-content-type-options': 'nosniff', 'cross-origin-resource-policy': 'same-origin' }
 
-type Request = Pick<WebRequest, 'url' | 'header'>
-type Refusal = WebResponse & { readonly body: string }
-
-/** Returns a function that answers like `answer`, but not to the pages of web sites. */
-export function refusePages<R extends Request, A extends WebResponse>(
-  answer: (request: R) => Promise<A>,
-  config: Config,
+/**
+ * Returns a handler that answers like `handler`, but not to the pages of web sites. `hostNames` are those
+ * from `hostNamesOf`.
+ */
+export function refuseCrossSite(
+  handler: HttpHandler,
+  hostNames: readonly string[],
   needsLogin: () => Promise<boolean>,
-): (request: R) => Promise<A | Refusal> {
-  const patterns = [...PRIVATE_NAMES, ...config.value(SETTING), ...ownNamesOf(config)].map(normalized)
+): HttpHandler {
   return async request => {
     const { url, header } = request
     const isMonitoring = MONITORING_PATH.test(url)
@@ -38,30 +38,30 @@ export function refusePages<R extends Request, A extends WebResponse>(
     const isLink = isMonitoring && header('sec-fetch-dest') === 'document'
     if (!isLink && isOfOtherSite(header, host)) return refusal('requests of other web sites are refused')
     const name = normalized(host.replace(/:\d*$/, ''))
-    if (!isMonitoring && !isAllowed(name, patterns) && !(await needsLogin()))
+    if (!isMonitoring && !isAllowed(name, hostNames) && !(await needsLogin()))
       return refusal(
         `${name} is no name of this broker: use its IP address, or add the name to ${SETTING} (--host-whitelist)`,
       )
-    const answered = await answer(request)
+    const answered = await handler(request).catch(responseTo)
     return { ...answered, headers: { ...answered.headers, ...HEADERS } }
   }
 }
 
-function isOfOtherSite(header: Request['header'], host: string): boolean {
+function isOfOtherSite(header: HttpRequest['header'], host: string): boolean {
   const [site, origin] = [header('sec-fetch-site'), header('origin')]
   // Another port of this machine is the `same-site`. With `none`, the user has typed the address.
   if (site !== undefined) return site !== 'same-origin' && site !== 'none'
   return origin !== undefined && URL.parse(origin)?.host !== host
 }
 
-/** Returns the names of this broker that other settings contain. */
-function ownNamesOf(config: Config): string[] {
-  const stores = ['loggerhead.kv.listeners', 'loggerhead.kv.advertised.listeners'] as const
-  return [
-    config.value('loggerhead.http.host'),
-    ...stores.flatMap(name => config.value(name).map(text => parseStoreAddress(text).host)),
-    ...config.listeners.flatMap(({ host, advertised }) => [host, advertised?.host ?? '']),
+/** Returns the names under which clients may address this broker. A name may begin with `*`. */
+export function hostNamesOf(config: Config, ports: readonly Port[]): string[] {
+  const addresses = [
+    ...ports.flatMap(({ endpoints, advertised = [] }) => [...endpoints, ...advertised]),
+    ...config.listeners.flatMap(listener => [listener, listener.advertised ?? listener]),
   ]
+  const hosts = [config.value('loggerhead.http.host'), ...addresses.map(({ host }) => host)]
+  return [...PRIVATE_NAMES, ...config.value(SETTING), ...hosts].map(normalized)
 }
 
 function normalized(name: string): string {
@@ -74,7 +74,7 @@ function isAllowed(name: string, patterns: readonly string[]): boolean {
   return patterns.some(one => (one.startsWith('*') ? name.endsWith(one.slice(1)) : name === one))
 }
 
-function refusal(reason: string): Refusal {
+function refusal(reason: string): HttpResponse {
   return {
     status: 403,
     headers: { 'content-type': 'text/plain; charset=utf-8', ...HEADERS },

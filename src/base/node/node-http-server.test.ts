@@ -7,11 +7,11 @@ import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { admitAll } from '../../../test/support/admit-all.ts'
 import { certificateText } from '../../../test/support/certificates.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import type { HttpHandler, ServeOptions, WritePart } from '../http.ts'
 import type { AdmitConnection, Listener } from '../network.ts'
-import { CLIENT_HOST, type RpcServices } from '../rpc.ts'
+import { CLIENT_HOST, DEFAULT_RPC_LIMITS } from '../rpc.ts'
 import type { TlsServer } from '../tls.ts'
-import type { WritePart } from '../web.ts'
-import { NodeRpc } from './node-rpc.ts'
+import { NodeHttpServer } from './node-http-server.ts'
 import { RpcClient } from './rpc-client.ts'
 
 const listeners: Listener[] = []
@@ -21,35 +21,31 @@ afterEach(async () => {
   for (const listener of listeners.splice(0)) await listener.close()
 })
 
-/** The procedure returns what it has received, and so does every path of HTTP/1.1. */
-const echo: RpcServices = {
+/** Returns a handler that answers with the request, if its body is not too large. */
+const echoUpTo =
+  (bytesMax: number): HttpHandler =>
+  async ({ method, url, body }) => ({ status: 200, body: `${method} ${url} ${await body.read(bytesMax)}` })
+
+/** The procedure returns what it has received, and so does every path of HTTP. */
+const echo = {
   admit: admitAll,
-  open: async () => ({
-    methods: new Map([['/test/Echo', { unary: async request => request }]]),
-    limits: {
-      messageBytes: 2 << 20,
-      calls: 100,
-      onRefusedCall: () => {},
-      memoryBytes: 64 << 20,
-      onFullMemory: () => {},
-      idleMs: 600_000,
-      onIdle: () => {},
-    },
+  http2: async () => ({
+    methods: new Map([['/test/Echo', { unary: async (request: Buffer) => request }]]),
+    limits: DEFAULT_RPC_LIMITS,
   }),
-  answer: async ({ method, url, body }) => ({ status: 200, body: `${method} ${url} ${body}` }),
-  bodyBytesMax: 1 << 20,
-}
+  handler: echoUpTo(1 << 20),
+} satisfies ServeOptions
 
 const endOf = (signal: AbortSignal) =>
   new Promise<void>(resolve => signal.addEventListener('abort', () => resolve()))
 
 async function serve(
-  services: Partial<RpcServices> = {},
-  limits?: ConstructorParameters<typeof NodeRpc>[0],
+  services: Partial<ServeOptions> = {},
+  limits?: ConstructorParameters<typeof NodeHttpServer>[0],
   tls?: TlsServer,
 ) {
   const address = { host: '127.0.0.1', port: 0 }
-  const listener = await new NodeRpc(limits).serve(address, { ...echo, ...services }, tls)
+  const listener = await new NodeHttpServer(limits).serve(address, { ...echo, ...services, tls })
   listeners.push(listener)
   const { port } = listener.address
   return {
@@ -85,7 +81,7 @@ test('each part of an answer has a chunk of its own', async () => {
   const body = async (write: WritePart) => {
     for (const part of parts) await write(part)
   }
-  const { open } = await serve({ answer: async () => ({ status: 200, body }) })
+  const { open } = await serve({ handler: async () => ({ status: 200, body }) })
   const socket = open()
   socket.end('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
   const [, chunks] = (await text(socket)).split(/\r\n\r\n(.*)/s)
@@ -97,14 +93,14 @@ test.each([
   [204, null],
   [304, null],
 ])('an answer with status %i has the length %s', async (status, length) => {
-  const { url } = await serve({ answer: async () => ({ status }) })
+  const { url } = await serve({ handler: async () => ({ status }) })
   expect((await fetch(url)).headers.get('content-length')).toBe(length)
   expect((await fetch(url)).status).toBe(status)
 })
 
 test('tells the address of a client of HTTP/1.1 like that of others', async () => {
   const { url } = await serve({
-    answer: async ({ header }) => ({ status: 200, body: `${header(CLIENT_HOST)}` }),
+    handler: async ({ header }) => ({ status: 200, body: `${header(CLIENT_HOST)}` }),
   })
   expect(await (await fetch(url)).text()).toBe('127.0.0.1')
 })
@@ -113,9 +109,9 @@ test('a client of HTTP/1.1 does not open the procedures', async () => {
   let opened = 0
   const open = async () => {
     opened++
-    return echo.open()
+    return echo.http2()
   }
-  const { url, port } = await serve({ open })
+  const { url, port } = await serve({ http2: open })
   await fetch(url)
   expect(opened).toBe(0)
   await call(port, 'hello')
@@ -128,7 +124,7 @@ test('closes while the procedures open, which may take any time', async () => {
     opening.resolve()
     return new Promise<never>(() => {})
   }
-  const listener = await new NodeRpc().serve({ host: '127.0.0.1', port: 0 }, { ...echo, open })
+  const listener = await new NodeHttpServer().serve({ host: '127.0.0.1', port: 0 }, { ...echo, http2: open })
   const calling = call(listener.address.port, 'hello')
   calling.catch(() => {})
   await opening.promise
@@ -223,7 +219,7 @@ describe('the place of a connection', () => {
 })
 
 test('a body that is too large is refused, and so are more bodies than fit into memory', async () => {
-  const { url } = await serve({ bodyBytesMax: 1_000 }, { bodiesBytesMax: 900 })
+  const { url } = await serve({ handler: echoUpTo(1_000) }, { bodiesBytesMax: 900 })
   const statusOf = async (bytes: number) =>
     (await fetch(url, { method: 'POST', body: 'x'.repeat(bytes) })).status
   expect(await statusOf(1_001)).toBe(413)
@@ -234,7 +230,12 @@ test('a body that is too large is refused, and so are more bodies than fit into 
 
 test('a stream does not take the room for the bodies of others', async () => {
   const { url } = await serve(
-    { answer: async ({ signal }) => ({ status: 200, body: write => write('x').then(() => endOf(signal)) }) },
+    {
+      handler: async ({ body, signal }) => {
+        await body.read(900)
+        return { status: 200, body: write => write('x').then(() => endOf(signal)) }
+      },
+    },
     { bodiesBytesMax: 900 },
   )
   const leaving = new AbortController()
@@ -247,7 +248,7 @@ test('a stream does not take the room for the bodies of others', async () => {
 test('a stream ends when its client goes', async () => {
   const ended = Promise.withResolvers<void>()
   const { url } = await serve({
-    answer: async ({ signal }) => ({
+    handler: async ({ signal }) => ({
       status: 200,
       body: async write => {
         await write('first\n')
@@ -266,11 +267,11 @@ test('a stream ends when its client goes', async () => {
 
 test('an answer that fails is status 500, and the next one succeeds', async () => {
   let isBroken = true
-  const answer: RpcServices['answer'] = async request => {
+  const answer: HttpHandler = async request => {
     if (isBroken) throw new Error('broken')
-    return echo.answer(request)
+    return echo.handler(request)
   }
-  const { url } = await serve({ answer })
+  const { url } = await serve({ handler: answer })
   expect((await fetch(url)).status).toBe(500)
   isBroken = false
   expect((await fetch(url)).status).toBe(200)
@@ -298,7 +299,7 @@ test('a client with TLS that offers both protocols gets HTTP/2, as a proxy needs
 })
 
 describe('a request with HTTP/2 that does not use gRPC', () => {
-  async function serveHttp2(services: Partial<RpcServices> = {}) {
+  async function serveHttp2(services: Partial<ServeOptions> = {}) {
     const { url } = await serve(services)
     const session = connectHttp2(url).on('error', () => {})
     onTestFinished(() => session.destroy())
@@ -322,7 +323,7 @@ describe('a request with HTTP/2 that does not use gRPC', () => {
   test('has its authority as host, and gets headers of any size', async () => {
     const location = 'x'.repeat(40_000)
     const { ask } = await serveHttp2({
-      answer: async ({ header, clientHost }) => ({
+      handler: async ({ header, clientHost }) => ({
         ...{ status: 307, headers: { Location: location } },
         body: `${header('host')} ${clientHost}`,
       }),
@@ -334,14 +335,16 @@ describe('a request with HTTP/2 that does not use gRPC', () => {
   })
 
   test('never gets status 200 if it is not served', async () => {
-    const { ask } = await serveHttp2({ bodyBytesMax: 10, answer: () => Promise.reject(new Error('broken')) })
+    const { ask } = await serveHttp2({
+      handler: ({ body }) => body.read(10).then(() => Promise.reject(new Error('broken'))),
+    })
     expect([(await ask()).status, (await ask({}, 'x'.repeat(11))).status]).toEqual([500, 413])
   })
 
   test('gets a stream part by part, until it goes', async () => {
     const ended = Promise.withResolvers<void>()
     const { begin } = await serveHttp2({
-      answer: async ({ signal }) => ({
+      handler: async ({ signal }) => ({
         status: 200,
         body: write =>
           write('first\n')
@@ -361,7 +364,10 @@ describe('a request with HTTP/2 that does not use gRPC', () => {
       if (isBroken) throw new Error('broken')
     }
     const { ask } = await serveHttp2({
-      answer: async ({ body }) => ({ status: 200, body: write => write(pieces(body.length > 0)) }),
+      handler: async ({ body }) => ({
+        status: 200,
+        body: async write => write(pieces((await body.read(10)).length > 0)),
+      }),
     })
     expect((await ask()).body).toBe((await Array.fromAsync(pieces(false))).join(''))
     await expect(ask({}, 'break')).rejects.toThrow('INTERNAL_ERROR')
@@ -386,7 +392,7 @@ describe('clients of HTTP/1.1 that do not read a large body', () => {
       asked++
       return { status: 200, body: (write: WritePart) => write(endless()) }
     }
-    const { open } = await serve({ answer }, { clock, partsBytes })
+    const { open } = await serve({ handler: answer }, { clock, partsBytes })
     for (let i = 0; i < clients; i++)
       open()
         .on('error', () => {})

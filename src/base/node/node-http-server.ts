@@ -1,20 +1,19 @@
 /**
- * Implements `Rpc` with HTTP/2, next to HTTP/1.1 on the same port. The first bytes of a connection show which
- * of the two a client uses. Only HTTP/2 has gRPC; all other requests get the same answers with both.
+ * Implements `HttpServer` with sockets. The first bytes of a connection show whether its client uses HTTP/1.1
+ * or HTTP/2. Only HTTP/2 has gRPC; all other requests get the same answers with both.
  *
  * The libraries are loaded when the first client connects, because most brokers have no such clients.
  */
-import { createServer, type Socket } from 'node:net'
+import { createServer, type Server, type Socket } from 'node:net'
 import type { GrpcServer } from '../grpc/grpc-server.ts'
+import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../http.ts'
 import type { Address, Listener } from '../network.ts'
-import type { Rpc, RpcServices } from '../rpc.ts'
-import type { TlsServer } from '../tls.ts'
 import { admitSocket } from './admitted-socket.ts'
+import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
 import { bindAddressOf } from './name-cache.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeNetwork } from './node-network.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
-import { type WebLimits, WebServer } from './web-server.ts'
 
 /** Beginning of a connection with HTTP/2, which gRPC uses. No request of HTTP/1.1 begins like this. */
 const HTTP2_START = Buffer.from('PRI * HTTP/2.0')
@@ -25,18 +24,23 @@ const SILENCE_MS = 10_000
 /** Time in milliseconds until the operating system asks a silent client whether it still exists. */
 const KEEP_ALIVE_MS = 60_000
 
-export class NodeRpc implements Rpc {
-  readonly #limits: Partial<WebLimits>
+export class NodeHttpServer implements HttpServer {
+  readonly #limits: Partial<Http1ServerLimits>
   readonly #silenceMs: number
 
-  constructor({ silenceMs = SILENCE_MS, ...limits }: Partial<WebLimits> & { silenceMs?: number } = {}) {
+  /** Only tests change the limits. */
+  constructor({
+    silenceMs = SILENCE_MS,
+    ...limits
+  }: Partial<Http1ServerLimits> & { silenceMs?: number } = {}) {
     this.#limits = limits
     this.#silenceMs = silenceMs
   }
 
-  async serve({ host, port }: Address, services: RpcServices, tls?: TlsServer): Promise<Listener> {
+  async serve(address: Address, options: ServeOptions): Promise<Listener> {
+    const { admit, handler, http2, tls } = options
     const sockets = new Set<Socket>()
-    const web = new WebServer(services.answer, services.bodyBytesMax, this.#limits)
+    const http1 = new Http1Server(handler, { ...options.http1, ...this.#limits })
     const network = new NodeNetwork()
     let opening: Promise<GrpcServer> | undefined
     let grpc: GrpcServer | undefined
@@ -49,8 +53,12 @@ export class NodeRpc implements Rpc {
       })
       socket.on('error', () => {}) // the client has gone
       try {
-        if (!(await startsWithHttp2(socket, this.#silenceMs))) return await web.accept(socket)
-        opening ??= openServer(services)
+        const isHttp2 = await startsWithHttp2(socket, this.#silenceMs)
+        if (!isHttp2 || !http2) return http1.accept(socket)
+        opening ??= openHttp2(http2, handler).catch(error => {
+          opening = undefined // the next client tries again
+          throw error
+        })
         const opened = await opening
         grpc = opened
         if (socket.destroyed) return // the client has gone while the procedures were opening
@@ -65,13 +73,12 @@ export class NodeRpc implements Rpc {
           return { ...events, close }
         })
       } catch {
-        opening = undefined
         socket.destroy()
       }
     }
-    const acceptor = tls && new TlsAcceptor(tls, PROTOCOLS)
+    const acceptor = tls && new TlsAcceptor(tls, http2 ? PROTOCOLS : ['http/1.1'])
     const begin = (accepted: Socket) => {
-      const leave = admitSocket(accepted, services.admit)
+      const leave = admitSocket(accepted, admit)
       if (!leave) return
       if (!acceptor) return void accept(accepted, leave)
       accepted.once('close', leave)
@@ -81,29 +88,36 @@ export class NodeRpc implements Rpc {
       { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
       begin,
     )
-    const ip = await bindAddressOf(host)
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen({ host: ip, port }, () => {
-        server.off('error', reject)
-        server.on('error', () => {}) // a connection could not be accepted
-        resolve()
-      })
-    })
-    const bound = server.address()
-    if (bound === null || typeof bound === 'string') throw new Error('no address was bound')
+    // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
+    if (!http2) server.maxConnections = http1.connectionsMax
     return {
-      address: { host: bound.address, port: bound.port },
+      address: await listen(server, address),
       close: async () => {
         server.close()
         acceptor?.close()
-        web.close()
+        http1.close()
         // Procedures that are still opening may take any time. Their clients are only disconnected.
         grpc?.close()
         for (const socket of sockets) socket.destroy()
       },
     }
   }
+}
+
+/** Returns the address that the operating system has bound. */
+async function listen(server: Server, { host, port }: Address): Promise<Address> {
+  const ip = await bindAddressOf(host)
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject)
+    server.listen({ host: ip, port }, () => {
+      server.off('error', reject)
+      server.on('error', () => {}) // a connection could not be accepted
+      resolve()
+    })
+  })
+  const bound = server.address()
+  if (bound === null || typeof bound === 'string') throw new Error('no address was bound')
+  return { host: bound.address, port: bound.port }
 }
 
 /** Resolves when the first bytes of a client show which protocol it uses. They can be read again. */
@@ -126,8 +140,8 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
   })
 }
 
-async function openServer(services: RpcServices): Promise<GrpcServer> {
-  const { methods, limits } = await services.open()
+async function openHttp2(open: () => Promise<Http2Options>, handler: HttpHandler): Promise<GrpcServer> {
+  const { methods, limits } = await open()
   const { GrpcServer } = await import('../grpc/grpc-server.ts')
-  return new GrpcServer(methods, new NodeClock(), limits, services)
+  return new GrpcServer(methods, new NodeClock(), limits, handler)
 }

@@ -1,13 +1,24 @@
 import { expect, test } from 'vitest'
+import type { HttpRequest } from '../base/http.ts'
 import { loadConfig } from '../broker/settings/load.ts'
-import { refusePages } from './web-pages.ts'
+import type { Port } from '../services/port.ts'
+import { hostNamesOf, refuseCrossSite } from './cross-site.ts'
 
 type Texts = Record<string, string>
 
+const PORT: Port = {
+  ...{ name: 'kv', title: '', setting: '', endpoints: [] },
+  advertised: [{ scheme: 'http', host: 'KV.example.com', port: 80 }],
+}
+
 function ask(headers: Texts, { url = '/kv/v1/keys/a', settings = {} as Texts, needsLogin = false } = {}) {
   const answer = async () => ({ status: 200, headers: { etag: '"2"' } })
-  const guarded = refusePages(answer, loadConfig({ overrides: settings }), async () => needsLogin)
-  return guarded({ url, header: name => headers[name] })
+  const guarded = refuseCrossSite(
+    answer,
+    hostNamesOf(loadConfig({ overrides: settings }), [PORT]),
+    async () => needsLogin,
+  )
+  return guarded({ url, header: name => headers[name] } as HttpRequest)
 }
 const statusOf = async (...request: Parameters<typeof ask>) => (await ask(...request)).status
 
@@ -50,7 +61,6 @@ test.each([
 
 test('the names in the settings are served', async () => {
   const settings = {
-    'loggerhead.kv.advertised.listeners': 'http://KV.example.com:80',
     'loggerhead.http.names': 'a.example, *.b.example',
   }
   const hosts = ['kv.example.com', 'a.example:1', 'x.b.example', 'x.a.example', 'xb.example']

@@ -1,0 +1,143 @@
+/**
+ * Receives the body of a request with HTTP/1.1. The socket is read only as fast as the handler takes parts.
+ *
+ * A whole body must arrive within a fixed time, because it holds memory that all clients share. A streamed
+ * one may take any time, unless its client stalls while the handler waits.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Clock } from '../clock.ts'
+import { HttpError } from '../http.ts'
+import { type BodySource, refusalOf } from '../http-exchange.ts'
+import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
+
+/** The limits that the bodies of one server share. */
+export interface Http1Bodies {
+  readonly clock: Clock
+  /** Longest time in milliseconds that a client may take to send a whole body. */
+  readonly requestMs: number
+  /** Memory that is left for whole bodies. */
+  freeBytes: number
+}
+
+export class Http1Body implements BodySource {
+  readonly contentLength: number | undefined
+  readonly #request: IncomingMessage
+  readonly #response: ServerResponse
+  readonly #bodies: Http1Bodies
+  /** Whether the client sends the body only after `invite`. */
+  #needsInvitation: boolean
+  #hasEnded: boolean
+  #isLate = false
+  #heldBytes = 0
+  /** Wakes the reader. Undefined unless it waits for the client. */
+  #wake: (() => void) | undefined
+
+  constructor(request: IncomingMessage, response: ServerResponse, bodies: Http1Bodies, isAsking: boolean) {
+    const isChunked = 'transfer-encoding' in request.headers
+    this.contentLength = isChunked ? undefined : Number(request.headers['content-length'] ?? 0)
+    this.#request = request
+    this.#response = response
+    this.#bodies = bodies
+    this.#needsInvitation = isAsking
+    this.#hasEnded = this.contentLength === 0
+    const wake = () => this.#wake?.()
+    if (!this.#hasEnded) request.on('readable', wake).on('close', wake)
+  }
+
+  /** Whether the handler has read the body to its end, or there is none. */
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  invite(): void {
+    if (this.#needsInvitation && !this.#response.headersSent) this.#response.writeContinue()
+    this.#needsInvitation = false
+  }
+
+  async readWhole(bytesMax: number): Promise<Buffer> {
+    const parts: Buffer[] = []
+    try {
+      await this.#readInTime(part => {
+        if (this.#heldBytes + part.length > bytesMax) throw new HttpError(refusalOf(413))
+        if (part.length > this.#bodies.freeBytes) throw new HttpError(refusalOf(503))
+        this.#bodies.freeBytes -= part.length
+        this.#heldBytes += part.length
+        parts.push(part)
+      })
+    } catch (error) {
+      this.release()
+      throw error
+    }
+    return Buffer.concat(parts)
+  }
+
+  async *readParts(): AsyncGenerator<Buffer> {
+    const { clock } = this.#bodies
+    const stall = new StallWatch()
+    let position = 0
+    const check = () => {
+      stall.check(this.#wake !== undefined, position)
+      if (stall.isDead) this.#giveUp()
+      else if (!this.#response.closed) timer = clock.after(STALL_CHECK_MS, check, 'http-body')
+    }
+    let timer = clock.after(STALL_CHECK_MS, check, 'http-body')
+    try {
+      for (let part = await this.#next(); part; part = await this.#next()) {
+        position += part.length
+        yield part
+      }
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /**
+   * Drops the rest of the body, because many clients read the response only when they have sent everything.
+   * Returns whether the rest has arrived in time.
+   */
+  async discard(): Promise<boolean> {
+    if (!this.#needsInvitation) await this.#readInTime(() => {}).catch(() => {})
+    return this.#hasEnded
+  }
+
+  /** Frees the memory that is counted for a whole body. */
+  release(): void {
+    this.#bodies.freeBytes += this.#heldBytes
+    this.#heldBytes = 0
+  }
+
+  async #readInTime(take: (part: Buffer) => void): Promise<void> {
+    if (this.#hasEnded) return
+    const { clock, requestMs } = this.#bodies
+    const timer = clock.after(requestMs, () => this.#giveUp(), 'http-body')
+    try {
+      for (let part = await this.#next(); part; part = await this.#next()) take(part)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #giveUp(): void {
+    this.#isLate = true
+    this.#wake?.()
+  }
+
+  /** Returns the next part, or undefined after the last one. */
+  async #next(): Promise<Buffer | undefined> {
+    const request = this.#request
+    while (!this.#hasEnded) {
+      if (this.#isLate) throw new HttpError(refusalOf(408))
+      const part: Buffer | null = request.read()
+      if (part) return part
+      if (request.complete && request.readableLength === 0) this.#hasEnded = true
+      else if (request.destroyed) throw new HttpError(refusalOf(400))
+      else {
+        await new Promise<void>(resolve => {
+          this.#wake = resolve
+        })
+        this.#wake = undefined
+      }
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * Answers clients that use HTTP/1.1. The server does not listen itself: it is handed connections.
+ *
+ * Limits protect the process from its clients: the size of headers, the bytes of all whole bodies
+ * together, the number of connections, and the time for sending a request and for reading an answer. A client
+ * that sends its next request before it has the answer to the last one is disconnected, because answers that
+ * nobody reads would fill the memory. The pieces of large answers are made only when there is room for them.
+ */
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Clock } from '../clock.ts'
+import type { Http1Limits, HttpHandler, HttpResponse, WritePart } from '../http.ts'
+import { bodyOf, bufferOf, lengthHeaderOf, responseTo } from '../http-exchange.ts'
+import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
+import { CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
+import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
+import { type Http1Bodies, Http1Body } from './http1-body.ts'
+import { NodeClock } from './node-clock.ts'
+
+export interface Http1ServerLimits extends Http1Limits {
+  /** Maximum size of the whole bodies of all requests that are under way. */
+  readonly bodiesBytesMax: number
+  /** Time in milliseconds until a client is disconnected if it neither reads nor sends. */
+  readonly stalledMs: number
+  /** Memory for answers that come in pieces. Each keeps room for one piece to its end. */
+  readonly partsBytes: number
+  /** The clock by which a client is late with a body, or stalls in one. */
+  readonly clock: Clock
+}
+
+const HEADER_BYTES_MAX = 16 << 10
+/** Size of the slices in which pieces are written. A client that takes one has made progress. */
+const SLICE_BYTES = 128 << 10
+const LIMITS: Http1ServerLimits = {
+  connectionsMax: 1_000,
+  bodiesBytesMax: 64 << 20,
+  requestMs: 30_000,
+  stalledMs: 75_000, // longer than the usual interval between two requests for metrics
+  partsBytes: 64 << 20,
+  clock: new NodeClock(),
+}
+
+export class Http1Server {
+  readonly #handler: HttpHandler
+  readonly #limits: Http1ServerLimits
+  readonly #bodies: Http1Bodies
+  readonly #parts: MemoryPool
+  #server: Server | undefined
+  #connections = 0
+
+  constructor(handler: HttpHandler, limits: Partial<Http1ServerLimits>) {
+    this.#handler = handler
+    this.#limits = { ...LIMITS, ...limits }
+    const { clock, requestMs, bodiesBytesMax, partsBytes } = this.#limits
+    this.#bodies = { clock, requestMs, freeBytes: bodiesBytesMax }
+    this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
+  }
+
+  get connectionsMax(): number {
+    return this.#limits.connectionsMax
+  }
+
+  /** Serves a connection. Some of its bytes may have been read and put back. */
+  accept(socket: Socket): void {
+    if (this.#connections >= this.connectionsMax) return void socket.destroy()
+    this.#connections++
+    socket.once('close', () => this.#connections--)
+    this.#server ??= this.#open()
+    this.#server.emit('connection', socket)
+    socket.resume()
+  }
+
+  close(): void {
+    this.#server?.close()
+    this.#server?.closeAllConnections()
+  }
+
+  #open(): Server {
+    const { requestMs, stalledMs } = this.#limits
+    const server = process.getBuiltinModule('node:http').createServer({
+      maxHeaderSize: HEADER_BYTES_MAX,
+      headersTimeout: requestMs,
+      requestTimeout: 0, // `Http1Body` has the time limits of bodies
+      keepAliveTimeout: stalledMs,
+      connectionsCheckingInterval: Math.ceil(requestMs / 2),
+    })
+    const busy = new WeakSet<object>()
+    const begin = (isAsking: boolean) => (request: IncomingMessage, response: ServerResponse) => {
+      const { socket } = request
+      if (busy.has(socket)) return void socket.destroy()
+      busy.add(socket)
+      response.once('finish', () => busy.delete(socket))
+      void this.#serve(request, response, new Http1Body(request, response, this.#bodies, isAsking))
+    }
+    server.on('request', begin(false)).on('checkContinue', begin(true)).setTimeout(stalledMs)
+    // Node begins to check the time limits of requests when a server listens, which this one never does.
+    server.emit('listening')
+    return server
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse, body: Http1Body): Promise<void> {
+    const gone = new AbortController()
+    response.once('close', () => gone.abort())
+    // A lock may take any time, and so may the next change of a stream.
+    response.setTimeout(0)
+    const clientHost = request.socket.remoteAddress ?? ''
+    let answer: HttpResponse
+    try {
+      answer = await this.#handler({
+        method: request.method ?? '',
+        url: request.url ?? '',
+        clientHost,
+        header: name => (name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()),
+        body: bodyOf(body),
+        signal: gone.signal,
+      })
+    } catch (error) {
+      answer = responseTo(error)
+    }
+    // A stream may last for days, and does not need the body any more.
+    body.release()
+    try {
+      await this.#send(response, answer, body, gone.signal)
+    } catch {
+      response.destroy()
+    }
+    body.release()
+  }
+
+  async #send(
+    response: ServerResponse,
+    { status, headers, body = '' }: HttpResponse,
+    received: Http1Body,
+    gone: AbortSignal,
+  ): Promise<void> {
+    const { clock, stalledMs } = this.#limits
+    // A function is called even if the client has gone, so that it can free what it holds.
+    if (typeof body === 'function') {
+      const { socket } = response.req
+      // Otherwise a client would wait for the rest of a body that is shorter than its header says.
+      response.strictContentLength = true
+      response.writeHead(status, headers).flushHeaders()
+      await body(writerOf(response, new MemoryAccount(this.#parts), clock, gone))
+      response.setTimeout(stalledMs).end()
+      if (!(await received.discard())) socket.destroySoon()
+    } else if (!response.destroyed) {
+      const bytes = bufferOf(body)
+      const closing = received.hasEnded ? undefined : { connection: 'close' }
+      response.setTimeout(stalledMs)
+      response.writeHead(status, { ...lengthHeaderOf(status, bytes.length), ...closing, ...headers })
+      if (!closing) return void response.end(bytes)
+      // If the connection closed while the client still sends, a reset could overtake the response.
+      response.flushHeaders()
+      response.write(bytes)
+      await received.discard()
+      response.end()
+    }
+  }
+}
+
+/** Returns the function that writes a body. It disconnects a client that has stalled. */
+function writerOf(
+  response: ServerResponse,
+  account: MemoryAccount,
+  clock: Clock,
+  gone: AbortSignal,
+): WritePart {
+  const writeChunk = (chunk: string | Buffer) =>
+    new Promise<void>(resolve => {
+      if (response.destroyed) return resolve()
+      // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
+      // for one message.
+      if (response.write(chunk)) return process.nextTick(resolve)
+      const stall = new StallWatch()
+      const check = () => {
+        stall.check(true, 0)
+        if (stall.isDead || (stall.isStalled && account.isInTheWay)) response.destroy()
+        else timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
+      }
+      let timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
+      const goOn = () => {
+        timer.cancel()
+        response.off('drain', goOn).off('close', goOn)
+        resolve()
+      }
+      response.on('drain', goOn).on('close', goOn)
+    })
+  const writeSlices = async (bytes: Buffer) => {
+    for (let at = 0; at < bytes.length; at += SLICE_BYTES)
+      await writeChunk(bytes.subarray(at, at + SLICE_BYTES))
+  }
+  return async part => {
+    if (typeof part === 'string') return writeChunk(part)
+    if (!(Symbol.asyncIterator in part)) return writeSlices(bufferOf(part))
+    if (!(await account.take(2 * STREAMING_BYTES, gone))) return
+    try {
+      for await (const piece of part) {
+        await writeSlices(bufferOf(piece))
+        if (response.destroyed) return
+      }
+    } finally {
+      account.add(-2 * STREAMING_BYTES)
+    }
+  }
+}

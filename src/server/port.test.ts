@@ -1,0 +1,157 @@
+import { expect, test } from 'vitest'
+import { admitAll } from '../../test/support/admit-all.ts'
+import { certificateText } from '../../test/support/certificates.ts'
+import { ManualClock } from '../../test/support/manual-clock.ts'
+import type { HttpRequest, ServeOptions } from '../base/http.ts'
+import { type LogFields, silentLogger } from '../base/logger.ts'
+import { MemoryDisk } from '../base/memory-disk.ts'
+import type { Address } from '../base/network.ts'
+import type { RpcStream } from '../base/rpc.ts'
+import { type Flag, loadConfig } from '../broker/settings/load.ts'
+import { type Port, type PortHandlers, parseEndpoint } from '../services/port.ts'
+import { hostNamesOf } from './cross-site.ts'
+import { openPort } from './port.ts'
+
+const SETTING = 'loggerhead.kv.listeners'
+
+interface Service extends Partial<Port> {
+  readonly load?: () => Promise<PortHandlers>
+}
+
+/** Opens a port on a machine on which some addresses are in use, or missing. */
+async function open(
+  settings: Record<string, string | boolean> = {},
+  failures: Record<string, string> = {},
+  flags: readonly Flag[] = [],
+  { load = async () => ({ http: async () => ({ status: 200 }) }), ...described }: Service = {},
+) {
+  const lines: string[] = []
+  const bound: Address[] = []
+  const served: ServeOptions[] = []
+  let closed = 0
+  const note = ({ event }: LogFields, text: string) => void lines.push(`${event}: ${text}`)
+  const config = loadConfig({ flags, overrides: settings })
+  const endpoints = config.value(SETTING).map(parseEndpoint)
+  const port: Port = { name: 'kv', title: 'the store', setting: SETTING, endpoints, ...described }
+  const serve = async ({ host, port }: Address, options: ServeOptions) => {
+    const code = failures[host]
+    if (code) throw Object.assign(new Error(code), { code })
+    const address = { host, port: port || 30_000 + bound.length }
+    bound.push(address)
+    served.push(options)
+    return { address, close: async () => void closed++ }
+  }
+  const context = {
+    ...{ config, disk: new MemoryDisk(), clock: new ManualClock(), http: { serve } },
+    logger: { ...silentLogger, info: note, warn: note, error: note },
+    limiter: { admitTo: () => admitAll, admitFromReserve: admitAll },
+    hostNames: hostNamesOf(config, [port]),
+    metrics: async () => ({ status: 203 }),
+  }
+  const server = await openPort(context, port, load)
+  const ask = async (headers: Record<string, string>, url = '/') => {
+    const header = (name: string) => headers[name]
+    return (await served[0]!.handler({ url, header } as HttpRequest)).status
+  }
+  return { server, lines, bound, served, ask, countClosed: () => closed }
+}
+
+test('by default, clients of etcd find the store on both loopback addresses', async () => {
+  const { server, lines } = await open()
+  const loopbacks = ['127.0.0.1', '::1'].map(host => ({ host, port: 2379 }))
+  expect(server.addresses).toEqual(loopbacks)
+  expect(server.endpoints).toMatchObject([{ host: 'localhost', port: 2379 }])
+  expect(lines).toEqual([])
+})
+
+test('an empty setting opens no port', async () => {
+  expect((await open({ [SETTING]: '' })).bound).toEqual([])
+})
+
+test('both loopback addresses get the port that is chosen for port 0, and one may be missing', async () => {
+  const { server } = await open({ [SETTING]: 'http://localhost:0,http://[::1]:5' })
+  expect(server.endpoints).toMatchObject([
+    { host: 'localhost', port: 30_000 },
+    { host: '::1', port: 5 },
+  ])
+  expect(new Set(server.addresses.map(({ port }) => port))).toEqual(new Set([30_000, 5]))
+  expect((await open({}, { '::1': 'EADDRNOTAVAIL' })).server.addresses).toHaveLength(1)
+})
+
+test.each(['127.0.0.1', '::1'])(
+  'if the default port is in use on %s, the broker starts without it',
+  async host => {
+    const { server, lines, bound, countClosed } = await open({}, { [host]: 'EADDRINUSE' })
+    expect(server).toMatchObject({ addresses: [], endpoints: [] })
+    expect(countClosed()).toBe(bound.length)
+    expect(lines).toEqual([expect.stringMatching(/^kv-port-taken: .*http:\/\/localhost:2379 is in use: /)])
+  },
+)
+
+test('a port that another program has chosen may be in use', async () => {
+  const flags = [
+    { name: SETTING, text: 'http://localhost:2380', flag: 'default of --nodes', isDefault: true },
+  ]
+  const { server, lines } = await open({}, { '127.0.0.1': 'EADDRINUSE' }, flags)
+  expect(server.addresses).toEqual([])
+  expect(lines).toEqual([expect.stringMatching(/^kv-port-taken: .*http:\/\/localhost:2380 is in use: /)])
+})
+
+test('a port that the user has chosen must be free', async () => {
+  await expect(open({ [SETTING]: 'http://localhost:2379' }, { '127.0.0.1': 'EADDRINUSE' })).rejects.toThrow(
+    `${SETTING}=http://localhost:2379 (createBroker) is in use: stop the program that uses the port, choose another one such as http://localhost:12379, or leave the setting empty`,
+  )
+  await expect(
+    open({ [SETTING]: 'http://203.0.113.1:1' }, { '203.0.113.1': 'EADDRNOTAVAIL' }),
+  ).rejects.toThrow(/^cannot listen on loggerhead\.kv\.listeners=http:\/\/203\.0\.113\.1:1 .*EADDRNOTAVAIL/)
+})
+
+test('in a container, the default is every address, and the log says that the store is open', async () => {
+  const container = { 'loggerhead.container': true }
+  const { server, lines } = await open(container)
+  expect(server.addresses).toEqual([{ host: '', port: 2379 }])
+  expect(lines).toEqual([expect.stringMatching(/^kv-open: .*port 2379 is open to every client/)])
+  expect((await open(container, { '': 'EADDRINUSE' })).server.addresses).toEqual([])
+})
+
+test('a store that is open to the network refuses pages of other sites, too', async () => {
+  const { ask } = await open({ [SETTING]: 'http://:2379' })
+  expect(await ask({ host: 'kv.default.svc:2379' })).toBe(200)
+  expect(await ask({ host: 'a.example:2379' })).toBe(403)
+  expect(await ask({ host: 'kv.default.svc:2379', origin: 'http://a.example' })).toBe(403)
+})
+
+test('a service with any name has its own certificate, log events and host names', async () => {
+  const pem = certificateText('server.pem')
+  const prefix = 'listener.name.registry.ssl.keystore'
+  const settings = { [`${prefix}.key`]: pem, [`${prefix}.certificate.chain`]: pem }
+  const endpoints = ['https://a.example:8081', 'http://localhost:8082'].map(parseEndpoint)
+  const { served, lines, ask } = await open(settings, {}, [], { name: 'registry', endpoints })
+  expect(served.map(({ tls }) => tls !== undefined)).toEqual([true, false, false])
+  expect(lines).toEqual([expect.stringMatching(/^registry-open: .* 8081 .* unless authorizer/)])
+  expect([await ask({ host: 'a.example' }), await ask({ host: 'b.example' })]).toEqual([200, 403])
+  await expect(open(settings, {}, [], { name: 'other', endpoints })).rejects.toThrow('needs TLS')
+})
+
+test('the handlers are loaded once, when the first client needs them', async () => {
+  let loads = 0
+  const load = async () => {
+    loads++
+    return { http: async () => ({ status: 200 }), limits: { calls: 7 } }
+  }
+  const { ask, served } = await open({ 'connections.max.idle.ms': '5000' }, {}, [], {
+    load,
+    servesMetrics: true,
+  })
+  expect([await ask({}, '/metrics?a'), loads]).toEqual([203, 0])
+  expect([await ask({}), await ask({}), loads]).toEqual([200, 200, 1])
+  expect([(await served[1]!.http2!()).limits, loads]).toMatchObject([{ calls: 7, idleMs: 5_000 }, 1])
+})
+
+test('a service that cannot be loaded is unavailable with HTTP and gRPC', async () => {
+  const { ask, served, lines } = await open({}, {}, [], { load: () => Promise.reject(new Error('broken')) })
+  expect(await ask({})).toBe(503)
+  const method = (await served[0]!.http2!()).methods.get('/any/Method')!
+  await expect('stream' in method && method.stream({} as RpcStream)).rejects.toMatchObject({ code: 14 })
+  expect(lines).toEqual(['service-unavailable: the store is not available'])
+})

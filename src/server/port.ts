@@ -1,0 +1,175 @@
+/**
+ * Opens the ports that serve HTTP and gRPC. This is the one place that binds their addresses, sets up TLS,
+ * admits their connections and keeps the pages of web sites away. It knows a port only by its description.
+ *
+ * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
+ * broker, the broker starts without it. A port that the user has chosen must be free.
+ */
+import { hasCode } from '../base/disk.ts'
+import type { HttpHandler, HttpServer, ServeOptions } from '../base/http.ts'
+import { listenOnAll } from '../base/listen-on-all.ts'
+import type { Logger } from '../base/logger.ts'
+import { type Address, formatAddress, type Listener } from '../base/network.ts'
+import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../base/rpc.ts'
+import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
+import { ListenerTls, type ListenerTlsOptions } from '../broker/listener-tls.ts'
+import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
+import { type Config, ConfigError } from '../broker/settings/load.ts'
+import { KeyStoreError } from '../security/key-store/key-store-error.ts'
+import type { Endpoint, Port, PortHandlers } from '../services/port.ts'
+import { refuseCrossSite } from './cross-site.ts'
+import { json } from './routes.ts'
+
+/** The status of gRPC after which a client tries another server. */
+const UNAVAILABLE = 14
+const METRICS_PATH = /^\/metrics(\?|$)/
+
+/** Thrown if a port cannot be opened. The message says what to do. */
+export class PortError extends Error {
+  override name = 'PortError'
+}
+
+/** The parts that all ports of a broker share. */
+export interface PortContext extends Pick<ListenerTlsOptions, 'disk' | 'clock' | 'logger'> {
+  readonly config: Config
+  readonly http: HttpServer
+  readonly limiter: Pick<ConnectionLimiter, 'admitTo' | 'admitFromReserve'>
+  /** The names that clients may have in `Host`, from `hostNamesOf`. */
+  readonly hostNames: readonly string[]
+  /** Answers a request for `/metrics`. */
+  readonly metrics: HttpHandler
+}
+
+export interface OpenPort {
+  /** The bound addresses. Empty if the port has no endpoints, or if its default port is in use. */
+  readonly addresses: readonly Address[]
+  /** The endpoints of the description that are served, with the ports that were chosen for port 0. */
+  readonly endpoints: readonly Endpoint[]
+  /** Stops listening, and closes all connections. */
+  close(): Promise<void>
+}
+
+/** The sentences in which the log and errors speak of a port. */
+export interface PortTexts {
+  /** The setting that asks for TLS. */
+  readonly tlsSetting: string
+  readonly notServed: string
+  isOpen(port: number): string
+  isInUse(endpoint: Endpoint): string
+  cannotListen(endpoint: Endpoint, error: unknown): string
+}
+
+/**
+ * Opens the port of a service. Throws a `PortError` if it cannot listen, and a `ConfigError` if it has no
+ * certificate.
+ *
+ * `load` is called once, when the first client needs the handlers, and clients wait for it. If it fails, they
+ * get status 503, or UNAVAILABLE with gRPC.
+ */
+export function openPort(
+  context: PortContext,
+  port: Port,
+  load: () => Promise<PortHandlers>,
+): Promise<OpenPort> {
+  const { config, limiter, hostNames, metrics, logger } = context
+  let loading: Promise<PortHandlers> | undefined
+  const loaded = () => {
+    loading ??= load().catch(error => unavailable(port, error, logger))
+    return loading
+  }
+  const handler: HttpHandler = async request =>
+    port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await loaded()).http(request)
+  return bindPort(context, port, textsOf(port, config), {
+    admit: limiter.admitTo(port.name),
+    handler: refuseCrossSite(handler, hostNames, async () => (await loaded()).needsLogin?.() ?? false),
+    async http2() {
+      const { grpc = new Map(), limits } = await loaded()
+      const wanted = config.value('connections.max.idle.ms')
+      const idleMs = wanted < 0 ? Number.POSITIVE_INFINITY : wanted
+      return { methods: grpc, limits: { ...DEFAULT_RPC_LIMITS, idleMs, ...limits } }
+    },
+  })
+}
+
+/** Listens on all endpoints of a port. Throws like `openPort`. */
+export async function bindPort(
+  context: PortContext,
+  { name, setting, endpoints }: Pick<Port, 'name' | 'setting' | 'endpoints'>,
+  texts: PortTexts,
+  options: ServeOptions,
+): Promise<OpenPort> {
+  const { config, http, logger } = context
+  const isSecure = ({ scheme }: Endpoint) => scheme === 'https'
+  const tls = endpoints.some(isSecure) ? await openTls(context, name, texts.tlsSetting) : undefined
+  const listeners: Listener[] = []
+  const served: Endpoint[] = []
+  const close = async () => {
+    tls?.close()
+    await Promise.all(listeners.map(listener => listener.close()))
+  }
+  for (const endpoint of endpoints) {
+    const serve = (address: Address) =>
+      http.serve(address, { ...options, tls: isSecure(endpoint) ? tls : undefined })
+    try {
+      listeners.push(...(await listenOnAll(bindHosts(endpoint.host), endpoint.port, serve)))
+      served.push({ ...endpoint, port: listeners.at(-1)!.address.port })
+    } catch (error) {
+      await close()
+      if (!hasCode(error, 'EADDRINUSE')) throw new PortError(texts.cannotListen(endpoint, error))
+      const problem = texts.isInUse(endpoint)
+      if (config.isChosen(setting)) throw new PortError(problem)
+      logger.warn({ event: `${name}-port-taken`, port: endpoint.port }, `${texts.notServed}: ${problem}`)
+      return { addresses: [], endpoints: [], close: async () => {} }
+    }
+  }
+  if (config.value('authorizer.class.name') === '') {
+    for (const { host, port } of served)
+      if (!isLoopback(host)) logger.info({ event: `${name}-open`, host, port }, texts.isOpen(port))
+  }
+  return { addresses: listeners.map(({ address }) => address), endpoints: served, close }
+}
+
+/** Reads the certificates. They are those of the listeners, unless `listener.name.NAME.ssl.*` has others. */
+async function openTls(context: PortContext, name: string, setting: string): Promise<ListenerTls> {
+  const { config, disk, clock, logger } = context
+  try {
+    // Clients log in here with a password. So they show a certificate only if the settings with the prefix
+    // demand it, as for a listener with logins.
+    return await ListenerTls.open({ settings: config, disk, clock, logger }, name, 'SASL_SSL')
+  } catch (error) {
+    if (!(error instanceof KeyStoreError)) throw error
+    throw new ConfigError([`${setting} needs TLS: ${error.message}`])
+  }
+}
+
+function textsOf(port: Port, config: Config): PortTexts {
+  const { title, setting, clients = 'clients', protection = 'authorizer.class.name is set' } = port
+  const origin = config.isChosen(setting) ? ` (${config.origin(setting)})` : ''
+  const remedy = `or leave the setting empty to serve no ${clients}`
+  const urlOf = (endpoint: Endpoint) => `${endpoint.scheme}://${formatAddress(endpoint)}`
+  return {
+    tlsSetting: setting,
+    notServed: `${title} is not served`,
+    isOpen: port =>
+      `${title} on port ${port} is open to every client that can reach it, unless ${protection}`,
+    isInUse(endpoint) {
+      const other = urlOf({ ...endpoint, port: endpoint.port + 10_000 })
+      return `${setting}=${urlOf(endpoint)}${origin} is in use: stop the program that uses the port, choose another one such as ${other}, ${remedy}`
+    },
+    cannotListen: (endpoint, error) =>
+      `cannot listen on ${setting}=${urlOf(endpoint)}${origin} (${String(error)}): choose another address, ${remedy}`,
+  }
+}
+
+/** Logs why a service could not be loaded, and returns the handlers that take its place. */
+function unavailable({ name, title }: Port, error: unknown, logger: Logger): PortHandlers {
+  const text = `${title} is not available`
+  logger.error({ event: 'service-unavailable', service: name, error: String(error) }, text)
+  const refuse: RpcMethod = {
+    stream: () => Promise.reject(Object.assign(new Error(text), { code: UNAVAILABLE })),
+  }
+  return {
+    http: async () => json(503, { error: text }),
+    grpc: { get: () => refuse, keys: () => new Map().keys() },
+  }
+}
