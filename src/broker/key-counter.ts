@@ -16,7 +16,7 @@ import { Semaphore } from '../base/semaphore.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { LogKeys } from '../storage/log/keys/log-keys.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
-import type { InternalTopics } from './groups/internal-topics.ts'
+import type { InternalTopics } from './internal-topics/internal-topics.ts'
 import type { Config } from './settings/load.ts'
 
 /** Shortest rest of the counting for the metrics. Steps that need a shorter one follow each other at once. */

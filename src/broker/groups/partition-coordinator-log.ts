@@ -5,7 +5,7 @@ import type { KafkaError } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
-import { readCommitted } from '../committed-records.ts'
+import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 
 /** The partition log in which one coordinator stores its records. */
 export class PartitionCoordinatorLog implements CoordinatorLog {

@@ -18,7 +18,7 @@ import type { LoggedCommand, LogPart, RegionLog } from '../../kv/region/region-l
 import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
-import { readCommitted } from '../committed-records.ts'
+import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 
 const APPEND = 1
 const READ_END = 2

@@ -1,7 +1,7 @@
 /** Reads the records of internal topics, in which the broker stores the commands of its state machines. */
-import type { Partition } from '../cluster/partitions/partition.ts'
-import type { LoggedEntry } from '../coordinator/coordinator-log.ts'
-import { readRecords } from '../protocol/record.ts'
+import type { Partition } from './partition.ts'
+import type { LoggedEntry } from '../../coordinator/coordinator-log.ts'
+import { readRecords } from '../../protocol/record.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -9,9 +9,9 @@ import {
   isTransactional,
   lastOffsetOf,
   producerIdOf,
-} from '../protocol/record-batch.ts'
-import type { LogSlice } from '../storage/log/log-reader.ts'
-import { findEndMarker } from '../storage/log/producers/end-marker.ts'
+} from '../../protocol/record-batch.ts'
+import type { LogSlice } from '../../storage/log/log-reader.ts'
+import { findEndMarker } from '../../storage/log/producers/end-marker.ts'
 
 const READ_BYTES = 256 << 10
 

@@ -18,8 +18,8 @@ import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { Config } from '../settings/load.ts'
 import type { TopicCreation } from '../topic-creation.ts'
-import { PartitionCoordinatorLog } from './partition-coordinator-log.ts'
-import type { StateEngines } from './state-engines.ts'
+import { PartitionCoordinatorLog } from '../groups/partition-coordinator-log.ts'
+import type { StateEngines } from '../groups/state-engines.ts'
 
 /** Loading groups for less than this time, in milliseconds, is nothing to report. */
 const LONG_MS = 1_000
