@@ -85,7 +85,7 @@ test('inside these folders too, a folder imports only from those below it', () =
     ],
     'src/broker': [
       ['settings'],
-      ['requests'],
+      ['requests', 'internal-topics'],
       ['quotas'],
       ['logins'],
       ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],

@@ -1,12 +1,13 @@
 /**
  * Starts a broker in stages. Each stage returns the parts that it has built:
  *
- *   openStorage       locks the log directories, reads their ids, and recovers their journals
- *   openCluster       reads the metadata log, opens all partitions, and starts retention and compaction
- *   openGroups        creates the group coordinator, which stores its state in `__consumer_offsets`
- *   contextOf         collects the parts that request handlers use
- *   listen            accepts connections
- *   registerMetrics   registers the metrics of all parts
+ *   openStorage         locks the log directories, reads their ids, and recovers their journals
+ *   openCluster         reads the metadata log, opens all partitions, and starts retention and compaction
+ *   openGroups          creates the coordinators of groups and transactions, which own two internal topics
+ *   openStateMachines   prepares the key-value store, and the owner of the internal topics of services
+ *   contextOf           collects the parts that request handlers use
+ *   listen              accepts connections
+ *   registerMetrics     registers the metrics of all parts
  *
  * If a stage fails, everything that was started before is closed. Parts are closed in the reverse order of
  * their start: the broker stops accepting connections, answers the requests in progress, syncs all files, and
@@ -14,6 +15,7 @@
  *
  * This file is long because it connects all parts of the broker.
  */
+
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry } from '../base/metrics.ts'
@@ -23,11 +25,11 @@ import type { World } from '../base/world.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { CoordinatorLogger } from '../coordinator/coordinator-logger.ts'
 import { GROUP_TOPIC, GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../coordinator/transaction-coordinator.ts'
-import { KV_TOPIC } from '../kv/region/region-log.ts'
 import { PasswordLogins } from '../security/password-logins.ts'
 import { DataFolderError, ForeignFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -45,13 +47,17 @@ import { ResponseMemory } from './connections/response-memory.ts'
 import { Server } from './connections/server.ts'
 import type { BrokerContext } from './context.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
-import { InternalTopics } from './internal-topics/internal-topics.ts'
+import { CoordinatorOwners } from './groups/coordinator-owners.ts'
 import { StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
 import { startHousekeeping } from './housekeeping.ts'
+import { offsetsTopic, transactionsTopic } from './internal-topics/broker-topics.ts'
+import type { InternalTopic } from './internal-topics/internal-topic.ts'
+import { InternalTopics } from './internal-topics/internal-topics.ts'
+import { StateMachines } from './internal-topics/state-machines.ts'
+import { type TopicTable, topicTableOf, withInternalSettings } from './internal-topics/topic-table.ts'
 import { KeyCounter } from './key-counter.ts'
 import { KeyValueStore } from './kv/key-value-store.ts'
-import { withStoreSettings } from './kv/log-settings.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
 import { createFirstUsers } from './logins/first-users.ts'
 import { Logins } from './logins/logins.ts'
@@ -89,6 +95,8 @@ export interface StartOptions extends World {
    * callback throws, the broker does not start.
    */
   onLocked?: (limiter: ConnectionLimiter) => Promise<readonly Endpoint[]>
+  /** The parts that services add to the broker. */
+  extensions?: { readonly topics: readonly InternalTopic[] }
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
   levels?: LevelRange
 }
@@ -139,6 +147,7 @@ interface Start extends StartOptions {
   /** The certificates of the listeners with TLS. */
   certificates: Certificates
   reportFailure: (error: Error) => void
+  topicTable: TopicTable
   limitHits: LimitHits
   limiter: ConnectionLimiter
   /** Undefined until they are open. */
@@ -149,6 +158,7 @@ interface Start extends StartOptions {
 type OpenStorage = Awaited<ReturnType<typeof openStorage>>
 type OpenCluster = Awaited<ReturnType<typeof openCluster>>
 type OpenGroups = ReturnType<typeof openGroups>
+type OpenStateMachines = ReturnType<typeof openStateMachines>
 type OpenServer = Awaited<ReturnType<typeof listen>>
 
 export async function startBroker(options: StartOptions): Promise<Broker> {
@@ -165,6 +175,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     limiter: new ConnectionLimiter({ ...options, settings: options.config, limitHits, descriptors }),
     directories: undefined,
     storeListeners: [],
+    topicTable: topicTableOf(options.extensions?.topics),
   }
   const close = onceInReverse(start.stops)
   // The broker may fail while it waits for the others of its cluster.
@@ -182,10 +193,14 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const cluster = await openCluster(start, storage)
   const readiness = readinessOf(start, cluster)
   start.stops.push(() => readiness.close())
-  const groups = openGroups(start, storage, { ...cluster, readiness })
-  const context = contextOf(start, storage, cluster, groups)
+  const { config, clock, topicTable: table } = start
+  const { topicCreation } = cluster
+  const internalTopics = new InternalTopics({ table, config, clock, cluster: cluster.cluster, topicCreation })
+  const groups = openGroups(start, storage, cluster, internalTopics)
+  const machines = openStateMachines(start, storage, cluster, { internalTopics, readiness })
+  const context = contextOf(start, storage, cluster, { ...groups, ...machines })
   const open = await listen(start, storage, context)
-  await context.internalTopics.start()
+  await internalTopics.start()
   const metrics = registerMetrics(start, storage, cluster, context, open)
   return {
     listeners: open.server.addresses,
@@ -220,7 +235,7 @@ async function openStorage(start: Start) {
 }
 
 async function openCluster(start: Start, { folders, directories, producers, time, pool }: OpenStorage) {
-  const { config, certificates, disk, clock, random, logger, stops } = start
+  const { config, certificates, disk, clock, random, logger, topicTable, stops } = start
   const engines = new StateEngines({ ...start, directories })
   stops.push(() => engines.close())
   await engines.prepare()
@@ -245,9 +260,10 @@ async function openCluster(start: Start, { folders, directories, producers, time
     },
     registration: registrationOf(config, start.storeListeners),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
-    isEverywhere: topic => topic === KV_TOPIC,
+    isEverywhere: topic => topicTable.get(topic)?.placement === 'every broker',
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
-    settingsOf: (topic, overrides) => withStoreSettings(topic, topics.of(topic, overrides)),
+    settingsOf: (topic, overrides) =>
+      withInternalSettings(topicTable.get(topic), topics.of(topic, overrides)),
     reportAssignment: (replica, directoryId) =>
       reportAssignment({ clock, askController: askAsBroker }, replica, directoryId),
   })
@@ -276,8 +292,9 @@ async function openCluster(start: Start, { folders, directories, producers, time
 
 function openGroups(
   start: Start,
-  { time, directories }: OpenStorage,
-  { cluster, engines, ...others }: OpenCluster & { readiness: Readiness },
+  { time }: OpenStorage,
+  { cluster, engines, askAsBroker }: OpenCluster,
+  internalTopics: InternalTopics,
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
   const { metadata } = cluster
@@ -300,30 +317,38 @@ function openGroups(
     settings: coordinatorSettingsOf(config, limitHits),
   })
   stops.push(() => groups.close())
-  const parts = { ...start, time, cluster, groups, askController: others.askAsBroker }
+  const parts = { ...start, time, cluster, groups, askController: askAsBroker }
   const { participants, transactions, hanging } = openTransactions(parts, withEvent(logger, 'transactions'))
   stops.push(
     () => transactions.close(),
     () => hanging.close(),
   )
-  const store = new KeyValueStore({ ...start, ...others, cluster, directories })
+  const coordinators = new CoordinatorOwners({ internalTopics, engines, clock, logger })
+  coordinators.add(offsetsTopic, groups)
+  coordinators.add(transactionsTopic, transactions)
+  cluster.onTopicDeleted.subscribe(topic => void groups.onTopicDeleted(topic))
+  return { groups, transactions, participants }
+}
+
+function openStateMachines(
+  start: Start,
+  { directories }: OpenStorage,
+  { cluster, housekeeping: { space }, passwords }: OpenCluster,
+  { internalTopics, readiness }: { internalTopics: InternalTopics; readiness: Readiness },
+) {
+  const { config, clock, random, logger, limitHits, storeListeners, stops } = start
+  const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
+  const store = new KeyValueStore({ ...shared, directories, space, passwords, readiness, storeListeners })
   stops.push(() => store.close())
-  const internalTopics = new InternalTopics({
-    config,
-    cluster,
-    groups,
-    transactions,
-    engines,
-    topicCreation: others.topicCreation,
-    clock,
-    logger,
-    onStore: () => store.start(),
-  })
-  cluster.onTopicDeleted.subscribe(topic => {
-    internalTopics.resign(topic)
-    void groups.onTopicDeleted(topic)
-  })
-  return { groups, transactions, participants, internalTopics, store }
+  const refusesAppends = ({ log }: Partition) => {
+    const refusal = space.refusalOf(log.root)
+    if (refusal) limitHits.note('loggerhead.disk.reserve.bytes')
+    return refusal
+  }
+  const machines = new StateMachines({ internalTopics, cluster, logger, refusesAppends })
+  stops.push(() => machines.close())
+  for (const topic of start.topicTable.values()) if (topic.open) internalTopics.own(topic, machines)
+  return { internalTopics, store, machines, refusesAppends }
 }
 
 /** Returns a logger for coordinators, whose messages belong to an event. */
@@ -339,10 +364,10 @@ function contextOf(
   start: Start,
   { directories }: OpenStorage,
   { cluster, settings, housekeeping: { space }, ignored, topicCreation, passwords }: OpenCluster,
-  { groups, transactions, participants, internalTopics, store }: OpenGroups,
+  owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, clock, random, logger, limitHits, stops } = start
-  const keys = KeyCounter.open(start, cluster, internalTopics)
+  const keys = KeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
   const tokens = new TokenIssuer({ config, cluster, clock, random, logger })
   stops.push(() => tokens.close())
@@ -367,12 +392,8 @@ function contextOf(
     tokens,
     directories,
     space,
-    groups,
-    transactions,
-    participants,
+    ...owners,
     fetchSessions: new FetchSessions(sessionsMax, clock, random),
-    internalTopics,
-    store,
     keys,
     topicCreation,
     ackDeadlines: new AckDeadlines(clock),
@@ -380,11 +401,6 @@ function contextOf(
     clock,
     random,
     logger,
-    refusesAppends({ log }) {
-      const refusal = space.refusalOf(log.root)
-      if (refusal) limitHits.note('loggerhead.disk.reserve.bytes')
-      return refusal
-    },
     limitHits,
     responses: new ResponseMemory(config.value('loggerhead.response.memory.bytes')),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => space.throttleMs),

@@ -2,6 +2,7 @@
  * Defines what request handlers see: the parts of the broker, the client's connection, and the request
  * itself.
  */
+
 import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -20,6 +21,7 @@ import type { ResponseMemory } from './connections/response-memory.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { FetchSessions } from './fetching/fetch-sessions.ts'
 import type { InternalTopics } from './internal-topics/internal-topics.ts'
+import type { StateMachines } from './internal-topics/state-machines.ts'
 import type { KeyCounter } from './key-counter.ts'
 import type { KeyValueStore } from './kv/key-value-store.ts'
 import type { Throttle } from './quotas/throttle.ts'
@@ -59,6 +61,8 @@ export interface BrokerContext {
   readonly fetchSessions: FetchSessions
   readonly internalTopics: InternalTopics
   readonly store: KeyValueStore
+  /** The state machines of the internal topics that services have added. */
+  readonly machines: StateMachines
   readonly keys: KeyCounter
   readonly topicCreation: TopicCreation
   readonly telemetry: ClientTelemetry

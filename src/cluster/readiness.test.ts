@@ -110,7 +110,8 @@ test('a rollout that empties each folder and waits for readiness loses nothing, 
     await world.append(LARGE, 8)
     await commitOffsets(cluster.client, 'group', [offset])
     await (await world.broker(1).context.store.open()).put({ key, value: key })
-    await world.broker(1).context.internalTopics.requireTopic('transactions')
+    const { internalTopics } = world.broker(1).context
+    await internalTopics.require(internalTopics.find('__transaction_state')!)
     const initProducer = async () => {
       const { replica } = await world.leader(1, '__transaction_state')
       const request = { transactionalId: 'id', transactionTimeoutMs: 1_000 }

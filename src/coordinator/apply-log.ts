@@ -1,5 +1,7 @@
 /** Brings the stored state of a coordinator up to date with its log. */
-import type { CoordinatorLog, LoggedEntry } from './coordinator-log.ts'
+
+import type { LoggedEntry } from '../protocol/logged-entry.ts'
+import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import type { PartitionState } from './partition-state.ts'
 

@@ -6,7 +6,9 @@
  * can commit offsets as part of its transaction. The records of such a transaction are in the log from the
  * start, but they count only after an entry that ends the transaction.
  */
+
 import type { KafkaError } from '../protocol/errors.ts'
+import type { LoggedEntry, NewRecord } from '../protocol/logged-entry.ts'
 import type { Producer } from '../protocol/record-batch.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
 
@@ -63,31 +65,4 @@ export interface CoordinatorLog {
    * not know. After `jump` has succeeded once, it is not called again for the same loss.
    */
   jumpIfDue?(jump: () => Promise<void>): Promise<void>
-}
-
-export interface KeyedRecord {
-  key: Buffer
-  /** Null for a tombstone. */
-  value: Buffer | null
-}
-
-export interface NewRecord extends KeyedRecord {
-  timestamp: number
-}
-
-export interface LoggedRecord extends KeyedRecord {
-  offset: number
-  /** Id of the producer to whose transaction the record belongs. Undefined if it belongs to none. */
-  producerId?: number | undefined
-}
-
-/** The end of a transaction in the log. */
-export interface LoggedEnd extends Pick<TransactionEnd, 'producerId' | 'isCommit'> {
-  offset: number
-}
-
-export type LoggedEntry = LoggedRecord | LoggedEnd
-
-export function isEnd(entry: LoggedEntry): entry is LoggedEnd {
-  return 'isCommit' in entry
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../../test/support/memory-coordinator-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { isEnd, type KeyedRecord, type LoggedEntry } from './coordinator-log.ts'
+import { isEnd, type KeyedRecord, type LoggedEntry } from '../protocol/logged-entry.ts'
 import { RecordWriter } from './record-writer.ts'
 
 function open(batchBytesMax = 1_000) {

@@ -12,9 +12,10 @@
  */
 import type { Clock } from '../base/clock.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import type { KeyedRecord, LoggedEntry, NewRecord } from '../protocol/logged-entry.ts'
 import type { Producer } from '../protocol/record-batch.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
-import type { CoordinatorLog, KeyedRecord, LoggedEntry, NewRecord } from './coordinator-log.ts'
+import type { CoordinatorLog } from './coordinator-log.ts'
 
 /** Requests are refused while at least this many bytes are waiting to be appended. */
 const UNSAVED_BYTES_MAX = 16 * 1024 * 1024

@@ -4,8 +4,8 @@ import type { Mutant } from './mutant.ts'
 export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a leader that was paused and replaced answers with old values',
-    file: 'src/broker/kv/partition-region-log.ts',
-    text: '    await partition.replica.confirm(kind === READ_END_BY_LEASE)\n',
+    file: 'src/cluster/partitions/partition-replicated-log.ts',
+    text: '    await partition.replica.confirm(kind === READ_INDEX_BY_LEASE)\n',
   },
   {
     breaks: 'a read relies on a question that was asked before it',

@@ -6,6 +6,7 @@ export function bareContext(config: Config): BrokerContext {
   return {
     apis: [],
     config,
+    internalTopics: { find: () => undefined },
     throttle: { countsTime: false },
     cluster: { metadata: { storeAccess: { isEnabled: false } } },
   } as unknown as BrokerContext

@@ -1,11 +1,11 @@
+import type { CoordinatorLog } from '../../src/coordinator/coordinator-log.ts'
+import { KafkaError } from '../../src/protocol/errors.ts'
 import {
-  type CoordinatorLog,
   isEnd,
   type LoggedEntry,
   type LoggedRecord,
   type NewRecord,
-} from '../../src/coordinator/coordinator-log.ts'
-import { KafkaError } from '../../src/protocol/errors.ts'
+} from '../../src/protocol/logged-entry.ts'
 import type { Producer } from '../../src/protocol/record-batch.ts'
 import type { TransactionEnd } from '../../src/protocol/record-control.ts'
 

@@ -56,11 +56,11 @@ export class MemoryRegionLog implements RegionLog {
     return isShorter
   }
 
-  ask(_question: Buffer): Promise<Buffer> {
+  callLeader(_question: Buffer): Promise<Buffer> {
     throw new Error('nobody asks')
   }
 
-  async findReadEnd(): Promise<number> {
+  async readIndex(): Promise<number> {
     return this.committedEnd
   }
 }

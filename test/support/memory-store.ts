@@ -54,7 +54,7 @@ export class MemoryStore {
       logBytesMin: Infinity,
       ...(engine && { engine }),
     })
-    log.ask = question => region.answer(question)
+    log.callLeader = question => region.answer(question)
     return new MemoryStore(storeOf(region, clock, limits, level), clock, log)
   }
 

@@ -1,22 +1,26 @@
-/** Lets a coordinator use a partition of an internal topic as its log. */
+/** Lets a coordinator use a replicated log for one term, with the transactions of its partition. */
+
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { CoordinatorLog, LoggedEntry, NewRecord } from '../../coordinator/coordinator-log.ts'
+import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
+import type { CoordinatorLog } from '../../coordinator/coordinator-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
+import type { LoggedEntry, NewRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
-import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 
 /** The partition log in which one coordinator stores its records. */
 export class PartitionCoordinatorLog implements CoordinatorLog {
   readonly incarnation: string
   readonly term: number
+  readonly #log: PartitionReplicatedLog
   readonly #partition: Partition
 
-  constructor(partition: Partition) {
-    this.#partition = partition
-    this.incarnation = partition.incarnation
-    this.term = partition.leaderEpoch
+  constructor(log: PartitionReplicatedLog) {
+    this.#log = log
+    this.#partition = log.partition
+    this.incarnation = log.incarnation
+    this.term = log.term
   }
 
   get startOffset(): number {
@@ -29,23 +33,19 @@ export class PartitionCoordinatorLog implements CoordinatorLog {
   }
 
   get endOffset(): number {
-    return this.#partition.log.committedEnd
+    return this.#log.committedEnd
   }
 
   async *read(fromOffset: number): AsyncIterable<readonly LoggedEntry[]> {
-    for await (const { entries } of readCommitted(this.#partition, fromOffset)) yield entries
+    for await (const { entries } of this.#log.read(fromOffset)) yield entries
   }
 
   confirm(): Promise<void> | undefined {
     return this.#partition.replica.confirm()
   }
 
-  async jumpIfDue(jump: () => Promise<void>): Promise<void> {
-    const { replica } = this.#partition
-    const due = replica.jump
-    if (!due) return
-    await jump()
-    if (replica.jump === due) replica.endJump()
+  jumpIfDue(jump: () => Promise<void>): Promise<void> {
+    return this.#log.jumpWith(jump)
   }
 
   async append(records: readonly NewRecord[], producer?: Producer): Promise<number> {

@@ -6,6 +6,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { AddOffsetsToTxn } from '../../protocol/messages/add-offsets-to-txn.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
+import { offsetsTopic } from '../internal-topics/broker-topics.ts'
 import { isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
@@ -19,7 +20,7 @@ export const addOffsetsToTxn = handler(AddOffsetsToTxn, {
       requireTransactionRight(context, Operation.WRITE, request.transactionalId)
       if (!isGranted(context, Operation.READ, ResourceType.GROUP, request.groupId))
         throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
-      await broker.internalTopics.requireTopic('groups')
+      await broker.internalTopics.require(offsetsTopic)
       return await broker.transactions.addOffsets(request, context)
     } catch (error) {
       return { errorCode: wireErrorOf(error, broker).errorCode }

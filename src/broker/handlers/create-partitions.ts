@@ -1,7 +1,5 @@
 /** CreatePartitions: adds empty partitions to a topic. The number of partitions can never be reduced. */
 import type { Charge } from '../../cluster/controller/controller.ts'
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
-import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   CreatePartitions,
@@ -45,7 +43,7 @@ async function extend(
   charge: Charge,
 ): Promise<CreatePartitionsTopicResult> {
   try {
-    if (topic.name === GROUP_TOPIC || topic.name === TRANSACTION_TOPIC) {
+    if (context.broker.internalTopics.find(topic.name)?.create) {
       throw new KafkaError('INVALID_PARTITIONS', `the partitions of ${topic.name} cannot change`)
     }
     const assignments = topic.assignments?.map(({ brokerIds }) => brokerIds) ?? null

@@ -5,6 +5,7 @@
  * Coordinators of share groups (type 2) are not supported. Such requests get INVALID_REQUEST. Clients do not
  * retry after this error, so they fail instead of waiting forever.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
@@ -12,6 +13,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { type Coordinator, FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
+import { offsetsTopic, transactionsTopic } from '../internal-topics/broker-topics.ts'
 import { isGranted } from '../requests/access.ts'
 import { brokerAddress } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
@@ -53,11 +55,11 @@ async function requireTopic(key: string, keyType: number, context: RequestContex
   if (keyType === TRANSACTION) {
     requireTransactionRight(context, Operation.DESCRIBE, key)
     cluster.metadata.requireLevel(FeatureLevel.TRANSACTIONS)
-    return internalTopics.requireTopic('transactions')
+    return internalTopics.require(transactionsTopic)
   }
   if (keyType !== GROUP)
     throw new KafkaError('INVALID_REQUEST', `this broker does not serve coordinators of type ${keyType} yet`)
   if (!isGranted(context, Operation.DESCRIBE, ResourceType.GROUP, key))
     throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
-  return internalTopics.requireTopic('groups')
+  return internalTopics.require(offsetsTopic)
 }

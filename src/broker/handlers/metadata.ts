@@ -14,8 +14,6 @@
  * - v12: the request can identify topics by id.
  */
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
-import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, type MetadataRequestTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -115,9 +113,8 @@ function mayCreate({ allowAutoTopicCreation }: Request, { broker }: RequestConte
 
 async function createOnUse(name: string, { broker }: RequestContext): Promise<TopicImage> {
   const { internalTopics, topicCreation } = broker
-  if (name === GROUP_TOPIC) return internalTopics.requireTopic('groups')
-  if (name === TRANSACTION_TOPIC) return internalTopics.requireTopic('transactions')
-  return topicCreation.createOnUse(name)
+  const internal = internalTopics.find(name)
+  return internal ? internalTopics.require(internal) : topicCreation.createOnUse(name)
 }
 
 function describe(topic: TopicImage, request: Request, context: RequestContext): MetadataTopic {

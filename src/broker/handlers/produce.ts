@@ -11,7 +11,6 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { ErrorCode, errorName, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import {
@@ -151,8 +150,8 @@ function append(
   if (records === null || records.length === 0) {
     throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
   }
-  const isWritable = context.clientId === ADMIN_CLIENT_ID && partition.topic !== KV_TOPIC
-  if (context.broker.internalTopics.isInternal(partition.topic) && !isWritable) {
+  const internal = context.broker.internalTopics.find(partition.topic)
+  if (internal && (internal.clients !== 'as in Kafka' || context.clientId !== ADMIN_CLIENT_ID)) {
     throw new KafkaError('INVALID_TOPIC_EXCEPTION', `only the broker may write to ${partition.topic}`)
   }
   requireCodecOf(context.version, records)

@@ -1,176 +1,173 @@
 /**
- * Manages the topics that the broker itself writes to.
+ * Creates the internal topics, tells their owners which partitions this broker leads and follows, and carries
+ * requests to the leaders of these partitions. It does not matter whether the broker or a client has created
+ * a topic.
  *
- * As in Kafka, `__consumer_offsets` is created when a client first looks for the coordinator of a group, and
- * `__transaction_state` when one looks for that of a transaction. Each partition of these topics stores some
- * of the groups or transactions, and the node that leads the partition coordinates them. It does not matter
- * whether the broker or a client has created the topic.
+ * A request for a leader names its partition, unless the topic has a call of its own:
+ *
+ *     topic id (16 bytes) │ partition (4) │ request of `PartitionReplicatedLog`
  */
+import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { CoordinatorLog } from '../../coordinator/coordinator-log.ts'
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
-import type { StateEngine } from '../../coordinator/state-engine.ts'
-import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import {
+  type LeaderDuties,
+  PartitionReplicatedLog,
+} from '../../cluster/partitions/partition-replicated-log.ts'
+import { identityOf } from '../../cluster/partitions/partitions.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import type { Config } from '../settings/load.ts'
 import type { TopicCreation } from '../topic-creation.ts'
-import { PartitionCoordinatorLog } from '../groups/partition-coordinator-log.ts'
-import type { StateEngines } from '../groups/state-engines.ts'
+import type { InternalTopic } from './internal-topic.ts'
+import type { TopicTable } from './topic-table.ts'
 
-/** Loading groups for less than this time, in milliseconds, is nothing to report. */
-const LONG_MS = 1_000
-const INTERNAL_TOPICS = new Set([GROUP_TOPIC, KV_TOPIC, TRANSACTION_TOPIC, '__share_group_state'])
+const TOPIC_ID_BYTES = 16
+const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
 
-/** The contents of an internal topic with coordinators. */
-export type Coordinated = 'groups' | 'transactions'
-
-/** The coordinators of an internal topic on this broker. */
-interface Coordinator {
-  readonly runtime: { readonly isLoading: boolean }
-  lead(partitionIndex: number, log: CoordinatorLog, engine: StateEngine): Promise<void>
-  follow(partitionIndex: number, log: CoordinatorLog, engine: StateEngine): void
-  resign(partitionIndex: number): void
+/** The part of the broker that keeps its state in an internal topic. */
+export interface TopicOwner {
+  /** Requests find a new partition only after the returned promise has resolved. */
+  lead(partition: Partition): Promise<void> | void
+  follow(partition: Partition): void
+  /** Called when this broker no longer has a replica, or the topic is deleted. */
+  leave?(partition: Pick<Partition, 'topic' | 'topicId' | 'index'>): void
+  /** Resolves with the log that serves requests of other replicas. */
+  openLog?(partition: Partition): Promise<PartitionReplicatedLog>
 }
 
 export interface InternalTopicsOptions {
-  config: Config
-  cluster: Cluster
-  groups: Coordinator
-  transactions: Coordinator
-  engines: StateEngines
-  topicCreation: TopicCreation
-  clock: Clock
-  logger: Logger
-  /** Called when this broker has a replica of the key-value store. */
-  onStore: () => void
+  readonly table: TopicTable
+  readonly config: Config
+  readonly cluster: Cluster
+  readonly topicCreation: TopicCreation
+  readonly clock: Clock
 }
 
-/** Creates the internal topics, and starts and stops the coordinators of their partitions. */
 export class InternalTopics {
   readonly #options: InternalTopicsOptions
-  readonly #creating = new Map<Coordinated, Promise<TopicImage>>()
-  /** The coordinators that are being started, and since when. */
-  #loading: { begun: number; partitions: number } | undefined
+  readonly #owners = new Map<string, TopicOwner>()
+  readonly #creating = new Map<string, Promise<TopicImage>>()
+  /** Notified whenever this broker begins to lead or to follow a partition of an internal topic. */
+  readonly onReplica = new Subscribers<[topic: string]>()
 
   constructor(options: InternalTopicsOptions) {
     this.#options = options
-    const { partitions } = options.cluster
+    const { partitions, onTopicDeleted, peers } = options.cluster
     partitions.onLead.subscribe(partition => this.#lead(partition))
     partitions.onFollow.subscribe(partition => this.#follow(partition))
-    partitions.onLeave.subscribe(({ topic, topicId, index }) => this.#leave(topic, topicId, index))
+    partitions.onLeave.subscribe(partition => this.#owners.get(partition.topic)?.leave?.(partition))
+    onTopicDeleted.subscribe(({ name: topic, topicId, partitions }) => {
+      for (const index of partitions.keys()) this.#owners.get(topic)?.leave?.({ topic, topicId, index })
+    })
+    peers.handle(PeerMethod.CALL_LEADER, ({ body }) => {
+      const topic = options.cluster.metadata.findTopicById(body.toString('base64url', 0, TOPIC_ID_BYTES))
+      return this.#serve(topic?.name ?? '', body.readInt32BE(TOPIC_ID_BYTES), body.subarray(ADDRESS_BYTES))
+    })
   }
 
-  isInternal(topic: string): boolean {
-    return INTERNAL_TOPICS.has(topic)
+  find(name: string): InternalTopic | undefined {
+    return this.#options.table.get(name)
   }
 
-  /**
-   * Starts the coordinators of all partitions that this broker already leads, and opens the key-value store.
-   */
+  isInternal(name: string): boolean {
+    return this.#options.table.has(name)
+  }
+
+  /** Names the one owner of a topic. This must happen in the turn in which this object was created. */
+  own({ name, peerMethod }: InternalTopic, owner: TopicOwner): void {
+    assert(
+      this.isInternal(name) && !this.#owners.has(name),
+      `${name} must be in the table, and have one owner`,
+    )
+    this.#owners.set(name, owner)
+    if (peerMethod) this.#options.cluster.peers.handle(peerMethod, ({ body }) => this.#serve(name, 0, body))
+  }
+
+  /** Tells the owners about the partitions that this broker already has. */
   async start(): Promise<void> {
-    const { cluster, onStore } = this.#options
-    if (cluster.partitions.find(KV_TOPIC, 0)) onStore()
-    const topics = [GROUP_TOPIC, TRANSACTION_TOPIC]
-    const partitions = topics.flatMap(topic => cluster.partitions.ofTopic(topic))
+    const partitions = [...this.#owners.keys()].flatMap(name =>
+      this.#options.cluster.partitions.ofTopic(name),
+    )
     const led = partitions.filter(({ replica }) => replica.isServing)
     for (const partition of partitions) if (!led.includes(partition)) this.#follow(partition)
     await Promise.all(led.map(partition => this.#lead(partition)))
   }
 
-  /** Returns the topic in which groups or transactions are stored, and creates it if it does not exist. */
-  async requireTopic(kind: Coordinated): Promise<TopicImage> {
+  /** Returns a topic, and creates it if it does not exist. */
+  async require(topic: InternalTopic): Promise<TopicImage> {
     const { cluster } = this.#options
-    const name = kind === 'groups' ? GROUP_TOPIC : TRANSACTION_TOPIC
-    const topic = await cluster.whenUsable(cluster.metadata.findTopic(name))
-    if (topic) return topic
+    const { name } = topic
+    const present = await cluster.whenUsable(cluster.metadata.findTopic(name))
+    if (present) return present
     const creating =
-      this.#creating.get(kind) ?? this.#create(kind, name).finally(() => this.#creating.delete(kind))
-    this.#creating.set(kind, creating)
+      this.#creating.get(name) ?? this.#create(topic).finally(() => this.#creating.delete(name))
+    this.#creating.set(name, creating)
     return creating
   }
 
-  /** Stops the coordinators of a deleted topic, and deletes their state. */
-  resign(topic: TopicImage): void {
-    for (const index of topic.partitions.keys()) this.#leave(topic.name, topic.topicId, index)
+  /** Returns a new log for a partition of an internal topic. An owner that watches it must close it. */
+  logOf(partition: Partition, duties: LeaderDuties = {}): PartitionReplicatedLog {
+    const askLeader = (request: readonly Buffer[], timeoutMs: number) =>
+      this.#askLeader(partition, request, timeoutMs)
+    return new PartitionReplicatedLog({ ...duties, partition, clock: this.#options.clock, askLeader })
   }
 
-  /** Stops the coordinator of a partition that this broker no longer has, and deletes its state. */
-  #leave(topic: string, topicId: string, index: number): void {
-    const coordinator = this.#coordinatorOf(topic)
-    if (!coordinator) return
-    coordinator.resign(index)
-    void this.#options.engines.forget(topic, topicId, index)
-  }
-
-  #coordinatorOf(topic: string): Coordinator | undefined {
-    const { groups, transactions } = this.#options
-    if (topic === GROUP_TOPIC) return groups
-    return topic === TRANSACTION_TOPIC ? transactions : undefined
-  }
-
-  async #create(kind: Coordinated, name: string): Promise<TopicImage> {
-    const { topicCreation, config } = this.#options
-    const compacted = { name: 'cleanup.policy', value: 'compact' }
-    const segmentBytes = (bytes: number) => ({ name: 'segment.bytes', value: String(bytes) })
-    if (kind === 'groups') {
-      return topicCreation.createOnUse(name, {
-        partitions: config.value('offsets.topic.num.partitions'),
-        replicationFactor: config.value('offsets.topic.replication.factor'),
-        configs: [
-          compacted,
-          { name: 'compression.type', value: 'producer' },
-          segmentBytes(config.value('offsets.topic.segment.bytes')),
-        ],
-      })
-    }
-    const minInsync = String(config.value('transaction.state.log.min.isr'))
-    return topicCreation.createOnUse(name, {
-      partitions: config.value('transaction.state.log.num.partitions'),
-      replicationFactor: config.value('transaction.state.log.replication.factor'),
-      configs: [
-        compacted,
-        { name: 'compression.type', value: 'uncompressed' },
-        { name: 'min.insync.replicas', value: minInsync },
-        segmentBytes(config.value('transaction.state.log.segment.bytes')),
-      ],
+  async #create(topic: InternalTopic): Promise<TopicImage> {
+    const { cluster, config, topicCreation } = this.#options
+    if (!topic.create) return topicCreation.createOnUse(topic.name)
+    // An older build would take it for the topic of a user.
+    if (topic.open && config.quorum) cluster.metadata.requireLevel(FeatureLevel.NUMBERED_CALLS)
+    const { partitions, replicationFactor = -1, configs = {} } = topic.create(config)
+    return topicCreation.createOnUse(topic.name, {
+      partitions,
+      replicationFactor:
+        topic.placement === 'every broker' ? (config.quorum?.servers.length ?? 1) : replicationFactor,
+      configs: Object.entries(configs).map(([name, value]) => ({ name, value: String(value) })),
     })
   }
 
-  /** Leaves the coordination of a partition to another broker, and follows it. */
-  #follow(partition: Partition): void {
-    if (partition.topic === KV_TOPIC) this.#options.onStore()
-    const coordinator = this.#coordinatorOf(partition.topic)
-    if (!coordinator) return
-    const log = new PartitionCoordinatorLog(partition)
-    coordinator.follow(partition.index, log, this.#options.engines.of(partition))
-  }
-
-  /**
-   * Starts the coordinator of a partition. Logs one message when all those that are starting are ready, if
-   * clients had to wait for it.
-   */
   async #lead(partition: Partition): Promise<void> {
-    if (partition.topic === KV_TOPIC) this.#options.onStore()
-    const coordinator = this.#coordinatorOf(partition.topic)
-    if (!coordinator) return
-    const { engines, clock, logger } = this.#options
-    this.#loading ??= { begun: clock.mono(), partitions: 0 }
-    this.#loading.partitions++
-    await coordinator.lead(partition.index, new PartitionCoordinatorLog(partition), engines.of(partition))
-    if (this.#isLoading || !this.#loading) return // perhaps it has failed, and is tried again
-    const { begun, partitions } = this.#loading
-    this.#loading = undefined
-    const ms = Math.round(clock.mono() - begun)
-    const level = ms < LONG_MS ? 'debug' : 'info'
-    logger[level]({ event: 'groups', partitions, ms }, 'all groups are loaded')
+    await this.#ownerOf(partition)?.lead(partition)
   }
 
-  get #isLoading(): boolean {
-    const { groups, transactions } = this.#options
-    return groups.runtime.isLoading || transactions.runtime.isLoading
+  #follow(partition: Partition): void {
+    this.#ownerOf(partition)?.follow(partition)
   }
+
+  #ownerOf({ topic }: Partition): TopicOwner | undefined {
+    const owner = this.#owners.get(topic)
+    if (owner) this.onReplica.notify(topic)
+    return owner
+  }
+
+  #askLeader(partition: Partition, request: readonly Buffer[], timeoutMs: number): Promise<Buffer> {
+    const { cluster } = this.#options
+    const topic = cluster.metadata.findTopicById(partition.topicId)
+    const leader = topic && cluster.quorum?.replicas.leaders.find(identityOf(topic, partition.index))
+    if (!leader || leader.nodeId === cluster.nodeId) throw new KafkaError('NOT_COORDINATOR')
+    const own = this.find(topic.name)?.peerMethod
+    const bytes = Buffer.concat(own ? request : [addressOf(partition), ...request])
+    return cluster.peers.call(leader.nodeId, own ?? PeerMethod.CALL_LEADER, bytes, timeoutMs)
+  }
+
+  async #serve(topic: string, index: number, request: Buffer): Promise<Buffer> {
+    const partition = this.#options.cluster.partitions.find(topic, index)
+    const owner = this.#owners.get(topic)
+    if (!partition || !owner?.openLog) throw new KafkaError('NOT_COORDINATOR')
+    const { leaderEpoch } = partition
+    const log = await owner.openLog(partition) // this takes long if the state is being rebuilt
+    return log.serve(request, leaderEpoch)
+  }
+}
+
+function addressOf({ topicId, index }: Partition): Buffer {
+  const address = Buffer.alloc(ADDRESS_BYTES)
+  address.write(topicId, 'base64url')
+  address.writeInt32BE(index, TOPIC_ID_BYTES)
+  return address
 }

@@ -9,6 +9,7 @@ import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreStats } from '../../kv/server/store-stats.ts'
+import { kvTopic } from '../internal-topics/broker-topics.ts'
 import type { Config } from '../settings/load.ts'
 import type { KeyValueStoreOptions, RunningStore } from './running-store.ts'
 
@@ -32,8 +33,12 @@ export class KeyValueStore {
 
   constructor(options: KeyValueStoreOptions) {
     this.#options = options
+    // The store opens although no client asks this broker. So leases end, and the first client need not wait
+    // until this broker has applied all commands.
+    const start = () => void this.#start().catch(() => {}) // the broker stops
+    const openLog = async () => (await this.#load()).openLog()
+    options.internalTopics.own(kvTopic, { lead: start, follow: start, openLog })
     const { peers } = options.cluster
-    peers.handle(PeerMethod.CALL_KV_LEADER, async ({ body }) => (await this.#load()).serve(body))
     peers.handle(PeerMethod.CHANGE_KV_ACCESS, async ({ body }) => (await this.#load()).accounts.serve(body))
   }
 
@@ -88,14 +93,6 @@ export class KeyValueStore {
   /** Returns whether clients must log in. This does not open the store. */
   async needsLogin(): Promise<boolean> {
     return !(await this.#load()).authorizer.isOpen
-  }
-
-  /**
-   * Opens the store if its topic exists, although no client asks this broker. So leases end, and the first
-   * client need not wait until this broker has applied all commands.
-   */
-  start(): void {
-    this.#start().catch(() => {}) // the broker stops
   }
 
   async #start(): Promise<void> {

@@ -6,13 +6,16 @@
  * in the log directory. The log can restore the whole state, so an engine that is lost or damaged is filled
  * again.
  */
+
 import { isError } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { RpcMethod, RpcMethods } from '../../base/rpc.ts'
+import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
 import { CallCounts } from '../../kv/etcd/call-counts.ts'
 import { etcdServices, rpcMethodsOf } from '../../kv/etcd/etcd-services.ts'
@@ -27,16 +30,15 @@ import { KvStore } from '../../kv/server/kv-store.ts'
 import { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSpace } from '../../kv/server/store-space.ts'
 import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
-import { KafkaError } from '../../protocol/errors.ts'
 import type { PasswordLogins } from '../../security/password-logins.ts'
 import { type EngineKind, KV_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
-import { readCommitted } from '../../cluster/partitions/committed-records.ts'
-import type { Housekeeping } from '../housekeeping.ts'
+import type { DiskSpace } from '../disk-space.ts'
+import { kvTopic } from '../internal-topics/broker-topics.ts'
+import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import { diskOf } from '../log-directories.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
-import type { TopicCreation } from '../topic-creation.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 import { StoreAccounts } from './store-accounts.ts'
 import { retentionOf, storeLimitsOf } from './store-limits.ts'
@@ -45,13 +47,13 @@ import { identityOfMember, type MemberOptions, storeNodeOf } from './store-membe
 const SYNC_MS = 60_000
 
 export interface KeyValueStoreOptions extends MemberOptions {
-  topicCreation: TopicCreation
+  internalTopics: InternalTopics
   directories: readonly LogDirectory[]
   clock: Clock
   random: Random
   logger: Logger
   limitHits: LimitHits
-  housekeeping: Pick<Housekeeping, 'space'>
+  space: DiskSpace
   passwords: PasswordLogins
 }
 
@@ -59,7 +61,7 @@ interface OpenStore {
   readonly node: StoreNode
   readonly store: KvStore
   readonly engine: KeyValueEngine
-  readonly log: PartitionRegionLog
+  readonly log: PartitionReplicatedLog
   readonly partition: Partition
   readonly space: StoreSpace
   readonly compaction: AutoCompaction | undefined
@@ -121,7 +123,7 @@ export class RunningStore {
 
   /** Returns the store for a program in this process. Opens it, and creates its topic, if necessary. */
   async open(): Promise<KvStore> {
-    await this.#requirePartition()
+    await this.#options.internalTopics.require(kvTopic)
     return (await this.#open()).store
   }
 
@@ -150,7 +152,7 @@ export class RunningStore {
   }
 
   async #openServices(): Promise<ServedStore> {
-    await this.#requirePartition()
+    await this.#options.internalTopics.require(kvTopic)
     const { node } = await this.#open()
     const progressMs = this.#options.config.value('loggerhead.kv.watch.progress.ms')
     const services = this.calls.count(
@@ -177,13 +179,9 @@ export class RunningStore {
         .catch(() => {}) // the next request tries again
   }
 
-  /** Serves a request of another broker, because this one leads the store. */
-  async serve(body: Buffer): Promise<Buffer> {
-    const partition = this.#options.cluster.partitions.find(KV_TOPIC, 0)
-    if (!partition) throw new KafkaError('NOT_COORDINATOR')
-    const { leaderEpoch } = partition
-    const { log } = await this.#open() // this takes long if the state is being rebuilt
-    return log.serve(body[0]!, body.subarray(1), leaderEpoch)
+  /** Returns the log, once it can serve the requests of other brokers. */
+  async openLog(): Promise<PartitionReplicatedLog> {
+    return (await this.#open()).log
   }
 
   async close(): Promise<void> {
@@ -201,6 +199,7 @@ export class RunningStore {
     open?.space.close()
     open?.compaction?.close()
     await open?.store.close()
+    open?.log.close()
     await open?.engine.close()
   }
 
@@ -242,26 +241,6 @@ export class RunningStore {
     )
   }
 
-  async #requirePartition(): Promise<void> {
-    const { cluster, config, topicCreation } = this.#options
-    const topic = await cluster.whenUsable(cluster.metadata.findTopic(KV_TOPIC))
-    if (topic) return
-    const brokers = config.quorum?.servers.length ?? 1
-    await topicCreation.createOnUse(KV_TOPIC, {
-      partitions: 1,
-      replicationFactor: brokers,
-      configs: [
-        { name: 'retention.ms', value: '-1' },
-        { name: 'retention.bytes', value: '-1' },
-        { name: 'cleanup.policy', value: 'delete' },
-        { name: 'compression.type', value: 'producer' },
-        { name: 'max.message.bytes', value: String(16 << 20) },
-        // Only whole segments are deleted.
-        { name: 'segment.bytes', value: String(Math.max(16 << 20, config.value('loggerhead.kv.log.bytes'))) },
-      ],
-    })
-  }
-
   #open(): Promise<OpenStore> {
     this.#opening ??= this.#openRegion().catch(error => {
       this.#opening = undefined
@@ -275,21 +254,25 @@ export class RunningStore {
 
   async #openRegion(): Promise<OpenStore> {
     if (this.#closing.signal.aborted) throw new Error('the broker stops')
-    const { cluster, config } = this.#options
+    const { cluster, config, internalTopics } = this.#options
     const partition = cluster.partitions.require(KV_TOPIC, 0)
     this.#partition = partition
     this.#replaced = new AbortController()
     const signal = AbortSignal.any([this.#closing.signal, this.#replaced.signal])
     const engine = await this.#openEngine(partition)
-    const log: PartitionRegionLog = new PartitionRegionLog({
-      ...this.#options,
-      partition,
-      answer: async question => (await this.#open()).store.answer(question),
+    const log = internalTopics.logOf(partition, {
+      serve: async question => (await this.#open()).store.answer(question),
       jump: async () => (await this.#open()).store.region.skipLostRevisions(),
     })
     try {
       const logBytesMin = config.value('loggerhead.kv.log.bytes')
-      const options = { ...this.#options, log, engine, timeoutMs: TIMEOUT_MS, logBytesMin }
+      const options = {
+        ...this.#options,
+        log: new PartitionRegionLog(log),
+        engine,
+        timeoutMs: TIMEOUT_MS,
+        logBytesMin,
+      }
       const onFailed = (error: Error) => this.#noteFailure(error, partition)
       const region = await Region.open({ ...options, onFailed }, signal)
       this.#syncLater(engine)
@@ -303,19 +286,20 @@ export class RunningStore {
       return { node: this.#node, store, engine, log, partition, space, compaction }
     } catch (error) {
       if (isError(error)) this.#noteFailure(error, partition)
+      log.close()
       await engine.close().catch(() => {}) // it may be the engine that has failed
       throw error
     }
   }
 
   #watchSpace(region: Region, { log }: Partition): StoreSpace {
-    const { clock, cluster, housekeeping, limitHits } = this.#options
+    const { clock, cluster, space, limitHits } = this.#options
     return new StoreSpace({
       region,
       limits: this.#limits,
       clock,
       memberId: identityOfMember(cluster).memberId,
-      isDiskFull: () => housekeeping.space.refusalOf(log.root) !== undefined,
+      isDiskFull: () => space.refusalOf(log.root) !== undefined,
       onDiskFull: () => limitHits.note('loggerhead.disk.reserve.bytes'),
     })
   }

@@ -4,20 +4,19 @@
  * So may the internal principal, with which a broker asks on its own behalf (`sender`).
  */
 
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
 import type { BrokerContext, RequestContext, Session } from '../context.ts'
 
 /** The part of a request's context that tells who wants something. */
 export interface Asking {
-  readonly broker: Pick<BrokerContext, 'authorizer' | 'cluster'>
+  readonly broker: Pick<BrokerContext, 'authorizer' | 'cluster' | 'internalTopics'>
   readonly session: Pick<Session, 'user' | 'clientHost' | 'isInternal'>
 }
 
 /** All operations, as a field of bits. The code of an operation is the position of its bit. */
 const ALL_OPERATIONS = -1
-/** The operations with which nobody learns or changes what the key-value store has, as a field of bits. */
+/** The operations with which nobody learns or changes what a topic has, as a field of bits. */
 const HARMLESS = (1 << Operation.DESCRIBE) | (1 << Operation.DESCRIBE_CONFIGS)
 
 /** Returns whether there is anything that some clients may not do. */
@@ -36,15 +35,19 @@ export function operationsOn(asking: Asking, resourceType: number, name: string)
   const { broker, session } = asking
   if (session.isInternal) return ALL_OPERATIONS
   const operations = broker.authorizer?.operationsOn(clientOf(asking), resourceType, name) ?? ALL_OPERATIONS
-  if (resourceType !== ResourceType.TOPIC || name !== KV_TOPIC) return operations
-  return (operations & HARMLESS) | (mayUseStoreLog(asking) ? ~HARMLESS : 0)
+  if (resourceType !== ResourceType.TOPIC || !isForAdministrators(asking, name)) return operations
+  return (operations & HARMLESS) | (isAdministrator(asking) ? ~HARMLESS : 0)
+}
+
+function isForAdministrators({ broker }: Asking, topic: string): boolean {
+  return broker.internalTopics.find(topic)?.clients === 'administrators'
 }
 
 /**
- * Returns whether the client may use the log of the key-value store. With it, one could get around the rights
- * of the store. So only those may use it who may change every password.
+ * Returns whether the client may use the log of a state machine, such as the key-value store. With it, one
+ * could get around the rights that the machine checks. So only those may who can change every password.
  */
-function mayUseStoreLog(asking: Asking): boolean {
+function isAdministrator(asking: Asking): boolean {
   const { authorizer, cluster } = asking.broker
   return authorizer ? isAllowedOnCluster(asking, Operation.ALTER) : !cluster.metadata.storeAccess.isEnabled
 }
@@ -96,10 +99,10 @@ export function requireTopicIdRight(
   if (topic) requireTopicRight({ broker, session }, operation, topic.name)
 }
 
-/** Returns whether the client may create a topic. For the log of the store, CREATE is not enough. */
+/** Returns whether the client may create a topic. For the log of a state machine, CREATE is not enough. */
 export function mayCreateTopic(asking: Asking, topic: string): boolean {
   const { CREATE } = Operation
-  const isOwn = topic === KV_TOPIC
+  const isOwn = isForAdministrators(asking, topic)
   return (
     (!isOwn && isAllowedOnCluster(asking, CREATE)) || isGranted(asking, CREATE, ResourceType.TOPIC, topic)
   )

@@ -9,7 +9,7 @@ function clientWith(...rights: readonly number[]): Asking {
   const operations = rights.reduce((field, operation) => field | (1 << operation), 0)
   const authorizer = { operationsOn: () => operations }
   const session = { user: 'bob', clientHost: '/127.0.0.1', isInternal: false }
-  return { broker: { authorizer }, session } as unknown as Asking
+  return { broker: { authorizer, internalTopics: { find: () => undefined } }, session } as unknown as Asking
 }
 
 test('tells a client which operations on the cluster it may use', () => {

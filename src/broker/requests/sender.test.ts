@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
+import { bareContext } from '../../../test/support/bare-context.ts'
 import { silentLogger } from '../../base/logger.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { Acls } from '../../security/acls.ts'
 import { Authorizer } from '../../security/authorizer.ts'
+import { loadConfig } from '../settings/load.ts'
 import { isAllowedOnTopic, isAllowedSomewhere } from './access.ts'
 import { decodeSender, encodeSender, INTERNAL_PRINCIPAL, type Sender } from './sender.ts'
 
@@ -15,7 +16,7 @@ function rightsOf(session: Sender): boolean[] {
     { superUsers: new Set(), allowsWithoutRules: false },
     silentLogger,
   )
-  const asking = { broker: { authorizer, cluster: {} as Cluster }, session }
+  const asking = { broker: { ...bareContext(loadConfig()), authorizer }, session }
   return [
     isAllowedOnTopic(asking, Operation.WRITE, 'orders'),
     isAllowedSomewhere(asking, Operation.WRITE, ResourceType.TOPIC),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { append, openOneLog, rollWith } from '../../../test/support/one-log.ts'
 import { serve } from '../../../test/support/one-partition.ts'
-import { isEnd } from '../../coordinator/coordinator-log.ts'
+import { isEnd } from '../../protocol/logged-entry.ts'
 import { readCommitted } from './committed-records.ts'
 
 test('a reader goes on where the log begins now if it begins again meanwhile', async () => {

@@ -1,6 +1,6 @@
 /** Reads the records of internal topics, in which the broker stores the commands of its state machines. */
-import type { Partition } from './partition.ts'
-import type { LoggedEntry } from '../../coordinator/coordinator-log.ts'
+
+import type { LoggedEntry } from '../../protocol/logged-entry.ts'
 import { readRecords } from '../../protocol/record.ts'
 import {
   baseOffsetOf,
@@ -12,14 +12,10 @@ import {
 } from '../../protocol/record-batch.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import { findEndMarker } from '../../storage/log/producers/end-marker.ts'
+import type { Partition } from './partition.ts'
+import type { CommittedPart } from './replicated-log.ts'
 
 const READ_BYTES = 256 << 10
-
-export interface CommittedPart {
-  readonly start: number
-  readonly end: number
-  readonly entries: readonly LoggedEntry[]
-}
 
 /**
  * Yields the committed records of a partition from an offset on, and the ends of transactions, with the

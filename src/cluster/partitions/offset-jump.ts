@@ -8,15 +8,13 @@ import { buildBatch } from '../../protocol/record.ts'
 import { ControlType } from '../../protocol/record-control.ts'
 import type { Replica } from '../replica/replica.ts'
 
-/** Topics whose offsets no client keeps. Their owners let other counters jump. */
-const OWNED_TOPICS = new Set(['__consumer_offsets', '__transaction_state', '__kv'])
 /** Largest number of offsets in one batch. */
 const BATCH_OFFSETS_MAX = 2 ** 31 - 1
 
 /** Makes the jump of a leader, if it has one to make. Throws if the log accepts no appends. */
 export function skipLostOffsets(replica: Replica, clock: Clock): void {
   const { log, jump } = replica
-  if (!jump || OWNED_TOPICS.has(log.topic)) return
+  if (!jump) return
   while (log.endOffset < jump.offset)
     replica.append(buildSkipBatch(jump.offset - log.endOffset, clock.wall()))
   log.whenCommitted(jump.offset).then(

@@ -47,6 +47,10 @@ import { TransactionVerifier } from './transaction-verifier.ts'
 export interface PartitionRules extends StorageRules {
   readonly stampsAppendTime: boolean
   readonly minInsyncReplicas: number
+  /**
+   * Whether no client keeps the offsets. After a loss, the topic's owner lets other counters jump instead.
+   */
+  readonly hasOwnCounters?: boolean
 }
 
 export interface AppendResponse {
@@ -283,7 +287,7 @@ export class Partition {
 
   #appendNow(batch: Buffer, rules: PartitionRules, ref: BufferRef | null, acks: number): AppendResponse {
     const { log } = this
-    if (this.replica.jump) skipLostOffsets(this.replica, this.#clock)
+    if (this.replica.jump && !rules.hasOwnCounters) skipLostOffsets(this.replica, this.#clock)
     if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
       const verdict = log.producers.check(batch, 0)
       if (verdict.kind === 'append') this.#enterTransaction(batch)

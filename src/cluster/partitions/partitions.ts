@@ -432,7 +432,7 @@ export class Partitions {
     const traffic = this.trafficOf(topic.name)
     const partition = new Partition(names, replica, rules, this.#clock, traffic, this.#validator)
     replica.onServing = isServing => {
-      if (isServing) trySkippingLostOffsets(replica, this.#clock)
+      if (isServing && !rules.hasOwnCounters) trySkippingLostOffsets(replica, this.#clock)
       if (isServing) partition.ready = Promise.all(this.onLead.notify(partition)).then(() => {})
       else {
         this.onFollow.notify(partition)

@@ -10,10 +10,10 @@
  */
 import type { Random } from '../../base/random.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import { randomUuid } from '../../protocol/uuid.ts'
-import type { KeyedRecord } from '../coordinator-log.ts'
 import type { Sleeper } from '../deadlines.ts'
 import type { RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'

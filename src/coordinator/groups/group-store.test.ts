@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { openStateEngine } from '../../../test/support/state-engine.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
-import type { KeyedRecord } from '../coordinator-log.ts'
 import { GroupStore, type StoredGroup } from './group-store.ts'
 import { groupRecord, offsetRecord } from './record-codec.ts'
 

@@ -19,10 +19,10 @@
  * is stored for this: a transaction must not replace an offset that was committed later without one.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { isEnd, type LoggedEnd, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
-import { isEnd, type LoggedEnd, type LoggedEntry, type LoggedRecord } from '../coordinator-log.ts'
 import { type PartitionState, REST_START } from '../partition-state.ts'
 import type { GroupRecord } from './group-record.ts'
 import { PendingOffsets } from './pending-offsets.ts'

@@ -1,8 +1,8 @@
 /** Converts an OffsetCommit request to records, and the result to a response. */
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { OffsetCommit, OffsetCommitPartition } from '../../protocol/messages/offset-commit.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
-import type { KeyedRecord } from '../coordinator-log.ts'
 import { type CommittedOffset, offsetRecord } from './record-codec.ts'
 
 /**

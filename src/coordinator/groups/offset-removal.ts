@@ -9,8 +9,8 @@
  */
 import type { AgeOf, RetentionClock } from '../../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import type { KeyedRecord } from '../coordinator-log.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { GroupEntry, GroupPartition } from './group-partition.ts'
 import type { StoredOffset } from './group-store.ts'

@@ -9,9 +9,9 @@
 import { decode, encoderOf } from '../../protocol/codec.ts'
 import { GroupMetadataKey, GroupMetadataValue } from '../../protocol/internal/classic-group-records.ts'
 import { OffsetCommitKey, OffsetCommitValue } from '../../protocol/internal/offset-records.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Encodable, Fields, Message } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
-import type { KeyedRecord } from '../coordinator-log.ts'
 import type { GroupRecord } from './group-record.ts'
 
 const OFFSET_KEY = 1

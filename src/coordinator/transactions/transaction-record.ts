@@ -6,8 +6,8 @@
  */
 import { decode, encode } from '../../protocol/codec.ts'
 import { TransactionLogKey, TransactionLogValue } from '../../protocol/internal/transaction-records.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { NO_PRODUCER_EPOCH } from '../../protocol/record-batch.ts'
-import type { KeyedRecord } from '../coordinator-log.ts'
 import { statuses, type TransactionState } from './transaction.ts'
 
 const KEY_TYPE = 0

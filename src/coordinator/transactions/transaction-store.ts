@@ -8,9 +8,9 @@
  *     o  transactional id   → empty; marks an id with a transaction that has not ended
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { isEnd, type LoggedEntry } from '../../protocol/logged-entry.ts'
 import type { Operation } from '../../storage/engine.ts'
 import type { AppliedStore } from '../apply-log.ts'
-import { isEnd, type LoggedEntry } from '../coordinator-log.ts'
 import { type PartitionState, REST_START } from '../partition-state.ts'
 import { isOpen, type TransactionState } from './transaction.ts'
 import { readState, readTransactionalId } from './transaction-record.ts'

@@ -10,7 +10,7 @@ test('the renewals of one stream share their round trips to the leader, and are 
   await Promise.all(ids.slice(1).map(lease => store.propose({ grant: { lease, ttl: 5 } })))
   let roundTrips = 0
   let roundTrip: Promise<void> | undefined
-  log.ask = async question => {
+  log.callLeader = async question => {
     roundTrip ??= region.pause().then(() => {
       roundTrips++
       roundTrip = undefined

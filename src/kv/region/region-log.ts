@@ -54,10 +54,10 @@ export interface RegionLog {
    * Lets the region on the leading node answer a question; see `Region.answer`. The leader has led after the
    * call.
    */
-  ask(question: Buffer): Promise<Buffer>
+  callLeader(question: Buffer): Promise<Buffer>
   /**
    * Resolves with an end of the log that has everything that was committed before the call. The leader has
    * led after the call. With `byLease`, it may rely on its read lease instead of asking the others.
    */
-  findReadEnd(byLease: boolean): Promise<number>
+  readIndex(byLease: boolean): Promise<number>
 }

@@ -131,7 +131,7 @@ export class Region {
     this.#reads = new Reads({
       clock,
       catchUp: async byLease => {
-        const end = await log.findReadEnd(byLease)
+        const end = await log.readIndex(byLease)
         await this.#untilSoon(() => machine.appliedEnd >= end)
       },
       whenRevision: revision => this.#untilSoon(() => machine.revision >= revision),
@@ -296,7 +296,7 @@ export class Region {
 
   /** Asks the leader a question, which may be this node. */
   ask(question: Buffer): Promise<Buffer> {
-    return this.#timeouts.until(this.#options.log.ask(question))
+    return this.#timeouts.until(this.#options.log.callLeader(question))
   }
 
   /** Answers a question of another node, because this one leads the region. */

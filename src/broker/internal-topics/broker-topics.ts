@@ -1,0 +1,72 @@
+/** The internal topics of the broker itself. Services add theirs; see `StartOptions.extensions`. */
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
+import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import type { InternalTopic } from './internal-topic.ts'
+
+/**
+ * The offsets of groups. As in Kafka, the topic is created when a client first looks for the coordinator of a
+ * group.
+ */
+export const offsetsTopic: InternalTopic = {
+  name: GROUP_TOPIC,
+  placement: 'some brokers',
+  clients: 'as in Kafka',
+  hasOwnCounters: true,
+  create: config => ({
+    partitions: config.value('offsets.topic.num.partitions'),
+    replicationFactor: config.value('offsets.topic.replication.factor'),
+    configs: {
+      'cleanup.policy': 'compact',
+      'compression.type': 'producer',
+      'segment.bytes': config.value('offsets.topic.segment.bytes'),
+    },
+  }),
+}
+
+export const transactionsTopic: InternalTopic = {
+  name: TRANSACTION_TOPIC,
+  placement: 'some brokers',
+  clients: 'as in Kafka',
+  hasOwnCounters: true,
+  create: config => ({
+    partitions: config.value('transaction.state.log.num.partitions'),
+    replicationFactor: config.value('transaction.state.log.replication.factor'),
+    configs: {
+      'cleanup.policy': 'compact',
+      'compression.type': 'uncompressed',
+      'min.insync.replicas': config.value('transaction.state.log.min.isr'),
+      'segment.bytes': config.value('transaction.state.log.segment.bytes'),
+    },
+  }),
+}
+
+export const kvTopic: InternalTopic = {
+  name: KV_TOPIC,
+  placement: 'every broker',
+  clients: 'administrators',
+  hasOwnCounters: true,
+  hasReadLeases: true,
+  tailBytesMax: 4 << 20, // each replica reads a command once, soon after it was written
+  peerMethod: PeerMethod.CALL_KV_LEADER,
+  create: config => ({
+    partitions: 1,
+    configs: {
+      'retention.ms': -1,
+      'retention.bytes': -1,
+      'cleanup.policy': 'delete',
+      'compression.type': 'producer',
+      'max.message.bytes': 16 << 20,
+      // Only whole segments are deleted.
+      'segment.bytes': Math.max(16 << 20, config.value('loggerhead.kv.log.bytes')),
+    },
+  }),
+}
+
+export const BROKER_TOPICS: readonly InternalTopic[] = [
+  offsetsTopic,
+  transactionsTopic,
+  kvTopic,
+  { name: '__share_group_state', placement: 'some brokers', clients: 'as in Kafka' },
+]
