@@ -89,7 +89,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['quotas'],
       ['logins'],
       ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],
-      ['handlers', 'metrics'],
+      ['handlers', 'metrics', 'service-clients'],
     ],
   }
   const findings: string[] = []
@@ -128,6 +128,18 @@ test('the consensus core knows nothing of logs, and replicas know nothing of top
       ),
   )
   expect(findings).toEqual([])
+})
+
+test('a broker loads the Kafka client only when a service needs it', () => {
+  const loaded = new Set(['src/broker/broker.ts'])
+  for (const loadedPath of loaded) {
+    const file = product.find(one => one.path === loadedPath)
+    for (const { path, specifier, isTypeOnly } of file?.imports ?? [])
+      if (path && !isTypeOnly && !file!.code.includes(`import('${specifier}')`)) loaded.add(path)
+  }
+  expect([...loaded].filter(path => /^src\/(client|broker\/service-clients)\//.test(path))).toEqual([
+    'src/broker/service-clients/lazy-service-clients.ts',
+  ])
 })
 
 test('no file imports itself by way of others, not even for a type', () => {

@@ -22,6 +22,7 @@ import { MetricRegistry } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
+import type { KafkaClient } from '../client/kafka-client.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
@@ -30,6 +31,7 @@ import type { Readiness } from '../cluster/readiness.ts'
 import type { CoordinatorLogger } from '../coordinator/coordinator-logger.ts'
 import { GROUP_TOPIC, GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../coordinator/transaction-coordinator.ts'
+import type { Principal } from '../security/authorizer.ts'
 import { PasswordLogins } from '../security/password-logins.ts'
 import { DataFolderError, ForeignFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -72,6 +74,8 @@ import { askController } from './requests/forward.ts'
 import { serveOtherBrokers } from './requests/forwarded-request.ts'
 import { LimitHits } from './requests/limit-hits.ts'
 import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
+import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
+import type { ServiceClientOptions } from './service-clients/service-clients.ts'
 import { ConfigAlterations } from './settings/alter.ts'
 import { coordinatorSettingsOf } from './settings/group-settings.ts'
 import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './settings/in-force.ts'
@@ -121,6 +125,21 @@ export interface Broker {
   metrics(): Promise<string>
   /** Returns the checks that decide whether the broker is ready to serve clients, each with its result. */
   health(): readonly HealthCheck[]
+  /**
+   * Returns a Kafka client that acts for a user at a host, without a socket. The caller must have
+   * authenticated the user, and closes the client. Access rules, quotas and the limits of a connection apply
+   * as on a listener, on every broker. But the client gets no delegation tokens, and the id `__admin_client`
+   * has no effect. A client is cheap: it connects with its first request.
+   *
+   * Its requests fail with SASL_AUTHENTICATION_FAILED once the user is deleted, and with a `ConnectionError`
+   * once this broker has stopped. Below feature level 9, a node of a cluster rejects with
+   * UNSUPPORTED_VERSION.
+   *
+   * @example
+   * const client = await broker.clientFor({ user: 'alice', host: '10.0.0.7' }, { clientId: 'registry' })
+   * const topic = await client.requireTopic('orders').finally(() => client.close())
+   */
+  clientFor(principal: Principal, options: ServiceClientOptions): Promise<KafkaClient>
   close(): Promise<void>
 }
 
@@ -210,6 +229,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     readiness,
     metrics: () => metrics.text(),
     health: () => healthOf({ server: open.server, readiness, ...context }),
+    clientFor: (principal, options) => open.serviceClients.create(principal, options),
     close,
   }
 }
@@ -425,6 +445,8 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     limiter,
     onBroken: error => reportBroken(start, error),
   })
+  const serviceClients = new LazyServiceClients(context, server)
+  stops.push(() => serviceClients.close())
   await createFirstUsers(context)
   await server.listen()
   stops.push(async () => {
@@ -439,7 +461,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     // Clients learn who takes over while this broker still answers them.
     stops.push(() => context.cluster.transferLeadership())
   }
-  return { server, dispatcher, logins }
+  return { server, dispatcher, logins, serviceClients }
 }
 
 function registerMetrics(

@@ -11,7 +11,7 @@
  * requests fail with a `ConnectionError`.
  */
 import type { Timer } from '../base/clock.ts'
-import { type Address, type Connection, formatAddress } from '../base/network.ts'
+import { type Address, type Connection, formatAddress, type Network } from '../base/network.ts'
 import { type TlsClient, TlsError } from '../base/tls.ts'
 import type { World } from '../base/world.ts'
 import { decode, decodeFrom } from '../protocol/codec.ts'
@@ -26,7 +26,9 @@ import { ConnectionError } from './connection-error.ts'
 import { type Ask, type ClientLogin, findMechanisms, logIn } from './login.ts'
 
 /** The part of the world that a client uses. */
-export type ClientWorld = Pick<World, 'clock' | 'network' | 'random'>
+export interface ClientWorld extends Pick<World, 'clock' | 'random'> {
+  readonly network: Pick<Network, 'connect'>
+}
 
 export interface ConnectionOptions {
   clientId: string

@@ -31,7 +31,15 @@ export interface ClientOptions {
   /** The certificates for connections with TLS. Without them, connections are not encrypted. */
   tls?: TlsClient | undefined
   login?: ClientLogin | undefined
+  /**
+   * Returns the address to use in place of the one that a broker advertises. `nodeId` is undefined for a
+   * bootstrap address. If it throws, the request fails with this error.
+   */
+  route?: (nodeId: number | undefined) => Address
 }
+
+/** The address of a broker, with its id if the cluster has named it. */
+type BrokerAddress = Address & { readonly nodeId?: number }
 
 const TIMEOUT_MS = 10_000
 const GROUP_KEY = 0
@@ -55,7 +63,7 @@ export class KafkaClient {
   readonly view = new ClusterView()
   readonly #options: ClientOptions
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
-  readonly #coordinators = new Map<string, Address>()
+  readonly #coordinators = new Map<string, BrokerAddress>()
   #hasConnected = false
   #isClosed = false
 
@@ -210,7 +218,8 @@ export class KafkaClient {
     this.#connections.clear()
   }
 
-  async #connect(address: Address, isDoubtful = false): Promise<BrokerConnection> {
+  async #connect(broker: BrokerAddress, isDoubtful = false): Promise<BrokerConnection> {
+    const address = this.#options.route?.(broker.nodeId) ?? broker
     if (this.#isClosed) throw new ConnectionError(address, 'the client was closed')
     const key = formatAddress(address)
     const known = this.#connections.get(key)
@@ -218,7 +227,7 @@ export class KafkaClient {
       const connection = await known
       if (connection.isOpen) return connection
       if (this.#connections.get(key) === known) this.#connections.delete(key)
-      return this.#connect(address, connection.wasIgnored)
+      return this.#connect(broker, connection.wasIgnored)
     }
     const opening = this.#open({ host: address.host, port: address.port }, isDoubtful)
     this.#connections.set(key, opening)
@@ -251,8 +260,8 @@ export class KafkaClient {
   async #toCoordinator(groupId: string): Promise<BrokerConnection> {
     let address = this.#coordinators.get(groupId)
     if (!address) {
-      const { host, port } = await this.#askForCoordinator(groupId)
-      address = { host, port }
+      const { nodeId, host, port } = await this.#askForCoordinator(groupId)
+      address = { nodeId, host, port }
       this.#coordinators.set(groupId, address)
     }
     return this.#connect(address)

@@ -18,10 +18,11 @@ import type { Logins } from '../logins/logins.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { Dispatcher } from '../requests/dispatch.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
+import { SERVICE_LISTENER } from '../requests/sender.ts'
 import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
-import { ClientConnection } from './client-connection.ts'
+import { ClientConnection, type ConnectionOptions } from './client-connection.ts'
 import type { ConnectionLimiter } from './connection-limiter.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
 import { RequestMemory } from './request-memory.ts'
@@ -34,6 +35,7 @@ import type { ResponseMemory } from './response-memory.ts'
 const HELD_MAX = 1_000
 
 const NO_CERTIFICATES: ReadonlyMap<string, ListenerTls> = new Map()
+const NO_EVENTS: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
 export interface ServerOptions {
   config: Config
@@ -173,25 +175,52 @@ export class Server {
   }
 
   #accept(connection: Connection, listener: ListenerConfig): ConnectionEvents {
-    const { config, dispatcher, pool, clock, logger, throttle, responses, limitHits } = this.#options
-    const { limiter } = this.#options
+    const { config, throttle, limiter } = this.#options
     const host = connection.remote.host
     const limit = this.#isClosing ? undefined : this.#findLimit(connection, listener.name)
     if (this.#isClosing || limit) {
       this.counters.refused++
       if (limit) limiter.refused(host, limit)
       connection.destroy()
-      return { data: () => {}, drain: () => {}, close: () => {} }
+      return NO_EVENTS
     }
     const heldMs = throttle.connected(host)
     if (heldMs > 0) return this.#closeLater(connection, heldMs)
-    this.counters.accepted++
     limiter.enter(host)
-    const gate = this.#options.logins.gateFor(listener.name)
+    const client = this.#serve(connection, {
+      gate: this.#options.logins.gateFor(listener.name),
+      listenerName: listener.name,
+      advertised: announcedAddress(listener, config, connection.local),
+      onClosed: () => limiter.leave(host),
+    })
+    return { secured: () => this.#nameUser(client, connection, listener), ...eventsOf(client) }
+  }
+
+  /**
+   * Serves a connection on which a service acts for a user whom it has authenticated. The limits on the
+   * number of connections do not apply, because the user's own connection to the service has been counted.
+   */
+  acceptService(connection: Connection, user: string): ConnectionEvents {
+    if (!this.isListening) {
+      connection.destroy()
+      return NO_EVENTS
+    }
+    const { config } = this.#options
+    const advertised = announcedAddress(config.listeners[0]!, config, this.#listeners[0]!.address)
+    const client = this.#serve(connection, { listenerName: SERVICE_LISTENER, advertised, onClosed() {} })
+    client.admit(user)
+    return eventsOf(client)
+  }
+
+  #serve(
+    connection: Connection,
+    own: Pick<ConnectionOptions, 'gate' | 'listenerName' | 'advertised' | 'onClosed'>,
+  ): ClientConnection {
+    const { dispatcher, pool, clock, logger, responses, limitHits } = this.#options
     const client = new ClientConnection({
       connection,
-      dispatcher: gate ?? dispatcher,
-      gate,
+      dispatcher: own.gate ?? dispatcher,
+      gate: own.gate,
       pool,
       clock,
       logger,
@@ -201,18 +230,17 @@ export class Server {
       limitHits,
       received: this.#received,
       limits: this.#connectionLimits,
-      listenerName: listener.name,
-      advertised: announcedAddress(listener, config, connection.local),
-      onClosed: () => this.#forget(client, host),
+      listenerName: own.listenerName,
+      advertised: own.advertised,
+      onClosed: () => {
+        own.onClosed()
+        this.#forget(client)
+      },
       onBroken: error => this.#halt(error),
     })
+    this.counters.accepted++
     this.#connections.add(client)
-    return {
-      secured: () => this.#nameUser(client, connection, listener),
-      data: bytes => client.receive(bytes),
-      drain: () => client.drained(),
-      close: () => client.closed(),
-    }
+    return client
   }
 
   /** Names the user after the certificate of the client, unless the client logs in. */
@@ -238,7 +266,7 @@ export class Server {
     this.counters.refused++
     if (this.#held.size >= HELD_MAX) {
       connection.destroy()
-      return { data: () => {}, drain: () => {}, close: () => {} }
+      return NO_EVENTS
     }
     this.#held.add(connection)
     connection.pause() // with TLS, this also saves the handshake
@@ -275,9 +303,12 @@ export class Server {
     return limiter.findLimit(connection)
   }
 
-  #forget(client: ClientConnection, host: string): void {
+  #forget(client: ClientConnection): void {
     this.#connections.delete(client)
-    this.#options.limiter.leave(host)
     if (this.#connections.size === 0) this.#whenEmpty?.()
   }
+}
+
+function eventsOf(client: ClientConnection): ConnectionEvents {
+  return { data: bytes => client.receive(bytes), drain: () => client.drained(), close: () => client.closed() }
 }

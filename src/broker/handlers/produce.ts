@@ -34,6 +34,7 @@ import type { RequestContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
+import { SERVICE_LISTENER } from '../requests/sender.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { admissionError } from '../transactions/admission-error.ts'
@@ -151,7 +152,7 @@ function append(
     throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
   }
   const internal = context.broker.internalTopics.find(partition.topic)
-  if (internal && (internal.clients !== 'as in Kafka' || context.clientId !== ADMIN_CLIENT_ID)) {
+  if (internal && (internal.clients !== 'as in Kafka' || !isAdminClient(context))) {
     throw new KafkaError('INVALID_TOPIC_EXCEPTION', `only the broker may write to ${partition.topic}`)
   }
   requireCodecOf(context.version, records)
@@ -235,8 +236,13 @@ function requireCodecOf(version: number, records: Buffer): void {
   throw new KafkaError('UNSUPPORTED_COMPRESSION_TYPE', `Produce version ${version} does not support zstd`)
 }
 
-/** The client id that may write to internal topics, as in Kafka. */
-const ADMIN_CLIENT_ID = '__admin_client'
+/**
+ * Returns whether the client has the id that may write to internal topics, as in Kafka. A service might take
+ * the id from its caller, so there it does not count.
+ */
+function isAdminClient({ clientId, session }: RequestContext): boolean {
+  return clientId === '__admin_client' && session.listenerName !== SERVICE_LISTENER
+}
 
 function fail(result: MutableResult, error: unknown, context: RequestContext): void {
   const { errorCode, errorMessage } = wireErrorOf(error, context.broker)

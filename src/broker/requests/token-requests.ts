@@ -1,6 +1,7 @@
 /** Has the rules that all requests about delegation tokens share. */
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ANONYMOUS, type BrokerContext, type Session } from '../context.ts'
+import { SERVICE_LISTENER } from './sender.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 /** The only type of principals. */
@@ -19,10 +20,15 @@ export function splitPrincipal(principal: string): [type: string, name: string] 
 
 /**
  * Returns whether the client may ask for tokens. It must have logged in, but not with a token: otherwise a
- * stolen token could be replaced by a new one again and again.
+ * stolen token could be replaced by a new one again and again. A service may have accepted a token too, so
+ * its clients may not ask either.
  */
-export function isTokenRequestAllowed({ user, login }: Pick<Session, 'user' | 'login'>): boolean {
-  return user !== ANONYMOUS && !login?.isByToken
+export function isTokenRequestAllowed({
+  user,
+  login,
+  listenerName,
+}: Pick<Session, 'user' | 'login' | 'listenerName'>): boolean {
+  return user !== ANONYMOUS && !login?.isByToken && listenerName !== SERVICE_LISTENER
 }
 
 /** Changes the expiry of a token, and returns the response with the new one. */

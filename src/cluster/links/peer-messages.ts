@@ -21,6 +21,7 @@ import {
   bytes,
   type DecodedOf,
   type Fields,
+  int8,
   int16,
   int32,
   int64,
@@ -184,6 +185,17 @@ export const Damaged = define('Damaged', { groups: arrayOf(group) })
 
 /** The body of FETCH_PATCH. The response has whole batches. */
 export const PatchRequest = define('PatchRequest', { ...group, offset: int64 })
+
+/** The body of SERVE_CLIENT. The response is one byte, a `Receipt` of `broker/service-clients/tunnel-end`. */
+export const TunnelMessage = define('TunnelMessage', {
+  /** The id of the tunnel, which the client's broker has chosen. */
+  id: string,
+  isFromClient: bool,
+  /** 0 for the client's first chunk, 1 for any other, and 2 if the sender has closed its end. */
+  kind: int8,
+  /** The next bytes of the connection. If there are none, the sender asks whether the last ones were read. */
+  chunk: bytes,
+})
 
 export const ForwardedRequest = define('ForwardedRequest', {
   id: int32,

@@ -43,9 +43,7 @@ export interface PeerMethod<ForClient extends boolean = boolean> {
 }
 
 export const PeerMethod = {
-  /**
-   * A client's request of Kafka's protocol, which any broker serves. The body is its frame without the size.
-   */
+  /** A chunk of a connection between a service's client and a broker, in either direction; see `tunnels`. */
   SERVE_CLIENT: forClient(numbered(1, FeatureLevel.NUMBERED_CALLS)),
   /** A request for the leader of a partition of an internal topic. */
   CALL_LEADER: numbered(2, FeatureLevel.NUMBERED_CALLS),

@@ -10,6 +10,7 @@
  * - A request that cannot be served gets an error. It never ends the link.
  */
 import { assert } from '../../base/assert.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   type ForwardedRequest,
@@ -58,6 +59,8 @@ export interface PeerMetadata {
 export type PeerTransport = Omit<ForwardingOptions, 'kinds' | 'serve'>
 
 export class Peers {
+  /** Called with the id of a broker when calls from and to it may have been lost. */
+  readonly onLost = new Subscribers<[nodeId: number]>()
   readonly #nodeId: number
   readonly #metadata: PeerMetadata
   readonly #handlers = new Map<PeerMethod, PeerHandler<boolean>>()
@@ -98,8 +101,7 @@ export class Peers {
    *
    * @example
    * await peers.call(2, PeerMethod.CALL_LEADER, body, 5_000)
-   * await peers.call(2, PeerMethod.SERVE_CLIENT, frame, 5_000, { user, clientHost, clientPort, listenerName
-   * })
+   * await peers.call(2, PeerMethod.SERVE_CLIENT, body, 5_000, session)
    */
   async call<ForClient extends boolean>(
     nodeId: number,
@@ -139,6 +141,7 @@ export class Peers {
   /** Lets the calls fail that wait for an answer of a broker. */
   lost(nodeId: number): void {
     for (const { request } of CHANNELS) this.#byKind.get(request)?.lost(nodeId)
+    this.onLost.notify(nodeId)
   }
 
   #send(

@@ -260,6 +260,8 @@ export class Quorum {
     this.#abstention?.cancel()
     this.replicas.close()
     await this.#links.close()
+    // Otherwise calls without an answer would wait for their timeouts, and keep the process alive.
+    for (const { nodeId } of this.traffic) this.peers.lost(nodeId)
     await this.rollbacks.close()
   }
 

@@ -1,0 +1,43 @@
+/**
+ * Loads `service-clients`, and with it `src/client`, when this broker or another one first needs it. It is
+ * the only file of its folder that a start loads.
+ */
+import type { KafkaClient } from '../../client/kafka-client.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import type { Server } from '../connections/server.ts'
+import type { BrokerContext } from '../context.ts'
+import type { ServiceClientOptions, ServiceClients } from './service-clients.ts'
+
+export class LazyServiceClients {
+  readonly #context: BrokerContext
+  readonly #server: Server
+  #clients: ServiceClients | undefined
+  #isClosed = false
+
+  constructor(context: BrokerContext, server: Server) {
+    this.#context = context
+    this.#server = server
+    context.cluster.peers.handle(PeerMethod.SERVE_CLIENT, async request =>
+      (this.#clients ?? (await this.#load())).tunnels.serve(request),
+    )
+  }
+
+  async create(principal: Principal, options: ServiceClientOptions): Promise<KafkaClient> {
+    return (this.#clients ?? (await this.#load())).create(principal, options)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#clients?.close()
+    this.#clients = undefined
+  }
+
+  async #load(): Promise<ServiceClients> {
+    const { ServiceClients } = await import('./service-clients.ts')
+    if (this.#isClosed) throw new KafkaError('BROKER_NOT_AVAILABLE', 'the broker has stopped')
+    this.#clients ??= new ServiceClients(this.#context, this.#server)
+    return this.#clients
+  }
+}

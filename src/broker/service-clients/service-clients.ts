@@ -1,0 +1,81 @@
+/**
+ * Creates the Kafka clients with which services act for their users; see `Broker.clientFor`.
+ *
+ * Such a client is the usual `KafkaClient` on a network of tunnels. The broker at the far end serves a tunnel
+ * with the same code as a socket. So order, limits, quotas and access rules need no code here.
+ *
+ * Invariants:
+ * - A client finds brokers by their ids. Listeners and advertised addresses do not matter.
+ * - Nothing here refers to a client. Only its open tunnels keep it alive.
+ */
+import type { Network } from '../../base/network.ts'
+import { ConnectionError } from '../../client/connection-error.ts'
+import { KafkaClient } from '../../client/kafka-client.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import type { Server } from '../connections/server.ts'
+import type { BrokerContext } from '../context.ts'
+import { SERVICE_LISTENER } from '../requests/sender.ts'
+import { addressOf, Tunnels } from './tunnels.ts'
+
+export interface ServiceClientOptions {
+  /** The id by which quotas, metrics and groups know the client. */
+  readonly clientId: string
+  /** The longest time for one response, and for all attempts of a request together. Default: 10 seconds. */
+  readonly timeoutMs?: number
+}
+
+export class ServiceClients {
+  readonly tunnels: Tunnels
+  readonly #context: BrokerContext
+  #isClosed = false
+
+  constructor(context: BrokerContext, server: Server) {
+    const { cluster, clock, random } = context
+    this.#context = context
+    this.tunnels = new Tunnels({
+      nodeId: cluster.nodeId,
+      peers: cluster.peers,
+      clock,
+      random: random.fork('tunnels'),
+      accept: (connection, user) => server.acceptService(connection, user),
+    })
+  }
+
+  create({ user, host }: Principal, options: ServiceClientOptions): KafkaClient {
+    const { cluster, clock, random } = this.#context
+    const { metadata } = cluster
+    if (cluster.quorum) metadata.requireLevel(PeerMethod.SERVE_CLIENT.level)
+    // Users of certificates and of `sasl.jaas.config` have no stored password, so nobody can delete them.
+    const credentials = metadata.credentials.credentialsOf(user)
+    const isRevoked = () =>
+      credentials !== undefined && metadata.credentials.credentialsOf(user) !== credentials
+    const client = {
+      user,
+      clientHost: host.replace(/^\//, ''),
+      clientPort: 0,
+      listenerName: SERVICE_LISTENER,
+    }
+    const connect: Network['connect'] = async ({ port: nodeId }, begin) => {
+      const end = this.tunnels.open(nodeId, client, isRevoked)
+      end.events = begin(end)
+      return end
+    }
+    return new KafkaClient({
+      ...options,
+      world: { clock, random, network: { connect } },
+      bootstrap: [addressOf(cluster.nodeId)],
+      route: (nodeId = cluster.nodeId) => {
+        if (this.#isClosed) throw new ConnectionError(addressOf(cluster.nodeId), 'the broker has stopped')
+        if (isRevoked()) throw new KafkaError('SASL_AUTHENTICATION_FAILED', `the user ${user} was deleted`)
+        return addressOf(nodeId)
+      },
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.tunnels.close()
+  }
+}

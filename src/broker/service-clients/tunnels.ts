@@ -1,0 +1,146 @@
+/**
+ * Carries the tunnels between the clients of this broker's services and all brokers, including this one.
+ * Each chunk is a call of SERVE_CLIENT, in either direction.
+ *
+ * The peer link also carries Raft. So only a few chunks are in flight to each broker, however many tunnels
+ * there are. Small chunks have a limit of their own, so that a heartbeat does not wait for others' records.
+ *
+ * Invariants:
+ * - No id is used twice, not even after a restart. So a late chunk never reaches another user's tunnel.
+ * - When a peer link is lost, both brokers close the tunnels that have used it.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { Address, Connection, ConnectionEvents } from '../../base/network.ts'
+import type { Random } from '../../base/random.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { TunnelMessage } from '../../cluster/links/peer-messages.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import type { PeerClient, PeerRequest, Peers } from '../../cluster/links/peers.ts'
+import { decode, encode } from '../../protocol/codec.ts'
+import { NO_BYTES, Receipt, TunnelEnd } from './tunnel-end.ts'
+
+export interface TunnelsOptions {
+  readonly nodeId: number
+  readonly peers: Peers
+  readonly clock: Clock
+  readonly random: Random
+  /** Begins to serve the requests of a user on a new connection. */
+  readonly accept: (connection: Connection, user: string) => ConnectionEvents
+}
+
+/** A tunnel, as one of its two brokers knows it. */
+interface Tunnel {
+  readonly id: string
+  /** The broker with the other end. */
+  readonly nodeId: number
+  readonly client: PeerClient
+  readonly isClientEnd: boolean
+}
+
+const Kind = { OPEN: 0, DATA: 1, CLOSE: 2 } as const
+const SMALL_CHUNK_BYTES = 4 << 10
+/** The numbers of chunks in flight to one broker. Together they have at most 768 KiB. */
+const SMALL_CHUNKS_MAX = 64
+const LARGE_CHUNKS_MAX = 4
+/** Time to wait for a receipt. A chunk that takes more than half of it to arrive is refused anyway. */
+const RECEIPT_MS = 10_000
+
+/** Returns the address under which a client knows a broker. Errors show it as `node:2`. */
+export function addressOf(nodeId: number): Address {
+  return { host: 'node', port: nodeId }
+}
+
+export class Tunnels {
+  readonly #options: TunnelsOptions
+  readonly #ends = new Map<string, { readonly end: TunnelEnd; readonly nodeId: number }>()
+  readonly #inFlight = new Map<number, { readonly small: Semaphore; readonly large: Semaphore }>()
+  readonly #idPrefix: string
+  #lastId = 0
+
+  constructor(options: TunnelsOptions) {
+    this.#options = options
+    this.#idPrefix = options.random.bytes(12).toString('base64url')
+    options.peers.onLost.subscribe(lostId => {
+      for (const { end, nodeId } of this.#ends.values()) if (nodeId === lostId) end.close()
+    })
+  }
+
+  /** Number of open ends on this broker. */
+  get count(): number {
+    return this.#ends.size
+  }
+
+  /** Returns the client's end of a new tunnel. The broker learns of it with the first chunk. */
+  open(nodeId: number, client: PeerClient, isRevoked: () => boolean): TunnelEnd {
+    return this.#add(
+      { id: `${this.#idPrefix}${++this.#lastId}`, nodeId, client, isClientEnd: true },
+      isRevoked,
+    )
+  }
+
+  /** Passes a message to its end on this broker, and returns the receipt. */
+  async serve({ nodeId, client, body }: PeerRequest<true>): Promise<Buffer> {
+    const { id, isFromClient, kind, chunk } = decode(TunnelMessage, 0, body)
+    const tunnel = { id, nodeId, client, isClientEnd: !isFromClient }
+    if (kind === Kind.OPEN) {
+      const end = this.#add(tunnel, () => false)
+      end.events = this.#options.accept(end, client.user)
+    }
+    const end = this.#ends.get(keyOf(tunnel))?.end
+    if (kind === Kind.CLOSE) end?.close()
+    return Buffer.of(end ? await end.receive(chunk) : Receipt.CLOSED)
+  }
+
+  /** Closes all tunnels. The other brokers notice it when the peer links close. */
+  close(): void {
+    for (const { end } of this.#ends.values()) end.close()
+  }
+
+  #add(tunnel: Tunnel, isRevoked: () => boolean): TunnelEnd {
+    const { nodeId, client, isClientEnd } = tunnel
+    const clientAddress = { host: client.clientHost, port: client.clientPort }
+    let kind: number = isClientEnd ? Kind.OPEN : Kind.DATA
+    const end: TunnelEnd = new TunnelEnd({
+      clock: this.#options.clock,
+      local: isClientEnd ? clientAddress : addressOf(this.#options.nodeId),
+      remote: isClientEnd ? addressOf(nodeId) : clientAddress,
+      isRevoked,
+      deliver: async chunk => {
+        const send = async () => (end.isClosed ? Receipt.CLOSED : this.#send(tunnel, kind, chunk))
+        // The receipt for an empty chunk is held back. It must not keep other tunnels waiting.
+        const receipt = await (chunk.length === 0 ? send() : this.#limitOf(nodeId, chunk).run(send))
+        kind = Kind.DATA
+        return receipt
+      },
+      onClosed: isKnown => {
+        this.#ends.delete(keyOf(tunnel))
+        // If this fails too, the other end closes with the link, with its next chunk, or when it is idle.
+        if (!isKnown) this.#send(tunnel, Kind.CLOSE, NO_BYTES).catch(() => {})
+      },
+    })
+    this.#ends.set(keyOf(tunnel), { end, nodeId })
+    return end
+  }
+
+  async #send({ id, nodeId, client, isClientEnd }: Tunnel, kind: number, chunk: Buffer): Promise<number> {
+    const { clock, peers } = this.#options
+    const body = encode(TunnelMessage, 0, { id, isFromClient: isClientEnd, kind, chunk })
+    // Without this, all chunks of a large response would pass in one turn of the event loop.
+    if (nodeId === this.#options.nodeId) await new Promise<void>(resolve => clock.soon(resolve))
+    return (await peers.call(nodeId, PeerMethod.SERVE_CLIENT, body, RECEIPT_MS, client)).readUInt8()
+  }
+
+  #limitOf(nodeId: number, chunk: Buffer): Semaphore {
+    let limits = this.#inFlight.get(nodeId)
+    if (!limits) {
+      limits = { small: new Semaphore(SMALL_CHUNKS_MAX), large: new Semaphore(LARGE_CHUNKS_MAX) }
+      this.#inFlight.set(nodeId, limits)
+    }
+    return chunk.length > SMALL_CHUNK_BYTES ? limits.large : limits.small
+  }
+}
+
+/** Returns the key of an end. A tunnel to this broker has both its ends here. */
+function keyOf({ id, isClientEnd }: Tunnel): string {
+  return `${id} ${isClientEnd}`
+}
