@@ -9,9 +9,9 @@ import { type Disk, readIfExists } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
-import { AppendPauses } from '../cluster/append-pauses.ts'
+import { AppendPauses } from '../cluster/backup/append-pauses.ts'
+import { type CutOptions, completeCut, findMoment } from '../cluster/backup/consistent-cut.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type CutOptions, completeCut, findMoment } from '../cluster/consistent-cut.ts'
 import {
   CUT_FILE,
   type Cut,

@@ -149,7 +149,7 @@ const testsByFolder = {
   'src/cluster/membership/rollbacks.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/cluster/readiness.ts': ['src/cluster/readiness.test.ts'],
   'src/cluster/links/peer-admission.ts': ['src/cluster/membership/cluster-uuid.test.ts'],
-  'src/cluster/consistent-cut.ts': ['src/broker/backup-requests.test.ts'],
+  'src/cluster/backup/consistent-cut.ts': ['src/broker/backup-requests.test.ts'],
   'src/cluster/': ['src/cluster/partitions/partition.test.ts'],
   'src/coordinator/': ['src/coordinator'],
   'src/kv/': ['src/kv'],

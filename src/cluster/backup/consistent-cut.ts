@@ -5,16 +5,16 @@
  * different amounts. So it takes the ends from the leaders (`append-pauses.ts`), and waits until its own
  * replicas have them. In both cases, the cut has only committed records, which no truncation removes.
  */
-import { type Clock, pause } from '../base/clock.ts'
-import { forEachConcurrently } from '../base/semaphore.ts'
-import type { Cut, CutLog } from '../storage/directory/cut-files.ts'
-import type { LogDirectory } from '../storage/directory/log-directory.ts'
-import type { PartitionLog } from '../storage/log/partition-log.ts'
-import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
+import { type Clock, pause } from '../../base/clock.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
+import type { Cut, CutLog } from '../../storage/directory/cut-files.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
+import type { Cluster } from '../cluster.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import { nodesOf } from '../metadata/metadata.ts'
 import { findEnds, withinPause } from './append-pauses.ts'
-import type { Cluster } from './cluster.ts'
-import { FeatureLevel } from './metadata/feature-level.ts'
-import { nodesOf } from './metadata/metadata.ts'
 
 export interface CutOptions {
   cluster: Cluster

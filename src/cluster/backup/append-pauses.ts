@@ -11,13 +11,13 @@
  *
  * A pause lasts for two round trips. It ends by itself if the broker that has asked for it fails.
  */
-import { type Clock, type Timer, withinTime } from '../base/clock.ts'
-import { decode, encode } from '../protocol/codec.ts'
-import { KafkaError } from '../protocol/errors.ts'
-import { arrayOf, bool, int32, int64, message, string, struct } from '../protocol/schema.ts'
-import type { Cluster } from './cluster.ts'
-import { PeerMethod } from './links/peer-methods.ts'
-import type { Partition } from './partitions/partition.ts'
+import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
+import { decode, encode } from '../../protocol/codec.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { arrayOf, bool, int32, int64, message, string, struct } from '../../protocol/schema.ts'
+import type { Cluster } from '../cluster.ts'
+import { PeerMethod } from '../links/peer-methods.ts'
+import type { Partition } from '../partitions/partition.ts'
 
 /** Longest time for which appends wait. */
 const PAUSE_MS_MAX = 1_000
