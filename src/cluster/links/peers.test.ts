@@ -131,9 +131,9 @@ test('a call to the controller waits for the metadata that the controller had af
 test('a broker alone calls itself at any feature level, and reaches no other', async () => {
   const disk = new MemoryDisk({ folders: ['/a', '/b'] })
   const { peers, nodeId } = (await openOneNode(disk, { levels: { oldest: 1, newest: 1 } })).cluster
-  peers.handle(PeerMethod.CALL_LEADER, ({ body }) => body)
-  expect(await peers.call(nodeId, PeerMethod.CALL_LEADER, BODY, 1_000)).toBe(BODY)
-  await expect(peers.call(nodeId + 1, PeerMethod.CALL_LEADER, BODY, 1_000)).rejects.toThrow(
+  peers.handle(PeerMethod.FETCH_PATCH, ({ body }) => body)
+  expect(await peers.call(nodeId, PeerMethod.FETCH_PATCH, BODY, 1_000)).toBe(BODY)
+  await expect(peers.call(nodeId + 1, PeerMethod.FETCH_PATCH, BODY, 1_000)).rejects.toThrow(
     'cannot be reached',
   )
 })
