@@ -69,7 +69,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['metadata'],
       ['controller'],
       ['membership', 'partitions'],
-      ['repair'],
+      ['repair', 'backup'],
       ['leadership'],
       ['kafka-import', '.'],
     ],

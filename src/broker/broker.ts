@@ -183,6 +183,7 @@ type OpenServer = Awaited<ReturnType<typeof listen>>
 export async function startBroker(options: StartOptions): Promise<Broker> {
   const { promise: failed, resolve: reportFailure } = Promise.withResolvers<Error>()
   const certificates = await Certificates.open(options)
+  const { config, clock, logger } = options
   const limitHits = new LimitHits()
   const descriptors = descriptorsOf(options, () => start.directories)
   const start: Start = {
@@ -191,7 +192,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     stops: [() => certificates.close()],
     reportFailure,
     limitHits,
-    limiter: new ConnectionLimiter({ ...options, settings: options.config, limitHits, descriptors }),
+    limiter: new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors }),
     directories: undefined,
     storeListeners: [],
     topicTable: topicTableOf(options.extensions?.topics),
@@ -256,16 +257,19 @@ async function openStorage(start: Start) {
 
 async function openCluster(start: Start, { folders, directories, producers, time, pool }: OpenStorage) {
   const { config, certificates, disk, clock, random, logger, topicTable, stops } = start
-  const engines = new StateEngines({ ...start, directories })
+  const engines = new StateEngines({ config, clock, logger, directories })
   stops.push(() => engines.close())
   await engines.prepare()
   const metadata = new Metadata()
   const settings = new SettingsInForce(config, metadata)
   const topics = new PartitionSettings(settings, logger)
   const askAsBroker: AskController = (api, version, request) =>
-    askController({ ...start, cluster }, api, version, INTERNAL_PRINCIPAL, null, request)
+    askController({ cluster, clock }, api, version, INTERNAL_PRINCIPAL, null, request)
   const cluster: Cluster = await Cluster.open({
-    ...start,
+    clock,
+    random,
+    logger,
+    levels: start.levels,
     directories,
     metadata,
     clusterId: clusterIdOf(disk, folders),
@@ -290,10 +294,19 @@ async function openCluster(start: Start, { folders, directories, producers, time
   stops.push(() => cluster.close())
   stops.push(() => cluster.moves.close())
   await engines.start([GROUP_TOPIC, TRANSACTION_TOPIC].flatMap(topic => cluster.partitions.ofTopic(topic)))
-  start.backups = await BackupRequests.open({ ...start, cluster, directories, time })
+  start.backups = await BackupRequests.open({ cluster, directories, disk, clock, time, random, logger })
   stops.push(() => start.backups?.close())
   const floorOf = (log: PartitionLog) => Math.min(engines.floorOf(log), cluster.heldByAllEnd(log))
-  const housekeeping = await startHousekeeping({ ...start, time, directories, cluster, floorOf })
+  const housekeeping = await startHousekeeping({
+    config,
+    disk,
+    clock,
+    logger,
+    time,
+    directories,
+    cluster,
+    floorOf,
+  })
   stops.push(() => housekeeping.close())
   certificates.follow(settings)
   start.limiter.follow(settings)
@@ -337,7 +350,7 @@ function openGroups(
     settings: coordinatorSettingsOf(config, limitHits),
   })
   stops.push(() => groups.close())
-  const parts = { ...start, time, cluster, groups, askController: askAsBroker }
+  const parts = { config, clock, time, limitHits, cluster, groups, askController: askAsBroker }
   const { participants, transactions, hanging } = openTransactions(parts, withEvent(logger, 'transactions'))
   stops.push(
     () => transactions.close(),
@@ -430,13 +443,18 @@ function contextOf(
 }
 
 async function listen(start: Start, { pool }: OpenStorage, context: BrokerContext) {
-  const { config, clock, network, limiter, stops } = start
+  const { config, clock, network, logger, limiter, limitHits, stops } = start
   const dispatcher = new Dispatcher(context, handlers)
   const { credentials } = context.cluster.metadata
   const onClose = (close: Stop) => stops.push(close)
   const logins = new Logins({ ...start, credentials, tokens: context.tokens, dispatcher, onClose })
   const server = new Server({
-    ...context,
+    config,
+    clock,
+    logger,
+    limitHits,
+    throttle: context.throttle,
+    responses: context.responses,
     logins,
     network,
     certificates: start.certificates.byListener,

@@ -8,6 +8,7 @@
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
+import type { ClusterAdmin } from '../cluster/admin.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { AccessChange } from '../cluster/metadata/access-records.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -19,7 +20,9 @@ import type { SettingsReader } from './settings/broker-settings.ts'
 
 export interface TokenIssuerOptions {
   readonly config: SettingsReader
-  readonly cluster: Pick<Cluster, 'metadata' | 'changeAccess' | 'isController'>
+  readonly cluster: Pick<Cluster, 'metadata' | 'isController'> & {
+    readonly admin: Pick<ClusterAdmin, 'changeAccess'>
+  }
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -71,7 +74,7 @@ export class TokenIssuer {
     const { cluster, clock, random } = this.#options
     const tokenId = newTokenId(random)
     const token = newToken(people, lifetimeMs, this.#times, clock.wall())
-    await cluster.changeAccess(() => {
+    await cluster.admin.changeAccess(() => {
       if (cluster.metadata.tokens.count >= TOKENS_MAX)
         throw new KafkaError('POLICY_VIOLATION', `there are ${TOKENS_MAX} tokens already, which is the limit`)
       return { changes: [{ type: 'delegationToken', tokenId, value: token }], result: undefined }
@@ -131,7 +134,7 @@ export class TokenIssuer {
   ): Promise<number> {
     const secrets = this.#requireSecrets()
     const { cluster, clock } = this.#options
-    const [tokenId, token, now] = await cluster.changeAccess(() => {
+    const [tokenId, token, now] = await cluster.admin.changeAccess(() => {
       const [id, present] = secrets.find(cluster.metadata.tokens, secret) ?? []
       if (!id || !present) throw new KafkaError('DELEGATION_TOKEN_NOT_FOUND')
       const time = clock.wall()
@@ -166,7 +169,7 @@ export class TokenIssuer {
     const { cluster, logger } = this.#options
     if (!cluster.isController || this.#findExpired().length === 0) return
     const decide = () => ({ changes: this.#findExpired(), result: undefined })
-    await cluster.changeAccess(decide).catch((error: unknown) => {
+    await cluster.admin.changeAccess(decide).catch((error: unknown) => {
       const text = `expired delegation tokens cannot be removed: ${error}`
       logger.limited('expired-tokens', { event: 'expired-tokens-kept' }, text)
     })

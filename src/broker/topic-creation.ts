@@ -57,7 +57,7 @@ export class TopicCreation {
       ...topic,
       configs: () => parseTopicSettings(this.#settings, topic.configs),
     }))
-    const created = await this.#cluster.createTopics(wanted, validateOnly, charge)
+    const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster
     for (const topic of validateOnly ? [] : created) {
       if (topic instanceof KafkaError) continue

@@ -28,7 +28,7 @@ export interface ClusterOptions {
   /** How this broker registers itself. */
   registration: OwnRegistration
   /** The feature levels that this broker supports. Only tests set them. */
-  levels?: LevelRange
+  levels?: LevelRange | undefined
   /** How this node reaches the others of its cluster. Undefined if it is alone. */
   quorum?:
     | Omit<

@@ -35,7 +35,7 @@ async function open(disk: MemoryDisk, settingsOf?: NodeOptions['settingsOf']): P
 
 async function create({ cluster }: World, name: string, partitions = 1): Promise<TopicImage | KafkaError> {
   const topic = { name, partitions, replicationFactor: 1, assignments: new Map(), configs: () => new Map() }
-  return (await cluster.createTopics([topic], false))[0]!
+  return (await cluster.admin.createTopics([topic], false))[0]!
 }
 
 async function created(world: World, name: string, partitions = 1): Promise<TopicImage> {
@@ -91,7 +91,7 @@ test('a topic that is deleted while its partitions open is never served', async 
   const creating = created(world, 't', 4)
   while (!cluster.metadata.findTopic('t')) await turn()
   expect(cluster.partitions.find('t', 0)).toBeUndefined()
-  await cluster.deleteTopic(cluster.metadata.findTopic('t')!)
+  await cluster.admin.deleteTopic(cluster.metadata.findTopic('t')!)
   await creating
   expect(cluster.partitions.find('t', 0)).toBeUndefined()
   expectInLine(world)
@@ -102,7 +102,7 @@ test('the successor of a topic that was deleted while it opened keeps its acknow
   const { cluster } = world
   const creating = created(world, 't')
   while (!cluster.metadata.findTopic('t')) await turn()
-  const deleting = cluster.deleteTopic(cluster.metadata.findTopic('t')!)
+  const deleting = cluster.admin.deleteTopic(cluster.metadata.findTopic('t')!)
   while (cluster.metadata.findTopic('t')) await turn()
   await created(world, 't')
   await append(cluster.partitions.require('t', 0), 'kept')
@@ -118,7 +118,7 @@ test('partitions that two clients add at the same time are opened once', async (
   const creating = created(world, 't')
   while (!cluster.metadata.findTopic('t')) await turn()
   const grow = async (count: number) => {
-    await cluster.createPartitions('t', count, null, false)
+    await cluster.admin.createPartitions('t', count, null, false)
     for (let index = 0; index < count; index++)
       await append(cluster.partitions.require('t', index), `${count}`)
   }
@@ -146,10 +146,10 @@ test('whenUsable waits for all partitions, or until the topic is deleted', async
   expect(await cluster.whenUsable(topic)).toBe(topic)
   expect(cluster.partitions.ofTopic('t')).toHaveLength(3)
   await creating
-  const growing = cluster.createPartitions('t', 6, null, false)
+  const growing = cluster.admin.createPartitions('t', 6, null, false)
   while (cluster.metadata.findTopic('t')!.partitions.length === 3) await turn()
   const waiting = cluster.whenUsable(cluster.metadata.findTopic('t'))
-  await cluster.deleteTopic(topic)
+  await cluster.admin.deleteTopic(topic)
   expect(await waiting).toBeUndefined()
   await growing
   expectInLine(world)
@@ -173,7 +173,7 @@ test('a partly opened topic is completed by the next request for it', async () =
   expectInLine(world)
   isBroken = true
   expect(await create(world, 'u', 3)).toMatchObject({ error: 'KAFKA_STORAGE_ERROR' })
-  await cluster.deleteTopic(cluster.metadata.findTopic('u')!)
+  await cluster.admin.deleteTopic(cluster.metadata.findTopic('u')!)
   expectInLine(world)
 })
 
@@ -189,9 +189,9 @@ async function play(world: World, random: SeededRandom): Promise<Map<string, str
     name => create(world, name, 1 + random.below(3)),
     async name => {
       const topic = cluster.metadata.findTopic(name)
-      if (topic) await cluster.deleteTopic(topic)
+      if (topic) await cluster.admin.deleteTopic(topic)
     },
-    name => cluster.createPartitions(name, 1 + random.below(8), null, false),
+    name => cluster.admin.createPartitions(name, 1 + random.below(8), null, false),
     async name => {
       const topic = cluster.metadata.findTopic(name)
       const usable = await cluster.whenUsable(topic)
@@ -285,7 +285,7 @@ describe('on a disk that ignores case', () => {
     const world = await open(ignoring())
     const first = await created(world, 'orders')
     await append(world.cluster.partitions.require('orders', 0), 'old')
-    const deleting = world.cluster.deleteTopic(first)
+    const deleting = world.cluster.admin.deleteTopic(first)
     while (world.cluster.metadata.findTopic('orders')) await turn()
     await created(world, 'Orders')
     await append(world.cluster.partitions.require('Orders', 0), 'new')
@@ -319,7 +319,7 @@ describe('on a disk that ignores case', () => {
     const [kept, refused] = written.includes('Orders') ? ['Orders', 'orders'] : ['orders', 'Orders']
     expect(await values(world, kept!)).toEqual([kept])
     await expect(append(world.cluster.partitions.require(refused!, 0), 'x')).rejects.toThrow(/ignores case/)
-    await world.cluster.deleteTopic(world.cluster.metadata.findTopic(refused!)!)
+    await world.cluster.admin.deleteTopic(world.cluster.metadata.findTopic(refused!)!)
     await world.directory.close()
     const again = await open(world.disk.crash())
     expect(await values(again, kept!)).toEqual([kept])

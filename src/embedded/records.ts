@@ -1,5 +1,4 @@
 /** Reads and writes the records of the brokers in this process, without a client. */
-
 import { type Bytes, bytesOf } from '../base/arguments.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
@@ -122,7 +121,7 @@ export async function appendRecords(
  */
 async function identify(nodes: Nodes): Promise<BatchOptions> {
   if (!nodes.isCluster) return {}
-  const producerId = await nodes.onController(({ cluster }) => cluster.takeProducerId())
+  const producerId = await nodes.onController(({ cluster }) => cluster.admin.takeProducerId())
   return { producerId, producerEpoch: 0, baseSequence: 0 }
 }
 

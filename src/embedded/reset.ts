@@ -56,7 +56,9 @@ async function removeSettings({ cluster }: BrokerContext): Promise<void> {
     Array.from(cluster.metadata.resourcesOf(type), name => ({ type, name })),
   )
   const nothing: ReadonlyMap<string, string> = new Map()
-  await Promise.all(resources.map(({ type, name }) => cluster.alterConfigs(type, name, () => nothing, false)))
+  await Promise.all(
+    resources.map(({ type, name }) => cluster.admin.alterConfigs(type, name, () => nothing, false)),
+  )
 }
 
 async function removeQuotas({ cluster }: BrokerContext): Promise<void> {
@@ -64,5 +66,5 @@ async function removeQuotas({ cluster }: BrokerContext): Promise<void> {
     entity,
     ops: Array.from(values.keys(), key => ({ key, value: 0, remove: true })),
   }))
-  if (alterations.length > 0) await cluster.alterClientQuotas(alterations, false)
+  if (alterations.length > 0) await cluster.admin.alterClientQuotas(alterations, false)
 }

@@ -99,7 +99,7 @@ export async function deleteTopicsThere(
   { cluster }: BrokerContext,
   topics: readonly TopicImage[],
 ): Promise<void> {
-  await Promise.all(topics.map(topic => cluster.deleteTopic(topic).catch(unlessGone)))
+  await Promise.all(topics.map(topic => cluster.admin.deleteTopic(topic).catch(unlessGone)))
 }
 
 /**

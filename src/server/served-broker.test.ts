@@ -309,7 +309,7 @@ test('with access rules, only users who may describe the cluster read the metric
   const salted = await saltPassword(mechanism, 'pw', new SeededRandom(1))
   const value = credentialFrom(mechanism, salted)
   const changes = ['admin', 'bob'].map(user => ({ type: 'scramCredential', user, mechanism, value }) as const)
-  await cluster.changeAccess(() => ({ changes, result: undefined }))
+  await cluster.admin.changeAccess(() => ({ changes, result: undefined }))
   const statusOf = async (path: string, login?: string) => {
     const headers = login && { authorization: `Basic ${Buffer.from(login).toString('base64')}` }
     return (await fetch(`${urlOf(served)}${path}`, headers ? { headers } : {})).status

@@ -16,7 +16,7 @@ export const repairMutants: readonly Mutant[] = [
   {
     breaks: 'a copy that a recovery has passed over is deleted',
     file: 'src/cluster/repair/lost-replicas.ts',
-    text: "    if (steps >= FORCED_STEP && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'\n",
+    text: "    if (isPassedOver && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'\n",
   },
   {
     breaks: 'a metadata log that was cut keeps its vote',

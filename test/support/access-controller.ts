@@ -6,10 +6,12 @@ export function accessController(metadata: Metadata) {
   return {
     metadata,
     isController: true,
-    async changeAccess<T>(decide: () => { changes: readonly AccessChange[]; result: T }): Promise<T> {
-      const { changes, result } = decide()
-      metadata.replayAll(changes)
-      return result
+    admin: {
+      async changeAccess<T>(decide: () => { changes: readonly AccessChange[]; result: T }): Promise<T> {
+        const { changes, result } = decide()
+        metadata.replayAll(changes)
+        return result
+      },
     },
   }
 }

@@ -91,7 +91,7 @@ export async function openOneNode(
 
 export async function createTopic({ cluster }: OneNode, name: string, partitions = 1): Promise<TopicImage> {
   const topic = { name, partitions, replicationFactor: 1, assignments: new Map(), configs: () => new Map() }
-  const [created] = await cluster.createTopics([topic], false)
+  const [created] = await cluster.admin.createTopics([topic], false)
   if (created instanceof Error) throw created
   return created!
 }

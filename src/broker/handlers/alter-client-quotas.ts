@@ -23,7 +23,7 @@ export const alterClientQuotas = handler(AlterClientQuotas, {
       ops,
     }))
     try {
-      const altered = await broker.cluster.alterClientQuotas(alterations, request.validateOnly)
+      const altered = await broker.cluster.admin.alterClientQuotas(alterations, request.validateOnly)
       return {
         entries: altered.map(({ entity, error }) => ({
           errorCode: error?.code ?? 0,

@@ -1,5 +1,4 @@
 /** AlterUserScramCredentials: sets and deletes the passwords of users. They can log in with them at once. */
-
 import { alterCredentials } from '../../cluster/controller/credential-alteration.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
@@ -25,7 +24,7 @@ export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
           'CLUSTER_AUTHORIZATION_FAILED',
           'the key-value store has logins, so log in first',
         )
-      const altered = await cluster.changeAccess(() =>
+      const altered = await cluster.admin.changeAccess(() =>
         alterCredentials(cluster.metadata.credentials, request, random),
       )
       for (const { user } of altered.filter(({ error }) => !error)) {

@@ -43,7 +43,7 @@ async function assign(
   { broker }: RequestContext,
 ): Promise<number> {
   try {
-    await broker.cluster.assignReplica({ ...replica, nodeId }, directoryId)
+    await broker.cluster.admin.assignReplica({ ...replica, nodeId }, directoryId)
     return ErrorCode.NONE
   } catch (error) {
     return wireErrorOf(error, broker).errorCode

@@ -21,7 +21,7 @@ export const createAcls = handler(CreateAcls, {
     }))
     try {
       requireAclRight(context, Operation.ALTER)
-      const { changes, result } = await broker.cluster.changeAccess(() => {
+      const { changes, result } = await broker.cluster.admin.changeAccess(() => {
         const decided = decide(broker.cluster.metadata.acls, wanted)
         return { ...decided, result: decided }
       })

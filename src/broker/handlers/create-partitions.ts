@@ -48,7 +48,7 @@ async function extend(
     }
     const assignments = topic.assignments?.map(({ brokerIds }) => brokerIds) ?? null
     const { cluster } = context.broker
-    await cluster.createPartitions(topic.name, topic.count, assignments, validateOnly, charge)
+    await cluster.admin.createPartitions(topic.name, topic.count, assignments, validateOnly, charge)
     return { name: topic.name, errorCode: 0 }
   } catch (error) {
     return refuse(topic.name, error, context)

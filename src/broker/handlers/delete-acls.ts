@@ -17,7 +17,7 @@ export const deleteAcls = handler(DeleteAcls, {
     const { broker } = context
     try {
       requireAclRight(context, Operation.ALTER)
-      const { changes, result } = await broker.cluster.changeAccess(() => {
+      const { changes, result } = await broker.cluster.admin.changeAccess(() => {
         const decided = decide(broker.cluster.metadata.acls, filters.map(aclFilterOf))
         return { ...decided, result: decided }
       })

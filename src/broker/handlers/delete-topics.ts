@@ -96,7 +96,7 @@ async function deleteOne(
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic '${name}'`)
     }
     charge(topic.partitions.length)
-    await cluster.deleteTopic(topic)
+    await cluster.admin.deleteTopic(topic)
     return { name: topic.name, topicId: topic.topicId, errorCode: 0 }
   } catch (error) {
     return { name, topicId, ...wireErrorOf(error, broker) }

@@ -36,7 +36,7 @@ export const initProducerId = handler(InitProducerId, {
     try {
       return {
         errorCode: ErrorCode.NONE,
-        producerId: await broker.cluster.takeProducerId(),
+        producerId: await broker.cluster.admin.takeProducerId(),
         producerEpoch: 0,
       }
     } catch (error) {

@@ -42,5 +42,5 @@ async function update(cluster: Cluster, updates: readonly Update[], validateOnly
     throw new KafkaError('INVALID_UPDATE_VERSION', text)
   }
   const level = levels.get(LEVEL_FEATURE)?.maxVersionLevel
-  if (level !== undefined) await cluster.raiseLevel(level, validateOnly)
+  if (level !== undefined) await cluster.admin.raiseLevel(level, validateOnly)
 }

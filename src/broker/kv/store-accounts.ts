@@ -174,7 +174,7 @@ export class StoreAccounts implements Accounts {
     const { cluster, random } = this.#options
     const { credentials, storeAccess: access } = cluster.metadata
     const state = { access, credentials, hasSuperUsers: this.#superUsers.size > 0, random }
-    await cluster.changeAccess(() => {
+    await cluster.admin.changeAccess(() => {
       const changes = decideAccess(decodeMessage(AccessCommand, encoded), state)
       return { changes, result: undefined }
     })

@@ -39,7 +39,7 @@ test('while the store has logins, clients of Kafka cannot get around them', asyn
     return (await client.request(Fetch, 11, request)).responses[0]!.partitions[0]!.errorCode
   }
   expect(await read()).toBe(NONE)
-  await cluster.changeAccess(() => ({
+  await cluster.admin.changeAccess(() => ({
     changes: [{ type: 'storeLogin', isEnabled: true }],
     result: undefined,
   }))

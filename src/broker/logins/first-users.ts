@@ -2,7 +2,6 @@
  * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts ignore the
  * setting, so that a deleted user does not return.
  */
-
 import {
   alterCredentials,
   type CredentialAlterations,
@@ -42,7 +41,7 @@ async function alter(broker: BrokerContext, request: CredentialAlterations): Pro
     await askController(broker, AlterUserScramCredentials, 0, INTERNAL_PRINCIPAL, null, { ...request })
     return
   }
-  const altered = await cluster.changeAccess(() =>
+  const altered = await cluster.admin.changeAccess(() =>
     alterCredentials(cluster.metadata.credentials, request, random),
   )
   for (const { error } of altered) if (error) throw error

@@ -104,7 +104,7 @@ export class ConfigAlterations {
     const changesTls = resourceType === ConfigResource.BROKER && this.#changesTls(alteration)
     if (changesTls) await this.#requireCertificates(alteration)
     let altered: Settings = new Map()
-    await this.#options.cluster.alterConfigs(
+    await this.#options.cluster.admin.alterConfigs(
       resourceType,
       resourceName,
       present => {

@@ -43,7 +43,7 @@ async function write(producer: TransactionalClient, value: string, offset: numbe
 /** Lets the coordinators begin again with an empty log. */
 async function emptyCoordinators(cluster: SimulatedCluster, replicas: readonly number[]): Promise<void> {
   const controller = contextOf(cluster, contextOf(cluster, 1).cluster.controllerId).cluster
-  await controller.deleteTopic(controller.metadata.findTopic(TRANSACTION_TOPIC)!)
+  await controller.admin.deleteTopic(controller.metadata.findTopic(TRANSACTION_TOPIC)!)
   if (replicas.length > 0) await cluster.createTopic(TRANSACTION_TOPIC, [replicas])
 }
 

@@ -70,7 +70,7 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
 
 /** Returns a producer id that was never used. Only the controller hands them out. */
 async function takeProducerId(cluster: Cluster, askController: AskController): Promise<number> {
-  if (cluster.isController) return cluster.takeProducerId()
+  if (cluster.isController) return cluster.admin.takeProducerId()
   const request = { transactionalId: null, transactionTimeoutMs: 0 }
   const { errorCode, producerId } = (await askController(InitProducerId, 5, request)) as DecodedResponseOf<
     typeof InitProducerId

@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 const RETRY_MS = 1_000
 
 export interface UpgradeOptions {
-  readonly cluster: Pick<Cluster, 'levels' | 'metadata' | 'raiseLevel'>
+  readonly cluster: Pick<Cluster, 'levels' | 'metadata' | 'admin'>
   readonly clock: Clock
   readonly logger: Logger
   /** Whether the operator wants the newest level. */
@@ -30,7 +30,7 @@ export function upgradeCluster({ cluster, clock, logger, isWanted }: UpgradeOpti
   )
   let isEnded = !isWanted
   const attempt = async () => {
-    if (!isEnded) await cluster.raiseLevel(newest, false).catch(() => {})
+    if (!isEnded) await cluster.admin.raiseLevel(newest, false).catch(() => {})
     if (isEnded) return
     if (cluster.metadata.featureLevel < newest) timer = clock.after(RETRY_MS, attempt, 'upgrade')
     else logger.info({ event: 'level-raised', featureLevel: newest }, `the feature level is now ${newest}`)

@@ -15,8 +15,9 @@ import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { arrayOf, bool, int32, int64, message, string, struct } from '../../protocol/schema.ts'
-import type { Cluster } from '../cluster.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
+import type { Peers } from '../links/peers.ts'
+import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Partition } from '../partitions/partition.ts'
 
 /** Longest time for which appends wait. */
@@ -52,6 +53,20 @@ export interface PartitionEnd {
   readonly endOffset: number
 }
 
+/** The parts of a node that a pause needs. */
+export interface PausingNode {
+  readonly peers: Peers
+  readonly partitions: Iterable<Partition>
+  readonly metadataLog: Pick<MetadataLog, 'replayedEnd'>
+}
+
+/** The parts of a node that asks for a pause. */
+export interface AskingNode {
+  readonly peers: Peers
+  /** The nodes that can be reached, with this one. */
+  readonly nodes: readonly { readonly nodeId: number }[]
+}
+
 interface Pause {
   readonly paused: (PartitionEnd & { partition: Partition; term: number; resume: () => void })[]
   readonly timer: Timer
@@ -63,15 +78,15 @@ interface Pause {
  * leader, or if its leader has not answered in time. `pauseId` must be unique in the cluster.
  */
 export async function findEnds(
-  cluster: Cluster,
+  { peers, nodes }: AskingNode,
   pauseId: string,
   atMoment: (metadataEnd: number) => Promise<void>,
 ): Promise<PartitionEnd[]> {
   const askAll = async (nodeIds: readonly number[], isResume: boolean) => {
-    const asked = nodeIds.map(nodeId => ask(cluster, nodeId, pauseId, isResume).catch(() => undefined))
+    const asked = nodeIds.map(nodeId => ask(peers, nodeId, pauseId, isResume).catch(() => undefined))
     return (await Promise.all(asked)).filter(answer => answer !== undefined)
   }
-  const nodeIds = cluster.nodes.map(({ nodeId }) => nodeId)
+  const nodeIds = nodes.map(({ nodeId }) => nodeId)
   const paused = await askAll(nodeIds, false)
   const moment = atMoment(Math.max(0, ...paused.map(({ metadataEnd }) => metadataEnd)))
   await moment.catch(() => {}) // the brokers resume in any case
@@ -81,26 +96,22 @@ export async function findEnds(
   return paused.length === nodeIds.length ? resumed.flatMap(({ ends }) => ends) : []
 }
 
-async function ask(cluster: Cluster, nodeId: number, pauseId: string, isResume: boolean) {
+async function ask(peers: Peers, nodeId: number, pauseId: string, isResume: boolean) {
   const request = encode(PauseRequest, 0, { pauseId, isResume })
   const timeoutMs = isResume ? RESUME_MS_MAX : PAUSE_MS_MAX
-  return decode(
-    PauseResponse,
-    0,
-    await cluster.peers.call(nodeId, PeerMethod.PAUSE_APPENDS, request, timeoutMs),
-  )
+  return decode(PauseResponse, 0, await peers.call(nodeId, PeerMethod.PAUSE_APPENDS, request, timeoutMs))
 }
 
 /** Pauses the appends of this broker when one calls `findEnds`. */
 export class AppendPauses {
-  readonly #cluster: Cluster
+  readonly #node: PausingNode
   readonly #clock: Clock
   readonly #pauses = new Map<string, Pause>()
 
-  constructor(cluster: Cluster, clock: Clock) {
-    this.#cluster = cluster
+  constructor(node: PausingNode, clock: Clock) {
+    this.#node = node
     this.#clock = clock
-    cluster.peers.handle(PeerMethod.PAUSE_APPENDS, ({ body }) => this.#serve(body))
+    node.peers.handle(PeerMethod.PAUSE_APPENDS, ({ body }) => this.#serve(body))
   }
 
   close(): void {
@@ -110,7 +121,7 @@ export class AppendPauses {
   async #serve(request: Buffer): Promise<Buffer> {
     const { pauseId, isResume } = decode(PauseRequest, 0, request)
     const ends = isResume ? await this.#resume(pauseId) : await this.#pause(pauseId).then(() => [])
-    return encode(PauseResponse, 0, { metadataEnd: this.#cluster.metadataLog.replayedEnd, ends })
+    return encode(PauseResponse, 0, { metadataEnd: this.#node.metadataLog.replayedEnd, ends })
   }
 
   async #pause(pauseId: string): Promise<void> {
@@ -125,7 +136,7 @@ export class AppendPauses {
       const { startOffset, endOffset } = log
       pause.paused.push({ topicId, index, startOffset, endOffset, partition, term: replica.term, resume })
     }
-    const led = [...this.#cluster.partitions].filter(({ replica }) => replica.isServing)
+    const led = [...this.#node.partitions].filter(({ replica }) => replica.isServing)
     await withinPause(this.#clock, this.#inSlices(led, pauseOne))
   }
 

@@ -11,13 +11,23 @@ import type { Cut, CutLog } from '../../storage/directory/cut-files.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
-import type { Cluster } from '../cluster.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
-import { nodesOf } from '../metadata/metadata.ts'
-import { findEnds, withinPause } from './append-pauses.ts'
+import { type Metadata, nodesOf } from '../metadata/metadata.ts'
+import type { MetadataLog } from '../metadata/metadata-log.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import { type AskingNode, findEnds, withinPause } from './append-pauses.ts'
+
+/** The parts of a node that a cut reads. */
+export interface CutNode extends AskingNode {
+  readonly nodeId: number
+  readonly hasOthers: boolean
+  readonly metadata: Metadata
+  readonly metadataLog: MetadataLog
+  readonly partitions: Pick<Partitions, 'findById' | 'isListed'>
+}
 
 export interface CutOptions {
-  cluster: Cluster
+  cluster: CutNode
   directories: readonly LogDirectory[]
   clock: Clock
   /** Returns a name that no other call returns, on any broker. */

@@ -22,7 +22,9 @@ import { Reassignments } from './reassignments.ts'
 import { type Move, ReplicaController } from './replica-controller.ts'
 
 /** Appends the changes that `decide` returns to the metadata log. */
-type Change = <T>(decide: () => { changes: readonly MetadataChange[]; result: T }) => Promise<T>
+export type ChangeMetadata = <T>(
+  decide: () => { changes: readonly MetadataChange[]; result: T },
+) => Promise<T>
 
 export interface AssignmentsOptions {
   nodeId: number
@@ -38,9 +40,9 @@ export interface AssignmentsOptions {
   /** Returns the brokers that can get replicas. */
   placement: () => Placement
   /** Resolves when all brokers know the change. */
-  change: Change
+  change: ChangeMetadata
   /** Resolves when this broker knows the change. */
-  changeInBackground: Change
+  changeInBackground: ChangeMetadata
 }
 
 export class Assignments {

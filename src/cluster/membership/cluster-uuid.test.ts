@@ -423,7 +423,7 @@ test('a cluster of level 5 gets a UUID in its upgrade, and so does a node that w
       expect(await site.uuids()).toEqual([undefined, undefined, undefined])
       await site.stop([2])
       await site.until(() => site.node(1).isController || site.node(3).isController)
-      await site.node(site.node(1).isController ? 1 : 3).raiseLevel(6, false)
+      await site.node(site.node(1).isController ? 1 : 3).admin.raiseLevel(6, false)
       await site.start(2)
       const uuid = await site.uuidOf(1)
       expect(uuid).toBeDefined()

@@ -13,7 +13,7 @@ test('no broker of a cluster gets new replicas in a directory that is cordoned o
 
       const controller = contextOf(1).cluster.controllerId
       const change = new Map([['cordoned.log.dirs', '']])
-      await contextOf(controller).cluster.alterConfigs(ConfigResource.BROKER, '', () => change, false)
+      await contextOf(controller).cluster.admin.alterConfigs(ConfigResource.BROKER, '', () => change, false)
       for (const id of [1, 2, 3]) {
         const failed = contextOf(id).directories.find(({ root }) => root === '/data/b')!
         if (id !== controller) failed.journal.fail(new Error('the disk is gone'))

@@ -26,7 +26,7 @@ import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
 import { type Metadata, replicasOf, type TopicImage } from '../metadata/metadata.ts'
 import type { PartitionImage, ReplicaImage } from '../metadata/metadata-records.ts'
-import { FORCED_STEP, type Voters } from '../raft/voters.ts'
+import { isForcedBetween, type Voters } from '../raft/voters.ts'
 import { Replica } from '../replica/replica.ts'
 import { joinedVersionOf, replicaIdOf } from '../replica/replica-id.ts'
 import type { Replicas } from '../replica/replicas.ts'
@@ -169,9 +169,9 @@ export class Partitions {
   }
 
   /** Returns whether a forced recovery has continued a partition from another copy than this one. */
-  isPassedOver({ topicId, partition, voters }: ReplicaCheckpoint): boolean {
+  isPassedOver({ topicId, partition }: LogIdentity, voters: Voters): boolean {
     const image = this.#metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition]
-    return image !== undefined && image.votersVersion - voters.version >= FORCED_STEP
+    return image !== undefined && isForcedBetween(voters.version, image.votersVersion)
   }
 
   /**
@@ -498,7 +498,7 @@ function refuse(partitions: readonly unknown[] | undefined, index: number): neve
  * copy may then have records that the others have lost. `version` is one in which the old replica took part.
  */
 function isAbandoned(version: number, { joinedVersion }: ReplicaImage): boolean {
-  return joinedVersion - version >= FORCED_STEP
+  return isForcedBetween(version, joinedVersion)
 }
 
 function votersOf({ votersVersion: version, voters, learners }: PartitionImage): Voters {

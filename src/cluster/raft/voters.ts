@@ -23,6 +23,11 @@ export interface Voters {
 /** Number by which a forced change increases the version of the voters. */
 export const FORCED_STEP = 1_000
 
+/** Returns whether a forced change was made between two versions of the voters. */
+export function isForcedBetween(earlier: number, later: number): boolean {
+  return later - earlier >= FORCED_STEP
+}
+
 /** Returns the greatest value that a majority of the voters has reached. */
 export function majorityValue({ members }: Voters, reached: (id: ReplicaId) => number): number {
   if (members.length === 1) return reached(members[0]!)

@@ -33,7 +33,7 @@ async function live(seed: number): Promise<void> {
     const choice = log.damage ? 0 : random.below(8)
     if (choice === 0) {
       removed.add(topicId)
-      await cluster.deleteTopic(topic)
+      await cluster.admin.deleteTopic(topic)
     } else if (choice <= 2) {
       const to = log.root === '/a' ? '/b' : '/a'
       if (to === '/a') removed.add(topicId)

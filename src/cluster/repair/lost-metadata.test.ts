@@ -96,18 +96,18 @@ test('a new producer never gets the id of a producer that the logs know', async 
   const node = await openOneNode(newDisk())
   await createTopic(node, 'orders')
   const before = node.disk.afterCrash()
-  const producerId = await node.cluster.takeProducerId()
+  const producerId = await node.cluster.admin.takeProducerId()
   await append(node, 'orders', 'x', producerId)
   const restored = await openOneNode(await mix(before, node.disk.crash()))
-  expect(await restored.cluster.takeProducerId()).toBeGreaterThan(producerId)
+  expect(await restored.cluster.admin.takeProducerId()).toBeGreaterThan(producerId)
 })
 
 test('a producer with an invented id does not use up the ids', async () => {
   const node = await openOneNode(newDisk())
   await createTopic(node, 'orders')
   await append(node, 'orders', 'x', Number.MAX_SAFE_INTEGER)
-  const producerId = await node.cluster.takeProducerId()
-  expect(await node.cluster.takeProducerId()).toBe(producerId + 1)
+  const producerId = await node.cluster.admin.takeProducerId()
+  expect(await node.cluster.admin.takeProducerId()).toBe(producerId + 1)
 })
 
 test('a start that fails because of a disk reports that error', async () => {

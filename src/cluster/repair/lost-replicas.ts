@@ -31,7 +31,6 @@ import { METADATA_TOPIC } from '../metadata/metadata-log.ts'
 import type { BrokerImage, MetadataChange, PartitionImage } from '../metadata/metadata-records.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Partitions, ReplicaFilter } from '../partitions/partitions.ts'
-import { FORCED_STEP } from '../raft/voters.ts'
 import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf, replicaIdOf } from '../replica/replica-id.ts'
 import type { MetadataRepair } from './metadata-repair.ts'
@@ -106,8 +105,8 @@ export class LostReplicas implements ReplicaFilter {
     const { log } = partition
     if (this.#directoryOf(log).lossOf(log.identity)?.hasDiverged) return 'stray'
     // After a forced recovery, the folder may have records that no other replica has.
-    const steps = (this.#imageOf(partition)?.votersVersion ?? 0) - partition.replica.voters.version
-    if (steps >= FORCED_STEP && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'
+    const isPassedOver = this.#options.partitions.isPassedOver(log.identity, partition.replica.voters)
+    if (isPassedOver && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'
     if (!isDamaged(log) && !reported?.isVoting) return reported ? 'remove' : 'reuse'
     void this.#removeBroken()
     return 'broken'

@@ -27,11 +27,13 @@ export interface MetadataStartOptions {
   replay: Replay
   /** Called when a new replica has taken the place of one that was lost. */
   onReplaced: (replica: Replica) => void
-  onFailure?: (error: Error) => void
+  onFailure: ((error: Error) => void) | undefined
 }
 
 export interface OpenMetadata {
   readonly log: MetadataLog
+  /** The directory with the metadata log. */
+  readonly holder: LogDirectory
   /** Undefined if this broker is alone. */
   readonly repair: MetadataRepair | undefined
   /**
@@ -43,7 +45,7 @@ export interface OpenMetadata {
 
 /** Throws if the log belongs to another kind of cluster, or if it is damaged and nobody else has it. */
 export async function openMetadata(options: MetadataStartOptions): Promise<OpenMetadata> {
-  const { holder, directories, quorum, clock, logger, replay, onFailure = () => {} } = options
+  const { nodeId, holder, directories, quorum, clock, random, logger, replay, onFailure = () => {} } = options
   const first = await holder.openLog(METADATA_LOG, METADATA_TOPIC, options.metadataLog)
   if (!quorum) checkHistory(holder, first, directories, logger)
   const onNewLog = (next: PartitionLog) => {
@@ -52,7 +54,8 @@ export async function openMetadata(options: MetadataStartOptions): Promise<OpenM
     quorum!.rejoin(replica)
     options.onReplaced(replica)
   }
-  const repair = quorum && new MetadataRepair({ ...options, quorum, onNewLog, onFailure })
+  const repair =
+    quorum && new MetadataRepair({ nodeId, holder, quorum, clock, random, logger, onNewLog, onFailure })
   // With metadata that is older than its partitions, this node would open deleted topics again, and take
   // their folders from newer topics with the same names.
   const isLate = () => quorum !== undefined && hasLostMetadata(holder, directories)
@@ -61,7 +64,7 @@ export async function openMetadata(options: MetadataStartOptions): Promise<OpenM
   const log = new MetadataLog(replicaOf(first, options, repair?.isLost ?? false), replay, clock)
   log.onFailure = onFailure
   const knownTopics = await (repair ? repair.load(log, followedTo()) : log.load())
-  return { log, repair, knownTopics: isLate() ? undefined : knownTopics }
+  return { log, holder, repair, knownTopics: isLate() ? undefined : knownTopics }
 }
 
 function replicaOf(

@@ -10,7 +10,7 @@
  */
 import { clockValue, jumpFrom } from '../../base/counter-jump.ts'
 import type { PendingJump } from '../../storage/log/replica-checkpoint.ts'
-import { FORCED_STEP, type ReplicaId, type Voters } from '../raft/voters.ts'
+import { FORCED_STEP, isForcedBetween, type ReplicaId, type Voters } from '../raft/voters.ts'
 
 export type PlannedJump = Required<PendingJump>
 
@@ -34,7 +34,7 @@ export interface JumpOrigin {
 
 /** Returns whether a replica goes on under `next` without voters that may have had more records. */
 export function isForced(id: ReplicaId, present: Voters, next: Voters): boolean {
-  return next.version - present.version >= FORCED_STEP && next.members.includes(id)
+  return isForcedBetween(present.version, next.version) && next.members.includes(id)
 }
 
 /** Completes a jump that a command has noted while the broker was stopped. */

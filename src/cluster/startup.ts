@@ -1,0 +1,171 @@
+/**
+ * Starts one node of a cluster. The order of the steps is the point of this file:
+ *
+ *     replay the metadata ─► settle the log directories ─► open the partitions ─► start the directories ─► join
+ *
+ * A node that has lost its metadata is *late*. It cannot tell which of its replicas to keep, so it joins
+ * first, gets the metadata from the others, and opens its partitions last.
+ *
+ * Invariant: until `onFollowing`, a replayed record changes only the metadata, and no partition.
+ */
+import { requireSingle } from '../storage/directory/data-folder.ts'
+import type { LogDirectory } from '../storage/directory/log-directory.ts'
+import type { ClusterOptions } from './cluster-options.ts'
+import { requireFit } from './controller/level-change.ts'
+import type { Assignments } from './leadership/assignments.ts'
+import type { FirstLeaders } from './leadership/first-leaders.ts'
+import { followUuid, prepareIdentity } from './membership/cluster-uuid.ts'
+import type { Quorum } from './membership/quorum.ts'
+import type { Registration } from './membership/registration.ts'
+import type { LevelRange } from './metadata/feature-level.ts'
+import { findMetadataDirectory, startAll } from './metadata/metadata-folder.ts'
+import { METADATA_LOG, type Replay } from './metadata/metadata-log.ts'
+import type { Partitions } from './partitions/partitions.ts'
+import type { ProducerIds } from './partitions/producer-ids.ts'
+import { forgiveLosses, type LostReplicas } from './repair/lost-replicas.ts'
+import type { MetadataRepair } from './repair/metadata-repair.ts'
+import { type OpenMetadata, openMetadata } from './repair/metadata-start.ts'
+import { fateOf, fateOfUnknown } from './repair/replica-fate.ts'
+import type { Replica } from './replica/replica.ts'
+
+/** The parts of a node that has not started yet, and what the start tells it. */
+export interface StartingNode {
+  readonly options: ClusterOptions
+  readonly levels: LevelRange
+  /** Undefined if the node is alone, like `lostReplicas`. */
+  readonly quorum: Quorum | undefined
+  readonly lostReplicas: LostReplicas | undefined
+  readonly partitions: Partitions
+  readonly assignments: Assignments
+  readonly registration: Registration
+  readonly producerIds: ProducerIds
+  readonly firstLeaders: FirstLeaders
+  /** Applies a batch of the metadata log. */
+  readonly replay: Replay
+  /** Called when the metadata log has been replayed, and before any other part uses it. */
+  readonly onMetadataOpen: (opened: OpenMetadata) => void
+  /** Called when the partitions must follow each change of the metadata from now on. */
+  readonly onFollowing: () => void
+  readonly onDirectoryFailed: () => void
+}
+
+/**
+ * Resolves when the node is registered and its partitions are open. If it rejects, the node must not go on.
+ */
+export async function startNode(node: StartingNode): Promise<void> {
+  const { options, quorum, partitions } = node
+  const { directories, metadata, controller, metadataLog, clock, random, logger, onFailure } = options
+  const holder = await findMetadataDirectory(directories, METADATA_LOG, quorum !== undefined)
+  const isNew = !holder.holds(METADATA_LOG)
+  const opened: OpenMetadata = await openMetadata({
+    nodeId: controller.nodeId,
+    holder,
+    directories,
+    metadataLog,
+    quorum,
+    clock,
+    random,
+    logger,
+    onFailure,
+    replay: node.replay,
+    onReplaced: next => watchMetadata(node, next, opened.repair!),
+  })
+  node.onMetadataOpen(opened)
+  const { replica } = opened.log
+  const isLate = !opened.knownTopics
+  requireFit(node.levels, metadata)
+  // After a forced recovery, this node votes alone, but others still belong to its partitions.
+  if (!quorum && metadata.isReplicated) requireSingle(holder.root, metadata.brokers.size)
+  await prepareIdentity(options, replica.voters.version > holder.hardStateOf(METADATA_LOG).voters.version)
+  for (const directory of directories) await settle(node, directory, opened)
+  if (!isNew) quorum?.awaitWitnesses()
+  const leading = Promise.all([
+    quorum ? undefined : replica.lead(),
+    // The metadata may be older than the partitions, or have only a part of what the others have sent.
+    ...(isLate ? [] : await partitions.openAll()),
+  ])
+  if (!quorum) forgiveLosses(directories)
+  leading.catch(() => {}) // if a directory cannot be started, that error is reported instead
+  await startAll(holder, directories, isNew)
+  await leading
+  if (!isLate) beginFollowing(node)
+  if (!quorum) await node.producerIds.skipLost()
+  await (quorum ? join(node, quorum, opened, replica) : node.registration.registerAlone())
+  if (isLate) await openLate(node, holder)
+  await node.lostReplicas?.start()
+}
+
+/** Connects a log directory with the node, and decides what becomes of the replicas that it has. */
+function settle(
+  { quorum, partitions, onDirectoryFailed }: StartingNode,
+  directory: LogDirectory,
+  { log: metadataLog, holder, knownTopics }: OpenMetadata,
+): Promise<void> {
+  directory.followsOthers = quorum !== undefined
+  if (quorum) directory.journal.onRound = () => quorum.replicas.replicate()
+  directory.journal.onFailed = onDirectoryFailed
+  if (!knownTopics) return directory.settle(() => 'wait')
+  directory.metadataIn = holder.directoryId
+  return directory.settle(one => fateOf({ partitions, metadataLog }, one, directory, knownTopics))
+}
+
+function beginFollowing({ onFollowing, assignments }: StartingNode): void {
+  onFollowing()
+  assignments.start()
+}
+
+/**
+ * Connects to the other nodes, and registers this one. Resolves when this node has replayed its own
+ * registration, and with it everything that was committed before.
+ */
+async function join(
+  node: StartingNode,
+  quorum: Quorum,
+  { log: metadataLog, holder, repair, knownTopics }: OpenMetadata,
+  replica: Replica,
+): Promise<void> {
+  const { options, registration, partitions, firstLeaders } = node
+  const { leaders } = quorum.replicas
+  leaders.onChange.subscribe(key => {
+    if (leaders.has(key)) firstLeaders.found(key)
+  })
+  quorum.events.isListed = ({ topicId, partition }) =>
+    options.metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition] !== undefined
+  quorum.onIntroduced.subscribe(() => registration.registerAll())
+  watchMetadata(node, replica, repair!)
+  await quorum.rollbacks.open(holder)
+  await quorum.open(replica, registration.image, !knownTopics)
+  await registration.done
+  quorum.isStarting = false
+  await followUuid(options)
+  for (const directory of options.directories)
+    await directory.settleUnknown(one => fateOfUnknown({ partitions, metadataLog }, one, directory))
+}
+
+/** Connects the node with its replica of the metadata log. Called again if that replica is replaced. */
+function watchMetadata(node: StartingNode, replica: Replica, repair: MetadataRepair): void {
+  replica.onServing = isServing => {
+    if (!isServing) return
+    node.quorum!.events.leads()
+    node.producerIds.skipLost().catch(() => {}) // the next reservation tries again
+    node.registration.registerAll()
+  }
+  node.assignments.join(replica)
+  repair.watch(replica)
+}
+
+/**
+ * Opens the partitions of a broker that had lost its metadata, and has got it again from the others. Until
+ * now, it has only read the metadata. Old records would have told it to remove replicas that it got again
+ * later.
+ */
+async function openLate(node: StartingNode, holder: LogDirectory): Promise<void> {
+  const { metadata, directories } = node.options
+  requireFit(node.levels, metadata)
+  beginFollowing(node)
+  await Promise.all(Array.from(metadata.topics, topic => node.partitions.open(topic)))
+  for (const directory of directories) {
+    directory.metadataIn = holder.directoryId
+    await directory.checkpoint()
+  }
+}
