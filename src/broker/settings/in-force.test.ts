@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
 import { Cleaner } from '../../storage/directory/cleaner.ts'
@@ -68,14 +69,14 @@ function openFollowers(stored: Record<string, string> = {}) {
   const producers = { expirationMs: 1, limit: new ProducerLimit(1) }
   let reconfigured = 0
   const cluster = {
-    onConfigsChanged: (_type: number, _name: string) => {},
+    onConfigsChanged: new Subscribers<[resourceType: number, resourceName: string]>(),
     announceDirectories() {},
     partitions: { reconfigureAll: () => reconfigured++ },
   }
   const set = (resourceType: number, resourceName: string, values: Record<string, string>) => {
     const value = new Map(Object.entries(values))
     metadata.replay({ type: 'config', resourceType, resourceName, value })
-    cluster.onConfigsChanged(resourceType, resourceName)
+    cluster.onConfigsChanged.notify(resourceType, resourceName)
   }
   if (Object.keys(stored).length > 0) set(ConfigResource.BROKER, '', stored)
   let rereads = 0
