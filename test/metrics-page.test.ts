@@ -77,8 +77,7 @@ async function scrapeNode(): Promise<Map<string, ReadMetric>> {
   let text = ''
   await SimulatedCluster.play(async cluster => {
     const broker = cluster.brokers.get(1)!
-    const status = (await broker.context.store.services()).get('/etcdserverpb.Maintenance/Status')!
-    if ('unary' in status) await status.unary(Buffer.alloc(0), () => undefined)
+    await cluster.portOf(1).call('/etcdserverpb.Maintenance/Status')
     text = await broker.metrics()
   })
   return readPrometheusText(text)

@@ -3,7 +3,7 @@
  * store of three simulated brokers, so that other programs on the machine do not disturb the latencies.
  *
  * A message takes up to 1 ms of simulated time, an operation of a disk up to 2 ms, and computing none. The
- * CPU time is real, and includes the simulation.
+ * CPU time is real, and includes the simulation and its clients.
  */
 import { pause } from '../../src/base/clock.ts'
 import { SeededRandom } from '../../src/base/random.ts'
@@ -22,9 +22,6 @@ const percentile = (times: readonly number[], share: number) =>
 await SimulatedCluster.play(async cluster => {
   const { clock } = cluster.client
   const random = new SeededRandom(1)
-  const services = await Promise.all(
-    NODES.map(nodeId => cluster.brokers.get(nodeId)!.context.store.services()),
-  )
   const framesSent = () =>
     [...cluster.brokers.values()]
       .flatMap(({ context }) => context.cluster.quorum!.traffic)
@@ -33,10 +30,8 @@ await SimulatedCluster.play(async cluster => {
   /** Resolves with the time that a write through a broker takes. */
   const put = async (nodeId: number) => {
     const begin = clock.mono()
-    const method = services[nodeId - 1]!.get('/etcdserverpb.KV/Put')!
-    if (!('unary' in method)) throw new Error('Put has a stream')
     const request = { key: Buffer.from(`bench/${random.below(10_000)}`), value: Buffer.alloc(100, 'x') }
-    await method.unary(encodeMessage(PutRequest, request), () => undefined)
+    await cluster.portOf(nodeId).call('/etcdserverpb.KV/Put', encodeMessage(PutRequest, request))
     return clock.mono() - begin
   }
 

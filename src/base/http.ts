@@ -1,6 +1,6 @@
 /**
  * The interface to a server that speaks HTTP/1.1, HTTP/2 and gRPC on one port. `base/node/node-http-server`
- * implements it with sockets, and `base/memory/memory-http-server` for a network in memory.
+ * implements it with sockets, and `test/support/memory-http-server` for a network in memory.
  *
  * A handler sees the same request with both versions of HTTP. Bodies are streams in both directions, so the
  * memory for a request does not depend on their size.

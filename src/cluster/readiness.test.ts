@@ -10,7 +10,6 @@ import type { SimulatedHost } from '../../test/simulation/simulation.ts'
 import { loggedLines } from '../../test/support/logged-lines.ts'
 import { OperatedCluster } from '../../test/support/operated-cluster.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
-import type { HttpRequest } from '../base/http.ts'
 import type { MemoryDisk } from '../base/memory-disk.ts'
 import { alterConfigs } from '../client/configs.ts'
 import { ElectionType, electLeaders } from '../client/elections.ts'
@@ -167,10 +166,7 @@ test('a node without partitions is ready only when it votes on the metadata', ()
 test('a node that is being filled says so on all its endpoints, and serves clients meanwhile', () =>
   Story.play([ALL], async world => {
     const { cluster } = world
-    const statusOf = async (url: string) => {
-      const request = { method: 'GET', url, header: () => undefined } as unknown as HttpRequest<Buffer>
-      return (await world.broker(3).context.store.answer(request)).status
-    }
+    const statusOf = async (url: string) => (await cluster.portOf(3).fetch(`GET ${url}`)).status
     const statuses = () =>
       Promise.all(['/readyz', '/health', '/livez', '/health?serializable=true'].map(statusOf))
     await world.append(LARGE, 10)

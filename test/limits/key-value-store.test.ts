@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import { GrpcServer } from '../../src/base/grpc/grpc-server.ts'
-import { FrameType } from '../../src/base/grpc/http2-frames.ts'
+import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { NodeHttpServer } from '../../src/base/node/node-http-server.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { RangeRequest } from '../../src/kv/messages.ts'
-import { encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
-import { callFrames, callHeaders, FrameClient, PREFACE, type ReceivedFrame } from '../support/frame-client.ts'
+import { bytes, encodeMessage, message } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
 import { startLiveBroker } from '../support/live-broker.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import type { PortClient } from '../support/port-client.ts'
 import { StoreBroker } from '../support/store-broker.ts'
 
 const TOO_MANY = 'etcdserver: too many requests'
@@ -59,19 +59,24 @@ test('requests are refused while too many others wait', async () => {
   await store.put('a')
   const results = await Promise.allSettled(Array.from({ length: 12 }, () => store.put('a')))
   const refused = results.flatMap(one => (one.status === 'rejected' ? String(one.reason) : []))
-  expect(refused).toEqual(Array.from({ length: 7 }, () => `KvError: ${TOO_MANY}`))
+  expect(refused).toEqual(Array.from({ length: 7 }, () => `RpcError: ${TOO_MANY}`))
   expect(await hitsOf(broker, 'loggerhead.kv.requests.max')).toBe(7)
   await store.put('a')
 })
 
 test('writes wait while the others take too much memory', async () => {
-  const store = await StoreBroker.start({
+  const disk = new MemoryDisk()
+  const settings = {
     'loggerhead.kv.request.max.bytes': 8_388_608,
     'loggerhead.kv.requests.memory.bytes': 8_388_608,
-  })
+  }
+  const store = await StoreBroker.start(settings, disk)
   const { broker } = store
   await store.put('a')
   const large = 'x'.repeat(5_000_000)
+  // The first write is not done before the second one has arrived.
+  const hasWaited = until(async () => (await hitsOf(broker, 'loggerhead.kv.requests.memory.bytes')) > 0)
+  disk.fail({ on: ['write'], times: Infinity, wait: () => hasWaited })
   await Promise.all([store.put('a', large), store.put('b', large)])
   expect(await store.get('b')).toHaveLength(large.length)
   expect(await hitsOf(broker, 'loggerhead.kv.requests.memory.bytes')).toBe(1)
@@ -125,34 +130,34 @@ test('a stream has a limited number of watches, and another stream can have more
 })
 
 test('one call too many on a connection is refused, and the others go on', async () => {
-  const { broker } = await StoreBroker.start({ 'loggerhead.kv.connection.streams.max': 2 })
-  const { store } = broker.context
-  const client = new FrameClient(new GrpcServer(await store.services(), nodeWorld().clock, store.rpcLimits))
-  client.send(PREFACE, ...[1, 3, 5].map(stream => callHeaders(stream, '/etcdserverpb.Watch/Watch')))
-  const frames: ReceivedFrame[] = []
-  await until(async () => frames.push(...client.receive()) > 2)
-  expect(frames.filter(({ stream }) => stream > 0)).toMatchObject([{ type: FrameType.RST_STREAM, stream: 5 }])
+  const { broker, port } = await StoreBroker.start({ 'loggerhead.kv.connection.streams.max': 2 })
+  const open = () => port.converse('/etcdserverpb.Watch/Watch')
+  const [first, , third] = [await open(), await open(), await open()]
+  await expect(third.responses.next()).rejects.toThrow('the stream was reset (7)')
+  await first.send(
+    encodeMessage({ create: message(1, { key: bytes(1) }) }, { create: { key: Buffer.from('a') } }),
+  )
+  expect((await first.responses.next()).done).toBe(false)
   expect(await hitsOf(broker, 'loggerhead.kv.connection.streams.max')).toBe(1)
-  client.close()
 })
 
 test('a client that does not read large responses loses them, and others are served meanwhile', async () => {
-  const broker = await StoreBroker.start({ 'loggerhead.kv.connections.memory.bytes': 8_388_608 }).then(
-    async store => {
-      await store.put('a', 'x'.repeat(1_400_000))
-      return store.broker
-    },
-  )
-  const { store } = broker.context
   const clock = new ManualClock()
-  const server = new GrpcServer(await store.services(), clock, store.rpcLimits)
-  const [silent, polite] = [new FrameClient(server), new FrameClient(server)]
-  const request = encodeMessage(RangeRequest, { key: Buffer.from('a') })
-  const read = (stream: number) => callFrames(stream, '/etcdserverpb.KV/Range', request)
-  silent.send(PREFACE, ...[1, 3, 5, 7, 9, 11, 13].flatMap(read))
-  polite.send(PREFACE, ...read(1))
-  await until(async () => polite.receive().some(({ type }) => type === FrameType.DATA))
-  const { engine } = (await store.open()).region.machine
+  const http = new NodeHttpServer({ clock })
+  const settings = { 'loggerhead.kv.connections.memory.bytes': 8_388_608 }
+  const store = await StoreBroker.start(settings, new MemoryDisk(), { ...nodeWorld(), http })
+  const { broker } = store
+  await store.put('a', 'x'.repeat(1_400_000))
+  const request = frameMessage(encodeMessage(RangeRequest, { key: Buffer.from('a') }))
+  const read = async (client: PortClient) => {
+    const call = await client.open('POST /etcdserverpb.KV/Range', { 'content-type': 'application/grpc' })
+    await call.write(request, true)
+    return call
+  }
+  const silent = store.port.another(65_535)
+  for (let i = 0; i < 7; i++) await read(silent)
+  await (await read(store.port)).body().next()
+  const { engine } = (await broker.context.store.open()).region.machine
   expect(engine.stats().openSnapshots).toBeGreaterThan(1)
   await until(() => clock.advance(2_000).then(() => engine.stats().openSnapshots === 0))
   expect(await hitsOf(broker, 'loggerhead.kv.connections.memory.bytes')).toBeGreaterThan(0)

@@ -6,9 +6,10 @@
  */
 import type { LogFields, Logger } from '../../src/base/logger.ts'
 import type { Random } from '../../src/base/random.ts'
-import { type Broker, startBroker } from '../../src/broker/broker.ts'
+import type { Broker } from '../../src/broker/broker.ts'
 import { RACK_AWARE_SELECTOR } from '../../src/broker/settings/broker-settings.ts'
 import { loadConfig } from '../../src/broker/settings/load.ts'
+import { startServedBroker } from '../../src/server/served-broker.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
 import { type Fault, NODES } from './fault-plan.ts'
 import { FlippedBits } from './flipped-bits.ts'
@@ -21,6 +22,7 @@ import { VirtualClock } from './virtual-clock.ts'
 
 const CLIENT_PORT = 9092
 const PEER_PORT = 9093
+const STORE_PORT = 2379
 const RESTART_MS = 300
 /** Maximum additional delay of a message on a slow way, and of an operation on a slow disk. */
 const SLOW_NETWORK_MS = 400
@@ -35,13 +37,14 @@ const ROOM_BYTES = 100_000
 
 export const nameOf = (nodeId: number) => `node-${nodeId}`
 export const addressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: CLIENT_PORT })
+export const storeAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: STORE_PORT })
 
 export type Settings = Readonly<Record<string, string | number>>
 
 export class ClusterNode {
   readonly id: number
   readonly host: SimulatedHost
-  /** Undefined while the broker is down or starts. */
+  /** Undefined while the broker is down or starts. Closing it also closes its ports. */
   broker: Broker | undefined
   isUp = false
   /** Number of starts and ends of the process. What an earlier process reports does not count. */
@@ -90,10 +93,10 @@ export class ClusterNodes {
     const isPresent = () => node.change === change
     const config = loadConfig({ overrides: { ...settingsOf(node.id), ...this.#settings } })
     const options = { ...node.host.boot(), config, logger: this.#loggerOf(node, isPresent) }
-    startBroker(options).then(
-      broker => {
+    startServedBroker(options).then(
+      ({ broker, close }) => {
         if (!isPresent()) return
-        node.broker = broker
+        node.broker = { ...broker, close }
         this.#simulation.note(`node ${node.id} has started`)
         broker.failed.then(error => isPresent() && this.#ended(node, error))
       },
@@ -284,6 +287,7 @@ function settingsOf(nodeId: number): Settings {
     'broker.rack': nameOf(nodeId),
     'replica.selector.class': RACK_AWARE_SELECTOR,
     'loggerhead.http.port': -1,
+    'loggerhead.kv.listeners': `http://${nameOf(nodeId)}:${STORE_PORT}`,
     'default.replication.factor': 3,
     'min.insync.replicas': 2,
     'offsets.topic.replication.factor': 3,

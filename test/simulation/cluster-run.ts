@@ -85,7 +85,13 @@ export class ClusterRun {
     this.#nodes = new ClusterNodes(this.simulation, { ...SETTINGS, ...settingsForFlips(this.faults) }, fail)
     this.#watch = new ReplicaWatch(this.#nodes.all, fail)
     const forStore = random.fork('store')
-    if (forStore.below(3) === 0) this.store = new StoreClients(this.#nodes, forStore, fail)
+    if (forStore.below(3) === 0)
+      this.store = new StoreClients(
+        this.#nodes,
+        this.simulation.network.host('store-clients'),
+        forStore,
+        fail,
+      )
     const forTransactions = random.fork('transactions')
     if (forTransactions.below(3) === 0) {
       this.transactions = new TransactionClients(this.#clients, this.#nodes, forTransactions, fail)
@@ -161,6 +167,7 @@ export class ClusterRun {
       return this.#backups.restore()
     }
     this.#clients.endAll()
+    await this.store?.disconnect()
     await this.#until(REMAINS_MS, () => this.#findRemains())
     if (!this.#hasFinalCut) return
     this.simulation.note('the power of all nodes fails at the end')

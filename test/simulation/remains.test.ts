@@ -9,6 +9,7 @@ const idle: Remains = {
   timers: 18,
   metrics: new Map([
     ['loggerhead_connections', 0],
+    ['loggerhead_kv_connections', 0],
     ['loggerhead_request_bytes_held', 0],
     ['loggerhead_response_bytes_held', 0],
     ['loggerhead_response_bytes_waiting', 0],

@@ -28,6 +28,7 @@ const FILE_USES_MAX = 2
 /** These metrics are 0 when a broker has no clients. */
 const UNUSED = [
   'loggerhead_connections',
+  'loggerhead_kv_connections',
   'loggerhead_request_bytes_held',
   'loggerhead_response_bytes_held',
   'loggerhead_response_bytes_waiting',

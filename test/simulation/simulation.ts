@@ -18,6 +18,7 @@ import '../../src/broker/kv/running-store.ts'
 import '../../src/broker/service-clients/service-clients.ts'
 import '../../src/storage/lsm/lsm.ts'
 import 'prom-client'
+import { MemoryHttpServer } from '../support/memory-http-server.ts'
 import { LinkStalls } from './link-stalls.ts'
 import { Schedule } from './schedule.ts'
 import { VirtualClock, type VirtualClockOptions } from './virtual-clock.ts'
@@ -86,14 +87,14 @@ export class SimulatedHost {
 
   /** Returns the surroundings of a new process on this machine. */
   boot(options?: VirtualClockOptions): World {
-    const { schedule, network } = this.#simulation
-    this.clock = new VirtualClock(schedule, this.name, options)
+    this.clock = new VirtualClock(this.#simulation.schedule, this.name, options)
+    const network = this.#simulation.network.host(this.name, this.clock)
     return {
       clock: this.clock,
       random: this.#random.fork(`start ${++this.#starts}`),
       disk: this.disk,
-      network: network.host(this.name, this.clock),
-      http: { serve: () => Promise.reject(new Error('a simulated host serves no HTTP')) },
+      network,
+      http: new MemoryHttpServer(network, this.clock),
       readDocument: () => Promise.reject(new Error('a simulated host has no web')),
       host: idleProcess,
     }

@@ -1,6 +1,7 @@
 /**
  * Clients of the key-value store in a simulated cluster. They write and read a few keys through all brokers,
- * and remember what they have seen. In the end, each key must have a linearizable history.
+ * and remember what they have seen. In the end, each key must have a linearizable history. They reach the
+ * brokers through the simulated network, with gRPC, and for some reads with HTTP.
  *
  * Some clients have a session, and send a write again if nobody answers. It must be carried out only once.
  *
@@ -8,10 +9,8 @@
  */
 
 import { pause } from '../../src/base/clock.ts'
+import type { Network } from '../../src/base/network.ts'
 import type { Random } from '../../src/base/random.ts'
-import type { RpcHeaders } from '../../src/base/rpc.ts'
-import { bytesOf } from '../../src/base/rpc.ts'
-import type { Broker } from '../../src/broker/broker.ts'
 import type { KvError } from '../../src/kv/errors.ts'
 import {
   CompareResult,
@@ -24,14 +23,14 @@ import {
 } from '../../src/kv/messages.ts'
 import {
   type DecodedMessage,
-  decodeMessage,
   type EncodableMessage,
-  encodeMessage,
   id64,
   int64,
   type ProtobufFields,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
-import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
+import { PortClient, type SentHeaders } from '../support/port-client.ts'
+import { callStore, post } from '../support/store-calls.ts'
+import { type ClusterNode, type ClusterNodes, storeAddressOf } from './cluster-nodes.ts'
 import type { Stall } from './delayed-frames.ts'
 import { findMisfit, type Operation } from './linearizability.ts'
 
@@ -62,8 +61,6 @@ const grant = [
 const SESSION_SECONDS = 3_600
 const LINEARIZABLE_LEVELS = ['log', 'index', 'lease']
 
-const NO_HEADERS: RpcHeaders = () => undefined
-
 /** A client. Its id is that of its session, if it has one. */
 interface Client {
   readonly id: bigint | undefined
@@ -75,8 +72,21 @@ const contentOf = (number: string) => Buffer.from(`${number} `.padEnd(VALUE_BYTE
 const valueIn = (found: readonly { readonly value: Buffer }[] = []) =>
   found[0] ? String(found[0].value).split(' ')[0]! : null
 
+type Counter = Pick<KeyValue, 'value' | 'modRevision'>
+
+/** Reads the counter with HTTP. The list is empty if it does not exist yet. */
+async function readCounter(port: PortClient): Promise<Counter[]> {
+  const { header, kvs = [], message } = await post(port, 'kv/range', { key: COUNTER.toString('base64') })
+  if (!header) throw new Error(message)
+  return kvs.map((kv: Record<string, string>) => ({
+    value: Buffer.from(kv.value!, 'base64'),
+    modRevision: Number(kv.mod_revision),
+  }))
+}
+
 export class StoreClients {
   readonly #nodes: ClusterNodes
+  readonly #ports: ReadonlyMap<ClusterNode, PortClient>
   readonly #random: Random
   readonly #fail: (text: string) => void
   /** The operations on each key. */
@@ -85,8 +95,9 @@ export class StoreClients {
   /** The newest number of the counter that a client knows. Everybody must see it, or a later one. */
   #counted = 0
 
-  constructor(nodes: ClusterNodes, random: Random, fail: (text: string) => void) {
+  constructor(nodes: ClusterNodes, network: Network, random: Random, fail: (text: string) => void) {
     this.#nodes = nodes
+    this.#ports = new Map(nodes.all.map(node => [node, new PortClient(network, storeAddressOf(node.id))]))
     this.#random = random
     this.#fail = fail
   }
@@ -102,6 +113,11 @@ export class StoreClients {
           `the history of key ${key} is not linearizable at ${textOf(misfit)}:\n${history.map(textOf).join('\n')}`,
         )
     }
+  }
+
+  /** Closes all connections. A later request opens a new one. */
+  async disconnect(): Promise<void> {
+    for (const port of this.#ports.values()) await port.close()
   }
 
   /** Writes a key through a stalled link, and then elsewhere. The first value must not return. */
@@ -142,13 +158,13 @@ export class StoreClients {
     for (let number = 0; number < COUNTS; number++) {
       await pause(clock, COUNT_MS - (clock.mono() % COUNT_MS))
       const least = this.#counted
-      const found = await this.#ask('KV/Range', range, { key: COUNTER })
-      if (found) await this.#increment(found.kvs[0], least)
+      const found = await this.#send(readCounter)
+      if (found) await this.#increment(found[0], least)
     }
   }
 
   /** Adds one to the counter, as soon as nobody else has changed it since it was read. */
-  async #increment(last: KeyValue | undefined, least: number): Promise<void> {
+  async #increment(last: Counter | undefined, least: number): Promise<void> {
     const seen = Number(last?.value ?? 0)
     if (seen < least) this.#fail(`the counter was at ${least}, and then at ${seen}`)
     const before = this.#counted
@@ -199,9 +215,8 @@ export class StoreClients {
         return { calledAt, answeredAt, seen: { [key]: seen }, written: {} }
       }
       default: {
-        const level = LINEARIZABLE_LEVELS[this.#random.below(LINEARIZABLE_LEVELS.length)]
-        const headers: RpcHeaders = header => (header === 'read-level' ? level : undefined)
-        const answer = await this.#ask('KV/Range', range, { key: name }, headers)
+        const level = LINEARIZABLE_LEVELS[this.#random.below(LINEARIZABLE_LEVELS.length)]!
+        const answer = await this.#ask('KV/Range', range, { key: name }, { 'read-level': level })
         const answeredAt = clock.mono()
         return answer && { calledAt, answeredAt, seen: { [key]: valueIn(answer.kvs) }, written: {} }
       }
@@ -212,9 +227,9 @@ export class StoreClients {
   async #write(client: Client, request: EncodableMessage<typeof TxnRequest>) {
     if (client.id === undefined) return this.#ask('KV/Txn', txn, request)
     const sequence = `${++client.sequence}`
-    const names: Readonly<Record<string, string>> = { 'client-id': client.id.toString(16), sequence }
+    const headers = { 'client-id': client.id.toString(16), sequence }
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const answer = await this.#ask('KV/Txn', txn, request, name => names[name])
+      const answer = await this.#ask('KV/Txn', txn, request, headers)
       if (answer) return answer
     }
     return undefined
@@ -223,33 +238,30 @@ export class StoreClients {
   /** Returns which brokers do not answer, or undefined if all of them do. */
   async findSilent(): Promise<string | undefined> {
     const answers = await Promise.all(
-      this.#nodes.all.map(({ broker }) => {
-        return broker && this.#ask('KV/Range', range, { key: COUNTER }, NO_HEADERS, broker)
-      }),
+      this.#nodes.all.map(node => node.broker && this.#send(readCounter, node)),
     )
     const silent = this.#nodes.all.filter((_, i) => !answers[i])
     return silent.length === 0 ? undefined : `the store of ${silent.map(({ id }) => id)} does not answer`
   }
 
-  /** Sends a request to a broker, or to any one that runs. Returns undefined if there is no answer. */
-  async #ask<Request extends ProtobufFields, Response extends ProtobufFields>(
+  /** Calls a procedure of any broker that runs. Returns undefined if there is no answer. */
+  #ask<Request extends ProtobufFields, Response extends ProtobufFields>(
     name: string,
-    [request, response]: readonly [Request, Response],
+    messages: readonly [Request, Response],
     body: EncodableMessage<Request>,
-    headers = NO_HEADERS,
-    wanted?: Broker,
+    headers?: SentHeaders,
   ): Promise<DecodedMessage<Response> | undefined> {
-    const up = this.#nodes.all.flatMap(({ broker }) => broker ?? [])
-    const broker = wanted ?? up[this.#random.below(Math.max(1, up.length))]
-    if (!broker) return undefined
-    const answered = async () => {
-      const method = (await broker.context.store.services()).get(`/etcdserverpb.${name}`)!
-      if (!('unary' in method)) throw new Error(`${name} has a stream`)
-      return decodeMessage(response, await bytesOf(await method.unary(encodeMessage(request, body), headers)))
-    }
-    // A broker that dies never answers.
+    return this.#send(port => callStore(port, name, messages, body, headers))
+  }
+
+  /** Sends a request to a broker, or to any one that runs. Returns undefined if there is no answer. */
+  async #send<T>(request: (port: PortClient) => Promise<T>, wanted?: ClusterNode): Promise<T | undefined> {
+    const up = this.#nodes.all.filter(({ broker }) => broker)
+    const node = wanted ?? up[this.#random.below(Math.max(1, up.length))]
+    if (!node) return undefined
+    // A broker that is paused does not answer.
     const silence = pause(this.#nodes.clock, PATIENCE_MS).then(() => undefined)
-    return Promise.race([answered().catch(() => undefined), silence])
+    return Promise.race([request(this.#ports.get(node)!).catch(() => undefined), silence])
   }
 }
 

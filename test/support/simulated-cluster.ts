@@ -4,16 +4,19 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import { type Logger, silentLogger } from '../../src/base/logger.ts'
-import { type Broker, startBroker } from '../../src/broker/broker.ts'
+import type { Broker } from '../../src/broker/broker.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { type LevelRange, OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import type { Api, Decoded, Encodable, Fields } from '../../src/protocol/schema.ts'
+import { startServedBroker } from '../../src/server/served-broker.ts'
 import { SimulatedHost, Simulation } from '../simulation/simulation.ts'
+import { PortClient } from './port-client.ts'
 
 const NODES = [1, 2, 3]
+const STORE_PORT = 2379
 const hostOf = (nodeId: number) => `broker-${nodeId}`
 
 /** Settings of all brokers, or a function that returns those of one. */
@@ -23,8 +26,10 @@ export class SimulatedCluster {
   readonly simulation: Simulation
   readonly client: KafkaClient
   readonly hosts: ReadonlyMap<number, SimulatedHost>
+  /** Closing one of them also closes its ports. */
   readonly brokers = new Map<number, Broker>()
   readonly #settings: Settings
+  readonly #ports = new Map<string, PortClient>()
   /** The feature levels that the brokers support from their next start on, as if they had another build. */
   levels: LevelRange = OWN_LEVELS
   /** The logger of the brokers that start from now on. */
@@ -69,19 +74,31 @@ export class SimulatedCluster {
         'controller.listener.names': 'CONTROLLER',
         listeners: `PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093`,
         'loggerhead.cluster.secret': 'secret',
+        'loggerhead.kv.listeners': `http://${host}:${STORE_PORT}`,
         ...shared,
         ...settings,
       },
     })
     const { levels } = this
-    const broker = await startBroker({
+    const served = await startServedBroker({
       ...this.hosts.get(nodeId)!.boot(),
       config,
       levels,
       logger: this.logger,
     })
+    const broker = { ...served.broker, close: served.close }
     this.brokers.set(nodeId, broker)
     return broker
+  }
+
+  /**
+   * Returns the client for HTTP and gRPC on a port of a broker. The default is that of the key-value store.
+   */
+  portOf(nodeId: number, port = STORE_PORT): PortClient {
+    const [key, address] = [`${nodeId} ${port}`, { host: hostOf(nodeId), port }]
+    if (!this.#ports.has(key))
+      this.#ports.set(key, new PortClient(this.simulation.network.host('client'), address))
+    return this.#ports.get(key)!
   }
 
   /** Sends a request to a broker. */
@@ -95,7 +112,12 @@ export class SimulatedCluster {
   }
 
   /** Creates a topic whose partitions have these brokers, and returns the response. */
-  async createTopic(name: string, assignments: readonly (readonly number[])[], askedNode = 1) {
+  async createTopic(
+    name: string,
+    assignments: readonly (readonly number[])[],
+    askedNode = 1,
+    timeoutMs = 5_000,
+  ) {
     const topic = {
       name,
       numPartitions: -1,
@@ -103,7 +125,7 @@ export class SimulatedCluster {
       assignments: assignments.map((ids, partitionIndex) => ({ partitionIndex, brokerIds: [...ids] })),
       configs: [],
     }
-    return (await this.ask(askedNode, CreateTopics, { topics: [topic], timeoutMs: 5_000 })).topics[0]!
+    return (await this.ask(askedNode, CreateTopics, { topics: [topic], timeoutMs })).topics[0]!
   }
 
   /** Returns who leads each partition of a topic, according to one broker. −1 means nobody. */

@@ -4,8 +4,7 @@ import { afterEach } from 'vitest'
 import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
-import { bytesOf, type RpcStream } from '../../src/base/rpc.ts'
-import { type Broker, startBroker } from '../../src/broker/broker.ts'
+import type { Broker } from '../../src/broker/broker.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import {
@@ -30,6 +29,10 @@ import {
   repeated,
   string,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
+import { startServedBroker } from '../../src/server/served-broker.ts'
+import { PortClient } from './port-client.ts'
+import type { SimulatedCluster } from './simulated-cluster.ts'
+import { callStore } from './store-calls.ts'
 
 const open: Broker[] = []
 
@@ -37,25 +40,43 @@ afterEach(async () => {
   for (const broker of open.splice(0)) await broker.close()
 })
 
+/** With a small window, the store notices at once that a test does not read a watch. */
+const WATCH_WINDOW_BYTES = 1_000
+
 const alarm = { memberId: id64(1), alarm: int64(2) }
 
 export class StoreBroker {
   readonly broker: Broker
+  readonly port: PortClient
 
-  constructor(broker: Broker) {
+  private constructor(broker: Broker, port: PortClient) {
     this.broker = broker
+    this.port = port
   }
 
-  static async start(config: BrokerSettings = {}, disk = new MemoryDisk()): Promise<StoreBroker> {
-    const options = { dataDir: '/data', config: { listeners: 'PLAINTEXT://127.0.0.1:0', ...config } }
-    const broker = await startBroker({
-      ...nodeWorld(),
+  /** Returns the store of a broker that runs in a simulation. */
+  static of(cluster: SimulatedCluster, nodeId: number): StoreBroker {
+    return new StoreBroker(cluster.brokers.get(nodeId)!, cluster.portOf(nodeId))
+  }
+
+  static async start(
+    config: BrokerSettings = {},
+    disk = new MemoryDisk(),
+    world = nodeWorld(),
+  ): Promise<StoreBroker> {
+    const listeners = {
+      listeners: 'PLAINTEXT://127.0.0.1:0',
+      'loggerhead.kv.listeners': 'http://127.0.0.1:0',
+    }
+    const served = await startServedBroker({
+      ...world,
       disk,
-      config: configOf(options),
+      config: configOf({ dataDir: '/data', config: { ...listeners, ...config } }),
       logger: silentLogger,
     })
+    const broker = { ...served.broker, close: served.close }
     open.push(broker)
-    return new StoreBroker(broker)
+    return new StoreBroker(broker, new PortClient(world.network, served.store[0]!))
   }
 
   async call<Request extends ProtobufFields, Response extends ProtobufFields>(
@@ -64,12 +85,7 @@ export class StoreBroker {
     body: EncodableMessage<Request>,
     response: Response,
   ): Promise<DecodedMessage<Response>> {
-    const method = (await this.broker.context.store.services()).get(`/etcdserverpb.${path}`)!
-    if (!('unary' in method)) throw new Error(`${path} has a stream`)
-    return decodeMessage(
-      response,
-      await bytesOf(await method.unary(encodeMessage(request, body), () => undefined)),
-    )
+    return callStore(this.port, path, [request, response], body)
   }
 
   async put(key: string, value = ''): Promise<void> {
@@ -103,9 +119,7 @@ export class StoreBroker {
 
   /** Opens a stream of watches. */
   async watch(): Promise<WatchStream> {
-    const method = (await this.broker.context.store.services()).get('/etcdserverpb.Watch/Watch')!
-    if (!('stream' in method)) throw new Error('watches need a stream')
-    return new WatchStream(method.stream)
+    return new WatchStream(await this.port.another(WATCH_WINDOW_BYTES).converse('/etcdserverpb.Watch/Watch'))
   }
 
   /** Sends a request about alarms, and returns the alarms in its response. */
@@ -127,34 +141,25 @@ const WatchResponse = {
   events: repeated(message(11, Event)),
 }
 
+type Call = Awaited<ReturnType<PortClient['converse']>>
+
 /** A client that takes one response at a time, and only when the test wants it. */
 class WatchStream {
-  readonly #ended = new AbortController()
-  readonly #requests = new TransformStream<Buffer, Buffer>()
-  readonly #writer = this.#requests.writable.getWriter()
-  readonly #responses = new TransformStream<Buffer, Buffer>()
-  readonly #reader = this.#responses.readable.getReader()
+  readonly #call: Call
 
-  constructor(serve: (stream: RpcStream) => Promise<void>) {
-    const writer = this.#responses.writable.getWriter()
-    void serve({
-      headers: () => undefined,
-      requests: this.#requests.readable,
-      send: async response => writer.write(await bytesOf(response)),
-      signal: this.#ended.signal,
-    })
+  constructor(call: Call) {
+    this.#call = call
   }
 
   async create(key: string): Promise<void> {
-    await this.#writer.write(encodeMessage(WatchRequest, { create: { key: Buffer.from(key) } }))
+    await this.#call.send(encodeMessage(WatchRequest, { create: { key: Buffer.from(key) } }))
   }
 
   async next(): Promise<DecodedMessage<typeof WatchResponse>> {
-    const { value } = await this.#reader.read()
-    return decodeMessage(WatchResponse, value!)
+    return decodeMessage(WatchResponse, (await this.#call.responses.next()).value)
   }
 
   close(): void {
-    this.#ended.abort()
+    this.#call.cancel()
   }
 }

@@ -15,47 +15,23 @@ afterEach(async () => {
 async function serve(
   respond: (request: HttpRequest) => HttpResponse | Promise<HttpResponse>,
   limits: Partial<Http1ServerLimits> = {},
-  admit = admitAll,
 ): Promise<{ url: string; listener: Listener }> {
   const handler = async (request: HttpRequest) => respond(request)
-  const listener = await new NodeHttpServer(limits).serve({ host: '127.0.0.1', port: 0 }, { handler, admit })
+  const listener = await new NodeHttpServer(limits).serve(
+    { host: '127.0.0.1', port: 0 },
+    { handler, admit: admitAll },
+  )
   listeners.push(listener)
   return { url: `http://127.0.0.1:${listener.address.port}`, listener }
 }
 
 const hello = { status: 200, headers: { 'content-type': 'text/plain' }, body: 'hellö' }
 
-test('passes method and URL to the handler, and sends its status, headers and body', async () => {
-  const seen: HttpRequest[] = []
-  const { url } = await serve(async request => {
-    seen.push(request)
-    return { ...hello, status: 418, headers: { ...hello.headers, 'x-more': 'yes' } }
-  })
-  const response = await fetch(`${url}/a/b?c=d`)
-  expect(response.status).toBe(418)
-  expect(response.headers.get('content-type')).toBe('text/plain')
-  expect(response.headers.get('x-more')).toBe('yes')
-  expect(await response.text()).toBe('hellö')
-  expect(seen).toMatchObject([{ method: 'GET', url: '/a/b?c=d' }])
-})
-
 test('answers HEAD without a body', async () => {
   const { url } = await serve(() => hello)
   const response = await fetch(url, { method: 'HEAD' })
   expect(response.headers.get('content-length')).toBe('6')
   expect(await response.text()).toBe('')
-})
-
-test('answers with 500 and goes on if the handler fails', async () => {
-  let count = 0
-  const { url } = await serve(async () => {
-    if (count++ === 0) throw new Error('secret')
-    return hello
-  })
-  const response = await fetch(url)
-  expect(response.status).toBe(500)
-  expect(await response.text()).not.toContain('secret')
-  expect((await fetch(url)).status).toBe(200)
 })
 
 test('closes the connection after the response if the handler has not read the body', async () => {
@@ -78,34 +54,6 @@ test.each([
   socket.write(bytes)
   await once(socket, 'close')
   expect(answer).toContain(status)
-})
-
-test('a connection that is not admitted is closed', async () => {
-  let mayEnter = false
-  const { url } = await serve(
-    () => hello,
-    {},
-    () => (mayEnter ? () => {} : undefined),
-  )
-  await expect(fetch(url)).rejects.toThrow()
-  mayEnter = true
-  expect((await fetch(url)).status).toBe(200)
-})
-
-test('a port in use is an error, and closing the server closes open connections', async () => {
-  const { url, listener } = await serve(() => hello)
-  await (await fetch(url)).text()
-  const { port } = listener.address
-  const again = new NodeHttpServer().serve(
-    { host: '127.0.0.1', port },
-    { handler: async () => hello, admit: admitAll },
-  )
-  await expect(again).rejects.toMatchObject({ code: 'EADDRINUSE' })
-  const socket = connect(port, '127.0.0.1')
-  await once(socket, 'connect')
-  await listener.close()
-  await once(socket, 'close')
-  await expect(fetch(url)).rejects.toThrow()
 })
 
 /** Connects to the server and sends bytes. `closed` resolves when the connection is closed. */

@@ -1,17 +1,22 @@
 import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
 import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2'
 import { connect, type Socket } from 'node:net'
-import { text } from 'node:stream/consumers'
+import { buffer, text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { admitAll } from '../../../test/support/admit-all.ts'
 import { certificateText } from '../../../test/support/certificates.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import type { SentHeaders } from '../../../test/support/port-client.ts'
+import type { Clock } from '../clock.ts'
+import { describeHttpServer, type Exchange } from '../http.contract.ts'
 import type { HttpHandler, ServeOptions, WritePart } from '../http.ts'
-import type { AdmitConnection, Listener } from '../network.ts'
+import type { Address, AdmitConnection, Listener } from '../network.ts'
 import { CLIENT_HOST, DEFAULT_RPC_LIMITS } from '../rpc.ts'
 import type { TlsServer } from '../tls.ts'
 import { NodeHttpServer } from './node-http-server.ts'
+import { NodeNetwork } from './node-network.ts'
 import { RpcClient } from './rpc-client.ts'
 
 const listeners: Listener[] = []
@@ -68,13 +73,43 @@ async function call(port: number, message: string): Promise<string> {
   }
 }
 
-test('one port serves gRPC and HTTP/1.1', async () => {
-  const { url, port } = await serve()
-  expect(await call(port, 'hello')).toBe('hello')
-  const response = await fetch(`${url}/a?b=1`, { method: 'POST', body: 'x'.repeat(100_000) })
-  expect(await response.text()).toBe(`POST /a?b=1 ${'x'.repeat(100_000)}`)
-  expect(await call(port, 'again')).toBe('again')
-})
+/** Begins a request with Node's client for HTTP/1.1. */
+async function openHttp1(address: Address, line: string, sent: SentHeaders): Promise<Exchange> {
+  const [method, path] = line.split(' ')
+  const asking = request({
+    ...address,
+    method,
+    path,
+    agent: false,
+    headers: { connection: 'keep-alive', ...sent },
+  })
+  const responded = once(asking, 'response') as Promise<[IncomingMessage]>
+  responded.catch(() => {}) // some tests never look at the response
+  asking.on('error', () => {}).flushHeaders()
+  const exchange: Exchange = {
+    headers: {},
+    write: (bytes, isLast) =>
+      new Promise(resolve => (isLast ? asking.end(bytes, resolve) : asking.write(bytes, () => resolve()))),
+    async *body() {
+      yield* (await responded)[0]
+    },
+    async whole() {
+      const [response] = await responded
+      return {
+        status: response.statusCode!,
+        headers: response.headers as SentHeaders,
+        body: await buffer(response),
+      }
+    },
+    cancel: () => void asking.destroy(),
+  }
+  asking.on('continue', () => (exchange.headers = { ':status': '100' }))
+  return exchange
+}
+
+const subjectOf = (clock: Clock) => ({ server: new NodeHttpServer({ clock }), network: new NodeNetwork() })
+describeHttpServer('HTTP/2', subjectOf)
+describeHttpServer('HTTP/1.1', clock => ({ ...subjectOf(clock), open: openHttp1 }))
 
 test('each part of an answer has a chunk of its own', async () => {
   const parts = ['one\n', 'two\n', 'three\n']
@@ -265,16 +300,10 @@ test('a stream ends when its client goes', async () => {
   await ended.promise
 })
 
-test('an answer that fails is status 500, and the next one succeeds', async () => {
-  let isBroken = true
-  const answer: HttpHandler = async request => {
-    if (isBroken) throw new Error('broken')
-    return echo.handler(request)
-  }
-  const { url } = await serve({ handler: answer })
-  expect((await fetch(url)).status).toBe(500)
-  isBroken = false
-  expect((await fetch(url)).status).toBe(200)
+test('a streamed response that is shorter than its header says is an error', async () => {
+  const headers = { 'content-length': '2' }
+  const { url } = await serve({ handler: async () => ({ status: 200, headers, body: write => write('a') }) })
+  await expect(fetch(url).then(response => response.text())).rejects.toThrow()
 })
 
 test('a client with TLS that offers both protocols gets HTTP/2, as a proxy needs it', async () => {

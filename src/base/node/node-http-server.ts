@@ -5,6 +5,7 @@
  * The libraries are loaded when the first client connects, because most brokers have no such clients.
  */
 import { createServer, type Server, type Socket } from 'node:net'
+import type { Clock } from '../clock.ts'
 import type { GrpcServer } from '../grpc/grpc-server.ts'
 import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../http.ts'
 import type { Address, Listener } from '../network.ts'
@@ -55,7 +56,7 @@ export class NodeHttpServer implements HttpServer {
       try {
         const isHttp2 = await startsWithHttp2(socket, this.#silenceMs)
         if (!isHttp2 || !http2) return http1.accept(socket)
-        opening ??= openHttp2(http2, handler).catch(error => {
+        opening ??= openHttp2(http2, handler, this.#limits.clock).catch(error => {
           opening = undefined // the next client tries again
           throw error
         })
@@ -140,8 +141,12 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
   })
 }
 
-async function openHttp2(open: () => Promise<Http2Options>, handler: HttpHandler): Promise<GrpcServer> {
+async function openHttp2(
+  open: () => Promise<Http2Options>,
+  handler: HttpHandler,
+  clock: Clock = new NodeClock(),
+): Promise<GrpcServer> {
   const { methods, limits } = await open()
   const { GrpcServer } = await import('../grpc/grpc-server.ts')
-  return new GrpcServer(methods, new NodeClock(), limits, handler)
+  return new GrpcServer(methods, clock, limits, handler)
 }

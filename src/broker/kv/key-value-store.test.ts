@@ -1,44 +1,32 @@
 import { describe, expect, test } from 'vitest'
 import { DamagedPartition, restartAfter } from '../../../test/support/damaged-partition.ts'
+import type { SentHeaders } from '../../../test/support/port-client.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { callStore } from '../../../test/support/store-calls.ts'
 import { pause } from '../../base/clock.ts'
-import type { RpcHeaders } from '../../base/rpc.ts'
-import { bytesOf } from '../../base/rpc.ts'
 import { CompactionRequest } from '../../kv/etcd/kv-service.ts'
 import { Restore } from '../../kv/machine/restore.ts'
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { eventRange } from '../../kv/mvcc/keys.ts'
-import {
-  type DecodedMessage,
-  decodeMessage,
-  type EncodableMessage,
-  encodeMessage,
-  type ProtobufFields,
-} from '../../protocol/protobuf/protobuf-message.ts'
-
-/** Sends a request to the store of a broker, as a client of etcd does. */
-async function ask<Request extends ProtobufFields, Response extends ProtobufFields>(
-  cluster: SimulatedCluster,
-  nodeId: number,
-  name: string,
-  [request, response]: readonly [Request, Response],
-  body: EncodableMessage<Request>,
-  headers: RpcHeaders = () => undefined,
-): Promise<DecodedMessage<Response>> {
-  const services = await cluster.brokers.get(nodeId)!.context.store.services()
-  const method = services.get(`/etcdserverpb.KV/${name}`)!
-  if (!('unary' in method)) throw new Error(`${name} has a stream`)
-  return decodeMessage(response, await bytesOf(await method.unary(encodeMessage(request, body), headers)))
-}
+import { type EncodableMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 
 const put = (cluster: SimulatedCluster, nodeId: number, key: string, value: string) =>
-  ask(cluster, nodeId, 'Put', [PutRequest, PutResponse], { key: Buffer.from(key), value: Buffer.from(value) })
+  callStore(cluster.portOf(nodeId), 'KV/Put', [PutRequest, PutResponse], {
+    key: Buffer.from(key),
+    value: Buffer.from(value),
+  })
 
 const get = async (cluster: SimulatedCluster, nodeId: number, key: string, level = 'index') => {
-  const headers: RpcHeaders = name => (name === 'read-level' ? level : undefined)
+  const headers = { 'read-level': level }
   const request = { key: Buffer.from(key) }
-  const { kvs } = await ask(cluster, nodeId, 'Range', [RangeRequest, RangeResponse], request, headers)
+  const { kvs } = await callStore(
+    cluster.portOf(nodeId),
+    'KV/Range',
+    [RangeRequest, RangeResponse],
+    request,
+    headers,
+  )
   return kvs[0] && String(kvs[0].value)
 }
 
@@ -84,10 +72,8 @@ describe('the key-value store of three brokers', () => {
     SimulatedCluster.play(async cluster => {
       expect(await get(cluster, 1, 'key')).toBeUndefined()
       const restore = async (nodeId: number, changes: EncodableMessage<typeof Restore>['changes']) => {
-        const services = await cluster.brokers.get(nodeId)!.context.store.services()
-        const method = services.get('/loggerhead.Snapshots/Restore')!
-        if (!('unary' in method)) throw new Error('Restore has a stream')
-        await method.unary(encodeMessage(Restore, { after: 1, revision: 7, changes }), () => undefined)
+        const request = encodeMessage(Restore, { after: 1, revision: 7, changes })
+        await cluster.portOf(nodeId).call('/loggerhead.Snapshots/Restore', request)
       }
       const kv = { key: Buffer.from('key'), value: Buffer.from('saved'), modRevision: 7, createRevision: 5 }
       const invalid = [{}, { kv: {} }, { kv: { ...kv, modRevision: 8 } }, { kv, change: -1 }]
@@ -125,7 +111,7 @@ describe('the key-value store of three brokers', () => {
     SimulatedCluster.play(async cluster => {
       await put(cluster, 1, 'key', 'first')
       for (const nodeId of [1, 2, 3]) {
-        const watch = await new StoreBroker(cluster.brokers.get(nodeId)!).watch()
+        const watch = await StoreBroker.of(cluster, nodeId).watch()
         await put(cluster, (nodeId % 3) + 1, 'key', 'old')
         await watch.create('key')
         expect(await watch.next()).toMatchObject({ created: true })
@@ -155,8 +141,9 @@ describe('the key-value store of three brokers', () => {
   test('forgets a watch whose client goes before it begins', () =>
     SimulatedCluster.play(async cluster => {
       await put(cluster, 1, 'key', 'value')
-      const broker = cluster.brokers.get(cluster.leadersOf('__kv', 1)[0] === 1 ? 2 : 1)!
-      const watch = await new StoreBroker(broker).watch()
+      const store = StoreBroker.of(cluster, cluster.leadersOf('__kv', 1)[0] === 1 ? 2 : 1)
+      const { broker } = store
+      const watch = await store.watch()
       await watch.create('key')
       watch.close()
       await cluster.pause(1_000)
@@ -192,22 +179,19 @@ describe('the key-value store of three brokers', () => {
 })
 
 describe('a client that sends hasleader', () => {
-  const hasLeader: RpcHeaders = name => (name === 'hasleader' ? 'true' : undefined)
+  const hasLeader: SentHeaders = { hasleader: 'true' }
 
   /** Opens a stream without requests. Its `end` says how it has ended. */
-  async function openStream(cluster: SimulatedCluster, nodeId: number, path: string, headers: RpcHeaders) {
-    const method = (await cluster.brokers.get(nodeId)!.context.store.services()).get(path)!
-    if (!('stream' in method)) throw new Error(`${path} has no stream`)
-    const { signal } = new AbortController()
+  async function openStream(cluster: SimulatedCluster, nodeId: number, path: string, headers: SentHeaders) {
+    const { responses } = await cluster.portOf(nodeId).converse(path, headers)
     const stream: { end?: string } = {}
-    const served = method.stream({ headers, requests: new ReadableStream(), send: async () => {}, signal })
-    served.catch(({ code, message }) => (stream.end = `${code} ${message}`))
+    responses.next().catch(({ code, message }) => (stream.end = `${code} ${message}`))
     return stream
   }
   const paths = ['/etcdserverpb.Watch/Watch', '/etcdserverpb.Lease/LeaseKeepAlive']
-  const readLocally = (cluster: SimulatedCluster, nodeId: number, headers: RpcHeaders) => {
+  const readLocally = (cluster: SimulatedCluster, nodeId: number, headers: SentHeaders) => {
     const request = { key: Buffer.from('key'), serializable: true }
-    return ask(cluster, nodeId, 'Range', [RangeRequest, RangeResponse], request, headers)
+    return callStore(cluster.portOf(nodeId), 'KV/Range', [RangeRequest, RangeResponse], request, headers)
   }
 
   test.each(['follower', 'leader'])('is sent away from a %s that is cut off, and only from there', role =>
@@ -220,14 +204,14 @@ describe('a client that sends hasleader', () => {
       const open = (id: number, headers = hasLeader) =>
         Promise.all(paths.map(path => openStream(cluster, id, path, headers)))
       const ending = await open(away)
-      const staying = [...(await open(others[0]!)), ...(await open(away, () => undefined))]
+      const staying = [...(await open(others[0]!)), ...(await open(away, {}))]
       for (const id of others) cluster.simulation.network.cut(`broker-${away}`, `broker-${id}`)
       await cluster.until(() => ending.every(({ end }) => end !== undefined), 10_000)
       ending.push(...(await open(away)))
-      await cluster.pause(1)
+      await cluster.pause(10)
       expect(ending).toEqual(Array(4).fill({ end: '14 etcdserver: no leader' }))
       await expect(readLocally(cluster, away, hasLeader)).rejects.toThrow('etcdserver: no leader')
-      await readLocally(cluster, away, () => undefined)
+      await readLocally(cluster, away, {})
       await cluster.pause(4_000)
       expect(staying).toEqual([{}, {}, {}, {}])
     }),
@@ -335,9 +319,15 @@ describe('a lease', () => {
 
 test('messages may be as large as the largest request, with room for the framing as in etcd', () =>
   SimulatedCluster.play(async cluster => {
-    const { store, config } = cluster.brokers.get(1)!.context
-    expect(config.value('loggerhead.kv.request.max.bytes')).toBe(1_572_864)
-    expect(store.rpcLimits.messageBytes).toBe(2 << 20)
+    const put = (bytes: number) =>
+      cluster
+        .portOf(1)
+        .call(
+          '/etcdserverpb.KV/Put',
+          encodeMessage(PutRequest, { key: Buffer.from('a'), value: Buffer.alloc(bytes) }),
+        )
+    await expect(put((2 << 20) - 10)).rejects.toThrow('etcdserver: request is too large')
+    await expect(put(2 << 20)).rejects.toThrow('larger than max (2097160 vs. 2097152)')
   }))
 
 test('a physical compaction is answered when the old revisions are removed', async () => {

@@ -1,22 +1,13 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { callStore } from '../../../test/support/store-calls.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { bytesOf } from '../../base/rpc.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { RangeRequest, RangeResponse } from '../../kv/messages.ts'
-import {
-  bytes,
-  type DecodedMessage,
-  decodeMessage,
-  type EncodableMessage,
-  encodeMessage,
-  message,
-  type ProtobufFields,
-  string,
-} from '../../protocol/protobuf/protobuf-message.ts'
+import { bytes, message, type ProtobufFields, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { PasswordLogins } from '../../security/password-logins.ts'
 import { loadConfig } from '../settings/load.ts'
 import { StoreAccounts } from './store-accounts.ts'
@@ -24,26 +15,13 @@ import { StoreAccounts } from './store-accounts.ts'
 const Login = { name: string(1), password: string(2) }
 const Token = { token: string(2) }
 
-/** Calls a procedure of one broker, as a client of etcd does. */
-async function ask<Request extends ProtobufFields, Response extends ProtobufFields>(
-  cluster: SimulatedCluster,
-  nodeId: number,
-  name: string,
-  [request, response]: readonly [Request, Response],
-  body: EncodableMessage<Request>,
-  token?: string,
-): Promise<DecodedMessage<Response>> {
-  const services = await cluster.brokers.get(nodeId)!.context.store.services()
-  const method = services.get(`/etcdserverpb.${name}`)!
-  if (!('unary' in method)) throw new Error(`${name} has a stream`)
-  const headers = (header: string) => (header === 'token' ? token : undefined)
-  return decodeMessage(response, await bytesOf(await method.unary(encodeMessage(request, body), headers)))
-}
+const headersOf = (token: string | undefined): Record<string, string> =>
+  token === undefined ? {} : { token }
 
 test('users and roles are the same on all brokers, and a login on one is valid on the others', () =>
   SimulatedCluster.play(async cluster => {
     const change = (nodeId: number, name: string, fields: ProtobufFields, body: object, token?: string) =>
-      ask(cluster, nodeId, `Auth/${name}`, [fields, {}], body, token)
+      callStore(cluster.portOf(nodeId), `Auth/${name}`, [fields, {}], body, headersOf(token))
     const User = { user: string(1), role: string(2) }
     const Permission = { name: string(1), perm: message(2, { key: bytes(2) }) }
     await change(1, 'UserAdd', Login, { name: 'root', password: 'pw' })
@@ -55,10 +33,17 @@ test('users and roles are the same on all brokers, and a login on one is valid o
     await change(1, 'UserGrantRole', User, { user: 'alice', role: 'r' })
     await change(2, 'AuthEnable', {}, {})
     const logIn = async (nodeId: number, name: string) =>
-      (await ask(cluster, nodeId, 'Auth/Authenticate', [Login, Token], { name, password: 'pw' })).token
+      (await callStore(cluster.portOf(nodeId), 'Auth/Authenticate', [Login, Token], { name, password: 'pw' }))
+        .token
     const [alice, root] = [await logIn(1, 'alice'), await logIn(3, 'root')]
     const read = (nodeId: number, key: string, token?: string) =>
-      ask(cluster, nodeId, 'KV/Range', [RangeRequest, RangeResponse], { key: Buffer.from(key) }, token)
+      callStore(
+        cluster.portOf(nodeId),
+        'KV/Range',
+        [RangeRequest, RangeResponse],
+        { key: Buffer.from(key) },
+        headersOf(token),
+      )
     for (const nodeId of [1, 2, 3]) {
       await read(nodeId, 'a', alice)
       await expect(read(nodeId, 'b', alice)).rejects.toThrow('permission denied')

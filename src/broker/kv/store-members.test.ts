@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { post } from '../../../test/support/store-gateway.ts'
+import { post } from '../../../test/support/store-calls.ts'
 import { loadConfig } from '../settings/load.ts'
 import { membersOf } from './store-members.ts'
 
@@ -45,8 +45,7 @@ test('a broker without a name is called by its id, and one that is alone has the
 test('node 0 is a member like the others, and members that only know addresses have peer URLs', () =>
   SimulatedCluster.play(
     async cluster => {
-      const ask = (host: number, path: string, message = {}) =>
-        post(cluster.brokers.get(host)!, path, message)
+      const ask = (host: number, path: string, message = {}) => post(cluster.portOf(host), path, message)
       await ask(1, 'kv/put', { key: 'YQ==' })
       const ids = ['2147483648', '1', '2']
       expect((await ask(2, 'cluster/member/list')).members).toMatchObject(

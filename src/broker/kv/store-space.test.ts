@@ -10,7 +10,7 @@ const settings = { 'loggerhead.disk.reserve.bytes': RESERVE, 'loggerhead.disk.re
 
 /** Starts a store, and returns a client for each broker, the leader first. */
 async function openStores(cluster: SimulatedCluster) {
-  const stores = new Map([...cluster.brokers].map(([id, broker]) => [id, new StoreBroker(broker)]))
+  const stores = new Map([...cluster.brokers.keys()].map(id => [id, StoreBroker.of(cluster, id)]))
   await stores.get(1)!.put('a', 'old')
   for (const store of stores.values()) expect(await store.get('a')).toBe('old')
   const leader = cluster.leadersOf('__kv', 1)[0]!

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { post } from '../../../test/support/store-gateway.ts'
-import { bytesOf } from '../../base/rpc.ts'
+import { post } from '../../../test/support/store-calls.ts'
 import { PutRequest } from '../../kv/messages.ts'
 import { encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Broker } from '../broker.ts'
@@ -34,8 +33,8 @@ test('every broker has the metrics of etcd once the store exists, also if no cli
     const brokers = [1, 2, 3].map(id => cluster.brokers.get(id)!)
     const valuesOf = (start: string) => Promise.all(brokers.map(broker => sampleOf(broker, start)))
     expect(await valuesOf('etcd_server_has_leader')).toEqual([undefined, undefined, undefined])
-    for (const key of ['YQ==', 'Yg==']) await post(brokers[0]!, 'kv/put', { key })
-    await post(brokers[0]!, 'kv/deleterange', { key: 'YQ==' })
+    for (const key of ['YQ==', 'Yg==']) await post(cluster.portOf(1), 'kv/put', { key })
+    await post(cluster.portOf(1), 'kv/deleterange', { key: 'YQ==' })
     await cluster.pause(61_000)
     expect(await valuesOf('etcd_server_has_leader')).toEqual([1, 1, 1])
     expect((await valuesOf('etcd_server_is_leader')).toSorted()).toEqual([0, 0, 1])
@@ -53,12 +52,11 @@ test('every broker has the metrics of etcd once the store exists, also if no cli
 test('the metrics measure the bytes and times of a call, and show a member that is away', () =>
   SimulatedCluster.play(async cluster => {
     const broker = cluster.brokers.get(1)!
-    const put = (await broker.context.store.services()).get('/etcdserverpb.KV/Put')!
-    if (!('unary' in put)) throw new Error('a put has no stream')
+    await broker.context.store.open()
     const value = async (start: string) => (await sampleOf(broker, start))!
     const syncs = await value('etcd_disk_wal_fsync_duration_seconds_count')
     const request = encodeMessage(PutRequest, { key: Buffer.alloc(100, 1) })
-    const response = await bytesOf(await put.unary(request, () => undefined))
+    const response = await cluster.portOf(1).call('/etcdserverpb.KV/Put', request)
     await cluster.pause(1_000)
     expect(await value('etcd_network_client_grpc_received_bytes_total')).toBe(request.length)
     expect(await value('etcd_network_client_grpc_sent_bytes_total')).toBe(response.length)

@@ -55,7 +55,7 @@ async function msFor({ client: { clock } }: SimulatedCluster, work: () => Promis
 
 /** Asks node 3 for everything that a client needs besides records. Any failed request rejects. */
 async function useEverything(cluster: SimulatedCluster, topic: string): Promise<void> {
-  expect((await cluster.createTopic(topic, [[3, 1, 2]], 3)).errorCode).toBe(ErrorCode.NONE)
+  expect((await cluster.createTopic(topic, [[3, 1, 2]], 3, 15_000)).errorCode).toBe(ErrorCode.NONE)
   expect(cluster.leadersOf(topic, 3)).toEqual([3])
   const place = { topic, partition: 0 }
   const member = new GroupMember(cluster.client, { group: topic, topics: [topic] })
@@ -71,7 +71,7 @@ async function useEverything(cluster: SimulatedCluster, topic: string): Promise<
   await producer.start()
   await producer.send(place, [Buffer.from('a record')])
   await producer.end(true)
-  const store = new StoreBroker(cluster.brokers.get(3)!)
+  const store = StoreBroker.of(cluster, 3)
   const value = topic.padEnd(100_000)
   await store.put('key', value)
   expect(await store.get('key')).toBe(value)
@@ -238,9 +238,9 @@ test('the state of thousands of producers is sent once to a follower that lacks 
 
 test('a node with a slow link forwards several large writes to the store, and a read passes them', () =>
   SimulatedCluster.play(async cluster => {
-    await new StoreBroker(cluster.brokers.get(1)!).put('small', 'value')
+    await StoreBroker.of(cluster, 1).put('small', 'value')
     const slow = othersOf(cluster.leadersOf('__kv', 1)[0]!)[0]!
-    const store = new StoreBroker(cluster.brokers.get(slow)!)
+    const store = StoreBroker.of(cluster, slow)
     await store.get('small')
     const { up } = slowDownNodes(cluster, [slow])
     await cluster.pause(60_000)

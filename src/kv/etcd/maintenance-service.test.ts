@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
-import { post } from '../../../test/support/store-gateway.ts'
+import { post } from '../../../test/support/store-calls.ts'
 import { maintenanceMethods } from './maintenance-service.ts'
 import type { EtcdMethod } from './method.ts'
 import type { StoreNode } from './store-node.ts'
@@ -25,7 +25,7 @@ test('only one client at a time makes the broker read the whole store for a hash
 
 test('a store has a hash also without keys, and another one with a key', async () => {
   const store = await StoreBroker.start()
-  const hash = async () => (await post(store.broker, 'maintenance/hash')).hash ?? 0
+  const hash = async () => (await post(store.port, 'maintenance/hash')).hash ?? 0
   const empty = await hash()
   await store.put('a')
   expect(new Set([0, empty, await hash()]).size).toBe(3)
