@@ -223,6 +223,19 @@ export function describeHttpServer(name: string, create: (clock: Clock) => Subje
       expect((await fetch('GET /')).status).toBe(403)
     })
 
+    test('is an error for a handler that reads on after its response', async () => {
+      let reading: Promise<unknown> | undefined
+      const { open } = await serve(async ({ body }) => {
+        reading = Array.fromAsync(body).catch(() => 'error')
+        return { status: 202 }
+      })
+      const exchange = await open('PUT /')
+      await exchange.write(Buffer.from('first'))
+      expect((await exchange.whole()).status).toBe(202)
+      void exchange.write(Buffer.from('second'), true)
+      expect(await reading).toBe('error')
+    })
+
     test('is asked for with status 100, unless it is refused first', async () => {
       const { open } = await serve(echo)
       const ask = (bytes: number) => open('PUT /', { expect: '100-continue', 'content-length': `${bytes}` })

@@ -27,7 +27,8 @@ export interface HttpRequest<Body = HttpBody> {
  * The body of a request. A handler reads it once, either whole or part by part, or not at all. A client with
  * `Expect: 100-continue` sends it only when the handler begins to read.
  *
- * If the client goes or stalls before the end, reading throws. So a part is never taken for the whole.
+ * If the client goes or stalls, or the response ends before the body, reading throws. So a part is never
+ * taken for the whole.
  *
  * @example
  * const settings = JSON.parse(String(await request.body.read(64 << 10)))

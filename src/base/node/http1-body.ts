@@ -28,6 +28,8 @@ export class Http1Body implements BodySource {
   #needsInvitation: boolean
   #hasEnded: boolean
   #isLate = false
+  /** Whether the rest is dropped. A handler that still reads would miss bytes. */
+  #isDropped = false
   #heldBytes = 0
   /** Wakes the reader. Undefined unless it waits for the client. */
   #wake: (() => void) | undefined
@@ -96,7 +98,10 @@ export class Http1Body implements BodySource {
    * Returns whether the rest has arrived in time.
    */
   async discard(): Promise<boolean> {
-    if (!this.#needsInvitation) await this.#readInTime(() => {}).catch(() => {})
+    if (this.#hasEnded) return true
+    this.#isDropped = true
+    this.#wake?.()
+    if (!this.#needsInvitation) await this.#readInTime(() => {}, true).catch(() => {})
     return this.#hasEnded
   }
 
@@ -106,12 +111,12 @@ export class Http1Body implements BodySource {
     this.#heldBytes = 0
   }
 
-  async #readInTime(take: (part: Buffer) => void): Promise<void> {
-    if (this.#hasEnded) return
+  async #readInTime(take: (part: Buffer) => void, isDropping = false): Promise<void> {
+    if (this.contentLength === 0) return
     const { clock, requestMs } = this.#bodies
     const timer = clock.after(requestMs, () => this.#giveUp(), 'http-body')
     try {
-      for (let part = await this.#next(); part; part = await this.#next()) take(part)
+      for (let part = await this.#next(isDropping); part; part = await this.#next(isDropping)) take(part)
     } finally {
       timer.cancel()
     }
@@ -123,9 +128,11 @@ export class Http1Body implements BodySource {
   }
 
   /** Returns the next part, or undefined after the last one. */
-  async #next(): Promise<Buffer | undefined> {
+  async #next(isDropping = false): Promise<Buffer | undefined> {
     const request = this.#request
-    while (!this.#hasEnded) {
+    for (;;) {
+      if (this.#isDropped && !isDropping) throw new HttpError(refusalOf(400))
+      if (this.#hasEnded) return undefined
       if (this.#isLate) throw new HttpError(refusalOf(408))
       const part: Buffer | null = request.read()
       if (part) return part
@@ -133,11 +140,12 @@ export class Http1Body implements BodySource {
       else if (request.destroyed) throw new HttpError(refusalOf(400))
       else {
         await new Promise<void>(resolve => {
-          this.#wake = resolve
+          this.#wake = () => {
+            this.#wake = undefined
+            resolve()
+          }
         })
-        this.#wake = undefined
       }
     }
-    return undefined
   }
 }
