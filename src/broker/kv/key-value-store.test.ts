@@ -141,11 +141,18 @@ describe('the key-value store of three brokers', () => {
   test('forgets a watch whose client goes before it begins', () =>
     SimulatedCluster.play(async cluster => {
       await put(cluster, 1, 'key', 'value')
-      const store = StoreBroker.of(cluster, cluster.leadersOf('__kv', 1)[0] === 1 ? 2 : 1)
+      const follower = cluster.leadersOf('__kv', 1)[0] === 1 ? 2 : 1
+      const store = StoreBroker.of(cluster, follower)
       const { broker } = store
       const watch = await store.watch()
+      await cluster.pause(100)
+      // The broker gets both at once.
+      const { clock } = cluster.hosts.get(follower)!
+      clock.pause()
       await watch.create('key')
       watch.close()
+      await cluster.pause(10)
+      clock.resume()
       await cluster.pause(1_000)
       expect(broker.context.store.stats!.watchers).toBe(0)
     }))
@@ -240,14 +247,16 @@ describe('a read by lease', () => {
       await put(cluster, 1, 'key', 'old')
       const paused = leaderOf(cluster, 1)
       expect(await get(cluster, paused, 'key', 'lease')).toBe('old')
+      const store = await cluster.brokers.get(paused)!.context.store.open()
       const { clock } = cluster.hosts.get(paused)!
       clock.pause()
       const other = (paused % 3) + 1
       await cluster.until(() => ![paused, -1].includes(leaderOf(cluster, other)))
       await put(cluster, other, 'key', 'new')
-      const reading = get(cluster, paused, 'key', 'lease')
+      // Through the network, the read would arrive after the news of the successor.
+      const reading = store.range({ key: Buffer.from('key') }, { level: 'lease' })
       clock.resume()
-      expect(await reading).toBe('new')
+      expect(String((await reading).kvs![0]!.value)).toBe('new')
     }))
 
   test('lets a successor wait until the lease has ended', () =>
