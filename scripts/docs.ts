@@ -3,17 +3,19 @@
  * the table of settings, and the API reference from the docstrings. `npm run docs` writes these pages and the
  * dashboards for Grafana, and a test checks that they are up to date.
  */
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { handlers } from '../src/broker/handlers/index.ts'
 import type { Handler } from '../src/broker/requests/handler.ts'
 import { rightOf } from '../src/broker/requests/rights.ts'
-import { settingsTable, type TableEntry } from '../src/broker/settings/broker-settings.ts'
+import type { TableEntry } from '../src/broker/settings/broker-settings.ts'
 import { clientMetricsSettings } from '../src/broker/settings/client-metrics-settings.ts'
 import { findGroupDefault, groupSettings } from '../src/broker/settings/group-settings.ts'
 import { topicSettings, whyIgnored } from '../src/broker/settings/topic-settings.ts'
 import { apis } from '../src/protocol/messages/index.ts'
 import { Operation } from '../src/security/acl.ts'
+import { allSettings } from '../src/services/catalogue.ts'
 import { apiPages } from './api-reference/pages.ts'
 import { dashboards } from './dashboards.ts'
 
@@ -88,7 +90,7 @@ function operationName(operation: number): string {
 }
 
 function configurationPage(): string {
-  const all = [...settingsTable.values()]
+  const all = [...allSettings().values()]
   const ignoredAs = (reason: TableEntry['ignored']) => all.filter(({ ignored }) => ignored === reason)
   const isOwn = ({ name }: TableEntry) => name.startsWith('loggerhead.')
   return `${generated}# Configuration

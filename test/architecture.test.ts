@@ -73,16 +73,8 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['leadership'],
       ['kafka-import', '.'],
     ],
-    'src/kv': [
-      ['.'],
-      ['mvcc'],
-      ['machine'],
-      ['region'],
-      ['server'],
-      ['access', 'backup'],
-      ['etcd'],
-      ['http'],
-    ],
+    'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['server'], ['access', 'backup']],
+    'src/services/etcd': [['grpc'], ['http'], ['.']],
     'src/broker': [
       ['settings'],
       ['requests', 'internal-topics'],
@@ -130,16 +122,93 @@ test('the consensus core knows nothing of logs, and replicas know nothing of top
   expect(findings).toEqual([])
 })
 
-test('a broker loads the Kafka client only when a service needs it', () => {
-  const loaded = new Set(['src/broker/broker.ts'])
+/** Returns the files that are loaded together with some files: without types, and without `import()`. */
+function loadedWith(...entries: string[]): string[] {
+  const loaded = new Set(entries)
   for (const loadedPath of loaded) {
-    const file = product.find(one => one.path === loadedPath)
-    for (const { path, specifier, isTypeOnly } of file?.imports ?? [])
-      if (path && !isTypeOnly && !file!.code.includes(`import('${specifier}')`)) loaded.add(path)
+    const file = product.find(one => one.path === loadedPath)!
+    const lines = file.text.split('\n')
+    for (const { path, line, isTypeOnly } of file.imports)
+      if (path && !isTypeOnly && !lines[line - 1]!.includes('import(')) loaded.add(path)
   }
-  expect([...loaded].filter(path => /^src\/(client|broker\/service-clients)\//.test(path))).toEqual([
+  return [...loaded]
+}
+
+test('a broker loads the Kafka client only when a service needs it', () => {
+  const loaded = loadedWith('src/server/served-broker.ts')
+  expect(loaded.filter(path => /^src\/(client|broker\/service-clients)\//.test(path))).toEqual([
     'src/broker/service-clients/lazy-service-clients.ts',
   ])
+})
+
+describe('a service', () => {
+  const serviceOf = (path: string) => /^src\/services\/([^/]+)\//.exec(path)?.[1]
+  const ofServices = product.filter(({ path }) => serviceOf(path))
+
+  test('is loaded by a start only as far as its definition', () => {
+    const entries = [
+      'cli/main',
+      'cli/commands/start',
+      'cli/local-cluster/cluster-folder',
+      'embedded/embedded-cluster',
+    ]
+    const loaded = loadedWith(...entries.map(entry => `src/${entry}.ts`)).filter(serviceOf)
+    expect(loaded).toContain('src/services/etcd/definition.ts')
+    expect(
+      loaded.filter(path => !/^src\/services\/[^/]+\/(definition|settings|topics)\.ts$/.test(path)),
+    ).toEqual([])
+  })
+
+  test('is in the list, and no other file but the command line imports it', () => {
+    const list = new SourceFile('src/services/index.ts')
+    const findings = product.flatMap(file =>
+      file.imports
+        .filter(({ path = '' }) => serviceOf(path) && serviceOf(path) !== serviceOf(file.path))
+        .filter(() => file.path !== list.path && !file.path.startsWith('src/cli/'))
+        .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
+    )
+    for (const name of new Set(ofServices.map(({ path }) => serviceOf(path)))) {
+      const isListed = list.imports.some(({ path }) => path === `src/services/${name}/definition.ts`)
+      if (!isListed) findings.push(`${list.path}:1: ${name}/definition.ts is missing`)
+    }
+    expect(findings).toEqual([])
+  })
+
+  test('reaches the broker and the cluster only through its host', () => {
+    const interfaces = [
+      'broker/internal-topics/internal-topic',
+      'broker/kv/kv-node',
+      'broker/metrics/health',
+      'broker/settings/setting',
+      'cluster/partitions/replicated-log',
+    ].map(name => `src/${name}.ts`)
+    const findings = ofServices.flatMap(file =>
+      file.imports
+        .filter(
+          ({ path = '' }) => /^src\/(broker|cluster|coordinator)\//.test(path) && !interfaces.includes(path),
+        )
+        .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
+    )
+    expect(findings).toEqual([])
+  })
+})
+
+test('a folder has at most 25 source files, unless it is a list or was larger before this rule', () => {
+  const lists = ['src/broker/handlers', 'src/protocol/messages']
+  /** These folders must not grow. */
+  const larger: Record<string, number> = {
+    'src/base': 41,
+    'src/base/node': 34,
+    'src/broker/settings': 26,
+    'src/client': 31,
+    'src/storage/directory': 32,
+    'src/storage/log': 35,
+    'src/storage/lsm': 27,
+  }
+  const findings = [...Map.groupBy(product, ({ path }) => dirname(path))]
+    .filter(([folder, { length }]) => !lists.includes(folder) && length > (larger[folder] ?? 25))
+    .map(([folder, { length }]) => `${folder}: ${length} files`)
+  expect(findings).toEqual([])
 })
 
 test('no file imports itself by way of others, not even for a type', () => {

@@ -1,15 +1,19 @@
 /**
  * Compares docs/reference/limits.md, which is written by hand, with the settings, the metrics and the tests.
  */
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../src/broker/requests/limit-hits.ts'
-import { settingsTable } from '../src/broker/settings/broker-settings.ts'
 import { ErrorCode } from '../src/protocol/errors.ts'
+import { allSettings, type Services } from '../src/services/catalogue.ts'
+import { SERVICES } from '../src/services/index.ts'
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')
 const page = read('docs/reference/limits.md')
 const [named = '', fixed = ''] = page.split('## Fixed')
+
+const ALL_LIMITS = [...LIMITS, ...(SERVICES as Services).flatMap(({ limits = [] }) => limits)]
 
 const codesIn = (text = '') => [...text.matchAll(/`([^`]+)`/g)].map(([, code]) => code!)
 const cellsOf = (line: string) => line.split('|').slice(1, -1)
@@ -29,12 +33,12 @@ const rows = named
 test('lists every limit that has a metric', () => {
   const first = rows.map(({ settings }) => settings[0]!)
   const uncounted = ['fetch.max.bytes']
-  expect(first.filter(name => !uncounted.includes(name)).toSorted()).toEqual([...LIMITS].toSorted())
+  expect(first.filter(name => !uncounted.includes(name)).toSorted()).toEqual(ALL_LIMITS.toSorted())
 })
 
 test.each(rows)('says the name and the default of the setting for $limit', ({ settings, fallback }) => {
-  for (const name of settings) expect(settingsTable.get(name), name).toMatchObject({ ignored: undefined })
-  const { setting } = settingsTable.get(settings[0]!)!
+  for (const name of settings) expect(allSettings().get(name), name).toMatchObject({ ignored: undefined })
+  const { setting } = allSettings().get(settings[0]!)!
   if (setting.default === null) expect(fallback).toMatch(/^twice `socket\.request\.max\.bytes`$/)
   else expect(fallback).toBe(`\`${setting.default}\``)
 })
@@ -63,7 +67,7 @@ test('every limit with a metric is reached by a test', () => {
       new RegExp(`(hitsOf\\(broker, |\\.get\\()'${name}'\\)|limit = '${name}'`).test(text),
     )
   }
-  expect(LIMITS.filter(limit => !isReached(limit))).toEqual([])
+  expect(ALL_LIMITS.filter(limit => !isReached(limit))).toEqual([])
 })
 
 test('fixed limits have the values of the source', () => {
@@ -88,7 +92,7 @@ test('fixed limits have the values of the source', () => {
       'copiedBytes: 64 << 20',
     ],
     'depth of nested transactions': ['src/kv/mvcc/check.ts', 'DEPTH_MAX = 128'],
-    'keys and values in a list of `/kv/v1/keys`': ['src/kv/http/items.ts', 'PAGE_BYTES = 4 << 20'],
+    'keys and values in a list of `/kv/v1/keys`': ['src/services/etcd/http/items.ts', 'PAGE_BYTES = 4 << 20'],
     'participants of one lock or election of the services Lock and Election': [
       'src/kv/server/lock-waiters.ts',
       'LIST_BYTES_MAX = 16 << 20',
@@ -104,15 +108,15 @@ test('fixed limits have the values of the source', () => {
     'changes that wait for one watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
     'keys of all watches on one broker': ['src/kv/server/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
     'body of an HTTP request for a stream, such as `/v3/watch`': [
-      'src/kv/http/gateway.ts',
+      'src/services/etcd/http/gateway.ts',
       'STREAM_BODY_BYTES_MAX = 128 << 10',
     ],
     'writes of all open HTTP transactions, and the keys that they have read': [
-      'src/kv/http/transactions.ts',
+      'src/services/etcd/http/transactions.ts',
       'ALL_BYTES_MAX = 64 << 20',
     ],
     'commits of HTTP transactions whose answers are kept': [
-      'src/kv/http/transactions.ts',
+      'src/services/etcd/http/transactions.ts',
       'ANSWERS_MAX = 10_000',
     ],
     'connections with HTTP/1.1 to the key-value store': [

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { FindCoordinator } from '../src/protocol/messages/find-coordinator.ts'
 import { JoinGroup } from '../src/protocol/messages/join-group.ts'
 import { OffsetCommit } from '../src/protocol/messages/offset-commit.ts'
+import { allPorts } from '../src/services/catalogue.ts'
 import { createTopic, fetchOnce, produce, startLiveBroker } from './support/live-broker.ts'
 import { metricsPage } from './support/metrics-page.ts'
 import { type ReadMetric, readPrometheusText } from './support/prometheus-text.ts'
@@ -72,14 +73,21 @@ const PROMISED = {
   nodejs_: ['heap_size_used_bytes', 'eventloop_lag_p99_seconds', 'eventloop_utilization'],
 } as const
 
-/** Returns the metrics of a node that has others. */
+/** Returns the metrics of a node that has others, after each service has had a request. */
 async function scrapeNode(): Promise<Map<string, ReadMetric>> {
+  const ports = allPorts().map(({ name, setting }, index) => ({
+    setting,
+    port: name === 'kv' ? 2379 : 20_000 + index,
+  }))
   let text = ''
-  await SimulatedCluster.play(async cluster => {
-    const broker = cluster.brokers.get(1)!
+  const story = async (cluster: SimulatedCluster) => {
+    for (const { port } of ports) await cluster.portOf(1, port).fetch('GET /')
     await cluster.portOf(1).call('/etcdserverpb.Maintenance/Status')
-    text = await broker.metrics()
-  })
+    text = await cluster.brokers.get(1)!.metrics()
+  }
+  await SimulatedCluster.play(story, nodeId =>
+    Object.fromEntries(ports.map(({ setting, port }) => [setting, `http://broker-${nodeId}:${port}`])),
+  )
   return readPrometheusText(text)
 }
 
@@ -121,8 +129,10 @@ test('reports every metric that dashboards need', async () => {
 
 test('docs/reference/metrics.md lists all metrics (otherwise run: npm run docs)', async () => {
   const node = await scrapeNode()
-  const metrics = Array.from((await scrapeBusyBroker()).values(), metric =>
-    /^(loggerhead_peer|etcd|grpc)_/.test(metric.name) ? node.get(metric.name)! : metric,
-  )
+  const busy = await scrapeBusyBroker()
+  const metrics = [
+    ...Array.from(busy, ([name, metric]) => (name.startsWith('loggerhead_peer_') ? node.get(name)! : metric)),
+    ...[...node.values()].filter(({ name }) => !busy.has(name)),
+  ]
   await expect(metricsPage(metrics)).toMatchFileSnapshot('../docs/reference/metrics.md')
 })

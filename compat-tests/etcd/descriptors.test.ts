@@ -2,9 +2,6 @@ import { loadFileDescriptorSetFromBuffer, type ServiceDefinition } from '@grpc/p
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../src/base/random.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
-import { describeServices } from '../../src/kv/etcd/descriptors.ts'
-import { etcdServices } from '../../src/kv/etcd/etcd-services.ts'
-import type { StoreNode } from '../../src/kv/etcd/store-node.ts'
 import { TxnRequest } from '../../src/kv/messages.ts'
 import {
   bytes,
@@ -12,6 +9,9 @@ import {
   encodeMessage,
   repeated,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
+import { describeServices } from '../../src/services/etcd/grpc/descriptors.ts'
+import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
+import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { MemoryAccounts } from '../../test/support/store-accounts.ts'
 

@@ -5,14 +5,14 @@
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
 import { SeededRandom } from '../../src/base/random.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
-import { etcdServices } from '../../src/kv/etcd/etcd-services.ts'
-import type { StoreNode } from '../../src/kv/etcd/store-node.ts'
 import {
   decodeMessage,
   type EncodableMessage,
   encodeMessage,
   type ProtobufFields,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
+import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
+import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { MemoryAccounts } from '../../test/support/store-accounts.ts'
 

@@ -17,7 +17,7 @@
  */
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Logger } from '../base/logger.ts'
-import { MetricRegistry } from '../base/metrics.ts'
+import { MetricRegistry, type Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
@@ -41,7 +41,13 @@ import { TailCache } from '../storage/log/tail-cache.ts'
 import { openAuthorizer } from './access-rules.ts'
 import { BackupRequests } from './backup-requests.ts'
 import { Certificates } from './certificates.ts'
-import { quorumOf, readinessOf, registrationOf } from './cluster-options.ts'
+import {
+  controllerOf,
+  quorumOf,
+  readinessOf,
+  registrationOf,
+  type ServiceListeners,
+} from './cluster-options.ts'
 import { ConnectionLimiter } from './connections/connection-limiter.ts'
 import { Descriptors, openFilesMaxOf, unopenedFilesOf } from './connections/descriptors.ts'
 import { ResponseMemory } from './connections/response-memory.ts'
@@ -80,26 +86,32 @@ import { coordinatorSettingsOf } from './settings/group-settings.ts'
 import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
-import type { Endpoint } from './settings/store-listeners.ts'
 import { ClientTelemetry } from './telemetry/client-telemetry.ts'
 import { TokenIssuer } from './token-issuer.ts'
 import { type AskController, TopicCreation } from './topic-creation.ts'
 import { openTransactions } from './transactions/open-transactions.ts'
+
+/** The parts that the server around a broker adds to it, for its services. */
+export interface Extensions {
+  readonly topics: readonly InternalTopic[]
+  /** The settings whose hits `LimitHits` reports besides its own. */
+  readonly limits: readonly string[]
+  /**
+   * Called after the log directories are locked, and before they are recovered, which might take a long time.
+   * The caller can claim other resources here, such as ports. `limiter` decides which of their clients can
+   * connect. Returns what the broker registers of them. If the callback throws, the broker does not start.
+   */
+  onLocked(limiter: ConnectionLimiter): Promise<ServiceListeners>
+  /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
+  onReplica(topic: string): void
+}
 
 export interface StartOptions extends World {
   config: Config
   logger: Logger
   /** The network between the brokers of a cluster, if it is not the one for clients. */
   peerNetwork?: Network
-  /**
-   * Called after the log directories are locked, and before they are recovered, which might take a long time.
-   * The caller can claim other resources here, such as ports. `limiter` decides which of their clients can
-   * connect. Returns where the caller serves the key-value store, with the hosts of the setting. If the
-   * callback throws, the broker does not start.
-   */
-  onLocked?: (limiter: ConnectionLimiter) => Promise<readonly Endpoint[]>
-  /** The parts that services add to the broker. */
-  extensions?: { readonly topics: readonly InternalTopic[] }
+  extensions?: Extensions
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
   levels?: LevelRange
 }
@@ -120,6 +132,8 @@ export interface Broker {
   readonly context: BrokerContext
   /** Tells when a node of a cluster has caught up with the others. It accepts clients before that. */
   readonly readiness: Pick<Readiness, 'reason' | 'needsOperator' | 'whenReady'>
+  /** The place where services register their metrics. */
+  readonly registry: Metrics
   /** Returns all metrics in the Prometheus text format. */
   metrics(): Promise<string>
   /** Returns the checks that decide whether the broker is ready to serve clients, each with its result. */
@@ -158,8 +172,7 @@ type Stop = () => Promise<void> | void
 
 /** The options with which the broker is started, and the objects that all stages of the start share. */
 interface Start extends StartOptions {
-  /** The addresses at which clients of etcd connect. */
-  storeListeners: readonly Endpoint[]
+  serviceListeners: ServiceListeners
   /** Functions that close the parts started so far. They run in reverse order. */
   stops: Stop[]
   /** The certificates of the listeners with TLS. */
@@ -183,7 +196,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
   const { promise: failed, resolve: reportFailure } = Promise.withResolvers<Error>()
   const certificates = await Certificates.open(options)
   const { config, clock, logger } = options
-  const limitHits = new LimitHits()
+  const limitHits = new LimitHits(options.extensions?.limits)
   const descriptors = descriptorsOf(options, () => start.directories)
   const start: Start = {
     ...options,
@@ -193,7 +206,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     limitHits,
     limiter: new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors }),
     directories: undefined,
-    storeListeners: [],
+    serviceListeners: [],
     topicTable: topicTableOf(options.extensions?.topics),
   }
   const close = onceInReverse(start.stops)
@@ -215,8 +228,9 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const { config, clock, topicTable: table } = start
   const { topicCreation } = cluster
   const internalTopics = new InternalTopics({ table, config, clock, cluster: cluster.cluster, topicCreation })
+  internalTopics.onReplica.subscribe(topic => start.extensions?.onReplica(topic))
   const groups = openGroups(start, storage, cluster, internalTopics)
-  const machines = openStateMachines(start, storage, cluster, { internalTopics, readiness })
+  const machines = openStateMachines(start, storage, cluster, internalTopics)
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
   const open = await listen(start, storage, context)
   await internalTopics.start()
@@ -227,6 +241,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     failed,
     context,
     readiness,
+    registry: metrics,
     metrics: () => metrics.text(),
     health: () => healthOf({ server: open.server, readiness, ...context }),
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
@@ -242,7 +257,7 @@ async function openStorage(start: Start) {
   const producers = { expirationMs: config.value('producer.id.expiration.ms'), limit }
   const time = new RetentionClock(clock, logger)
   const folders = await openFolders(start, stops)
-  if (start.onLocked) start.storeListeners = await start.onLocked(start.limiter)
+  if (start.extensions) start.serviceListeners = await start.extensions.onLocked(start.limiter)
   const shared = { pool, cache, producers, time }
   const directories = await openDirectories(start, folders, shared, {
     stops,
@@ -274,14 +289,8 @@ async function openCluster(start: Start, { folders, directories, producers, time
     clusterId: clusterIdOf(disk, folders),
     quorum: quorumOf(start, pool),
     onFailure: error => reportBroken(start, error),
-    controller: {
-      nodeId: config.nodeId,
-      defaultPartitions: config.value('num.partitions'),
-      defaultReplicationFactor: config.value('default.replication.factor'),
-      topicsMax: config.value('loggerhead.topics.max'),
-      partitionsMax: config.value('loggerhead.partitions.max'),
-    },
-    registration: registrationOf(config, start.storeListeners),
+    controller: controllerOf(config),
+    registration: registrationOf(config, start.serviceListeners),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
     isEverywhere: topic => topicTable.get(topic)?.placement === 'every broker',
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
@@ -312,14 +321,13 @@ async function openCluster(start: Start, { folders, directories, producers, time
   followSettings(settings, { cluster, topics, cleaner: housekeeping.cleaner, producers, certificates })
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, askAsBroker)
-  const delayMs = () => config.value('connection.failed.authentication.delay.ms')
-  const passwords = new PasswordLogins({
-    credentials: metadata.credentials,
-    clock,
-    random: random.fork('passwords'),
-    delayMs,
-  })
+  const passwords = passwordsOf(start, metadata)
   return { cluster, settings, engines, housekeeping, ignored, topicCreation, passwords, askAsBroker }
+}
+
+function passwordsOf({ config, clock, random }: Start, { credentials }: Metadata): PasswordLogins {
+  const delayMs = () => config.value('connection.failed.authentication.delay.ms')
+  return new PasswordLogins({ credentials, clock, random: random.fork('passwords'), delayMs })
 }
 
 function openGroups(
@@ -366,11 +374,11 @@ function openStateMachines(
   start: Start,
   { directories }: OpenStorage,
   { cluster, housekeeping: { space }, passwords }: OpenCluster,
-  { internalTopics, readiness }: { internalTopics: InternalTopics; readiness: Readiness },
+  internalTopics: InternalTopics,
 ) {
-  const { config, clock, random, logger, limitHits, storeListeners, stops } = start
+  const { config, clock, random, logger, limitHits, stops } = start
   const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
-  const store = new KeyValueStore({ ...shared, directories, space, passwords, readiness, storeListeners })
+  const store = new KeyValueStore({ ...shared, directories, space, passwords })
   stops.push(() => store.close())
   const refusesAppends = ({ log }: Partition) => {
     const refusal = space.refusalOf(log.root)
@@ -474,7 +482,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   if (config.quorum) {
     serveOtherBrokers(context, dispatcher)
     if (config.listeners.some(({ port }) => port === 0))
-      await context.cluster.reregister(registrationOf(config, start.storeListeners, server.ports))
+      await context.cluster.reregister(registrationOf(config, start.serviceListeners, server.ports))
     // Clients learn who takes over while this broker still answers them.
     stops.push(() => context.cluster.transferLeadership())
   }

@@ -12,13 +12,11 @@ import type { Certificates } from './certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { announcedAddress } from './settings/quorum.ts'
-import { type Endpoint, registeredStore } from './settings/store-listeners.ts'
 
 /**
- * The name under which brokers register where they serve the key-value store. It cannot be the name of a
- * listener for clients of Kafka, because these are in upper case.
+ * The addresses of services that a broker registers. Their names are in lower case, unlike those for Kafka.
  */
-export const KV_LISTENER = 'etcd'
+export type ServiceListeners = ClusterOptions['registration']['listeners']
 
 interface QuorumParts {
   readonly config: Config
@@ -44,6 +42,17 @@ export function quorumOf(start: QuorumParts, pool: BufferPool): ClusterOptions['
   }
 }
 
+/** Returns the defaults and limits with which this broker decides while it is the controller. */
+export function controllerOf(config: Config): ClusterOptions['controller'] {
+  return {
+    nodeId: config.nodeId,
+    defaultPartitions: config.value('num.partitions'),
+    defaultReplicationFactor: config.value('default.replication.factor'),
+    topicsMax: config.value('loggerhead.topics.max'),
+    partitionsMax: config.value('loggerhead.partitions.max'),
+  }
+}
+
 /** Begins to watch when this broker has caught up with the others. */
 export function readinessOf(
   { config, clock, logger }: { config: Config; clock: Clock; logger: Logger },
@@ -54,13 +63,12 @@ export function readinessOf(
 }
 
 /**
- * Returns what other brokers need to know about this one. `store` has the addresses on which it serves the
- * key-value store, and `ports` the ports for clients of Kafka, if they are known already. For a broker
- * without others, an empty host means any address of the machine.
+ * Returns what other brokers need to know about this one. `ports` has the ports for clients of Kafka, if they
+ * are known already. For a broker without others, an empty host means any address of the machine.
  */
 export function registrationOf(
   config: Config,
-  store: readonly Endpoint[],
+  ofServices: ServiceListeners,
   ports: readonly number[] = [],
 ): ClusterOptions['registration'] {
   const listeners = config.listeners.map((listener, index) => {
@@ -68,12 +76,8 @@ export function registrationOf(
     const address = announcedAddress(listener, config, { host, port: ports[index] ?? port })
     return { name: listener.name, ...address, securityProtocol: listener.protocol }
   })
-  const storeListeners = registeredStore(config, store).map(({ scheme, ...address }) => {
-    const securityProtocol = scheme === 'https' ? 'SSL' : 'PLAINTEXT'
-    return { name: KV_LISTENER, ...address, securityProtocol }
-  })
   return {
-    listeners: [...listeners, ...storeListeners],
+    listeners: [...listeners, ...ofServices],
     rack: config.value('broker.rack'),
   }
 }

@@ -350,7 +350,7 @@ function reasonOf(error: unknown): string {
  * Returns whether clients show a certificate. As in Kafka, those that log in need none, unless the settings
  * of this listener itself demand one.
  */
-function clientCertificatesOf(
+export function clientCertificatesOf(
   settings: ListenerSettings,
   listener: string,
   protocol: SecurityProtocol,

@@ -6,6 +6,7 @@ import { formatAddress } from '../base/network.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import type { Config, ConfigFile, Flag } from '../broker/settings/load.ts'
 import { loadConfigWithSecrets } from '../broker/settings/secret-files.ts'
+import { allSettings } from '../services/catalogue.ts'
 import { UsageError } from './failure.ts'
 
 /** The values of the options for settings. `config` has the paths of settings files. */
@@ -48,7 +49,10 @@ export function withFolderOptions(command: Command): Command {
  */
 export async function configFrom(options: ConfigOptions): Promise<Config> {
   const files = await Promise.all(options.config.map(readConfigFile))
-  return loadConfigWithSecrets({ files, env: process.env, flags: flagsOf(options) }, new NodeDisk())
+  return loadConfigWithSecrets(
+    { files, env: process.env, flags: flagsOf(options), table: allSettings() },
+    new NodeDisk(),
+  )
 }
 
 async function readConfigFile(path: string): Promise<ConfigFile> {

@@ -1,8 +1,11 @@
 /** The log of `loggerhead start`: where its lines go, and the messages that begin and announce a start. */
-import type { Logger } from '../base/logger.ts'
+
+import type { LogFields, Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'
 import type { Config } from '../broker/settings/load.ts'
-import { httpScheme, storeScheme } from '../broker/settings/store-listeners.ts'
+import { allPorts } from '../services/catalogue.ts'
+import { httpScheme } from '../services/endpoints.ts'
+import { portOf } from '../services/port.ts'
 
 export interface LogOptions {
   pretty?: boolean
@@ -49,9 +52,15 @@ function devWarning(config: Config): string {
 export interface ReadyPlaces {
   readonly listeners: readonly Address[]
   readonly http: readonly Address[]
-  /** Where the key-value store is. Empty if it is not served. */
-  readonly store: readonly Address[]
+  /** The addresses of the services, by the name of their port. */
+  readonly ports: Readonly<Record<string, readonly Address[]>>
   readonly data: readonly string[]
+}
+
+/** Returns the fields of the ready line. */
+export function readyFields({ listeners, http, ports, data }: ReadyPlaces): LogFields {
+  const ofServices = allPorts().map(({ name, readyField = name }) => [readyField, ports[name]])
+  return { listeners, http, ...Object.fromEntries(ofServices), data }
 }
 
 /**
@@ -59,15 +68,17 @@ export interface ReadyPlaces {
  * `options`.
  */
 export function readyText(
-  { listeners, http, store, data }: ReadyPlaces,
+  { listeners, http, ports, data }: ReadyPlaces,
   config: Config,
   ownCommand: string,
   options = '',
 ): string {
   const parts = [`ready on ${inWords(listeners.map(formatAddress))}`]
-  if (store.length > 0) parts.push(`keys and values on ${urlsOf(store, storeScheme(config))}`)
-  else if (config.value('loggerhead.kv.listeners').length > 0)
-    parts.push('no keys and values (their port is in use)')
+  for (const description of allPorts()) {
+    const { name, contents = `requests for ${name}`, endpoints } = portOf(description, config)
+    if (ports[name]?.length) parts.push(`${contents} on ${urlsOf(ports[name], endpoints[0]!.scheme)}`)
+    else if (endpoints.length > 0) parts.push(`no ${contents} (their port is in use)`)
+  }
   if (http.length > 0) parts.push(`health and metrics on ${urlsOf(http, httpScheme(config))}`)
   parts.push(`data in ${data.join(', ')}`)
   return `${parts.join(', ')}; next: ${ownCommand} cluster info${brokersOption(listeners[0]!)}${options}`

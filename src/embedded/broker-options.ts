@@ -4,8 +4,8 @@ import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { suggestion } from '../base/close-names.ts'
 import type { LogLevel } from '../base/logger.ts'
 import { formatAddress } from '../base/network.ts'
-import { settingsTable } from '../broker/settings/broker-settings.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
+import { allSettings, closedPorts, type Services } from '../services/catalogue.ts'
 import { type BrokerSettings, settingTextsOf } from './settings.ts'
 import type { NewTopic } from './topics.ts'
 
@@ -68,9 +68,10 @@ export function requireKnownOptions(
   options: Pick<BrokerOptions, 'config'>,
   known: Readonly<Record<string, true>>,
   caller: string,
+  services?: Services,
 ): void {
   requireKnown(Object.keys(options), Object.keys(known), `option of ${caller}`)
-  requireKnown(Object.keys(options.config ?? {}), [...settingsTable.keys()], 'setting')
+  requireKnown(Object.keys(options.config ?? {}), [...allSettings(services).keys()], 'setting')
 }
 
 function requireKnown(names: Iterable<string>, known: readonly string[], what: string): void {
@@ -90,8 +91,8 @@ export function certificateSettings(issued: IssuedCertificate | undefined): Reco
 }
 
 /** Returns the settings of a broker with these options. */
-export function configOf(options: BrokerOptions, issued?: IssuedCertificate): Config {
-  requireKnownOptions(options, OPTIONS, 'createBroker')
+export function configOf(options: BrokerOptions, issued?: IssuedCertificate, services?: Services): Config {
+  requireKnownOptions(options, OPTIONS, 'createBroker', services)
   const {
     dataDir,
     port = 0,
@@ -107,11 +108,14 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate): Co
     'loggerhead.dev': dev,
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),
     'loggerhead.http.port': httpPort,
-    'loggerhead.kv.listeners': kvPort === undefined ? '' : `http://${formatAddress({ host, port: kvPort })}`,
+    ...closedPorts(services),
+    ...(kvPort !== undefined && {
+      'loggerhead.kv.listeners': `http://${formatAddress({ host, port: kvPort })}`,
+    }),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
   }
-  return loadConfig({ overrides })
+  return loadConfig({ overrides, table: allSettings(services) })
 }
 
 export function newTopicsOf({ topics = [] }: Pick<BrokerOptions, 'topics'>): NewTopic[] {

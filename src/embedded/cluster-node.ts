@@ -135,8 +135,12 @@ export class ClusterNode {
       { reset: this.#reset, close: () => this.stop() },
       this.#options,
     )
-    run.node = { context, whileRunning: work => run.world.outlive(work, () => killed(this.id)) }
-    this.#ports = { clients: run.embedded.port, store: served.store[0]?.port }
+    run.node = {
+      context,
+      resetServices: served.resetServices,
+      whileRunning: work => run.world.outlive(work, () => killed(this.id)),
+    }
+    this.#ports = { clients: run.embedded.port, store: served.ports.kv![0]?.port }
   }
 
   /** Removes what is left of a broker that could not start. */

@@ -1,6 +1,8 @@
 /** The options of `createCluster`, and the settings of each broker that result from them. */
+
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
+import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
 import { type BrokerOptions, certificateSettings, requireKnownOptions } from './broker-options.ts'
 import { settingTextsOf } from './settings.ts'
 
@@ -86,13 +88,15 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
   const { dataDir, dev = dataDir === undefined } = options
   const protocol = issued ? 'SSL' : 'PLAINTEXT'
   const replicas = Math.min(3, nodeIds.length)
+  const advertised = allPorts().flatMap(({ advertisedSetting }) => advertisedSetting ?? [])
   const settings = {
     'loggerhead.dev': dev,
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),
     'loggerhead.http.port': -1,
-    'loggerhead.kv.listeners': ports.store === undefined ? '' : `http://localhost:${ports.store}`,
+    ...closedPorts(),
+    ...(ports.store !== undefined && { 'loggerhead.kv.listeners': `http://localhost:${ports.store}` }),
     // The brokers have names in their own network, but clients find all of them on this machine.
-    'loggerhead.kv.advertised.listeners': 'http://localhost:0',
+    ...Object.fromEntries(advertised.map(name => [name, 'http://localhost:0'])),
     'default.replication.factor': replicas,
     // A record is then acknowledged when a majority has it, so it survives the end of any one broker.
     'min.insync.replicas': Math.floor(replicas / 2) + 1,
@@ -118,5 +122,5 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     text: String(value),
     flag: 'createCluster',
   }))
-  return loadConfig({ flags })
+  return loadConfig({ flags, table: allSettings() })
 }

@@ -10,8 +10,8 @@ import { type Address, formatAddress } from '../base/network.ts'
 import type { World } from '../base/world.ts'
 import type { Broker } from '../broker/broker.ts'
 import { handlers } from '../broker/handlers/index.ts'
-import { httpScheme, storeScheme } from '../broker/settings/store-listeners.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
+import { httpScheme, parseEndpoint } from '../services/endpoints.ts'
 import { type BrokerOptions, configOf, newTopicsOf } from './broker-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
@@ -58,7 +58,9 @@ export async function startEmbeddedBroker(
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
   const served = await startServedBroker({ config: configOf(options, issued), ...world })
   const { context } = served.broker
-  const nodes = new Nodes(world, () => [{ context, whileRunning: work => work }])
+  const nodes = new Nodes(world, () => [
+    { context, resetServices: served.resetServices, whileRunning: work => work },
+  ])
   const topics = newTopicsOf(options)
   const resets = new Resets(nodes, topics)
   const actions = {
@@ -105,7 +107,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly #broker: Broker
   readonly #actions: Actions
 
-  constructor({ broker, http, store }: ServedBroker, nodes: Nodes, actions: Actions, shared: Shared) {
+  constructor({ broker, http, ports }: ServedBroker, nodes: Nodes, actions: Actions, shared: Shared) {
     super(nodes, shared.kv)
     const [first] = broker.listeners
     const { config } = broker.context
@@ -113,7 +115,9 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.port = first!.port
     this.authority = shared.authority
     this.httpAddress = http[0] && `${httpScheme(config)}://${formatAddress(http[0])}`
-    this.kvAddress = store[0] && `${storeScheme(config)}://${formatAddress(store[0])}`
+    const [store] = ports.kv!
+    const [url = ''] = config.anyValue('loggerhead.kv.listeners') as readonly string[]
+    this.kvAddress = store && `${parseEndpoint(url).scheme}://${formatAddress(store)}`
     this.listeners = broker.listeners
     this.clusterId = broker.clusterId
     this.faults = new FaultInjector(broker.context, handlers)

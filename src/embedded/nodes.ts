@@ -14,6 +14,7 @@ import { type ErrorName, KafkaError } from '../protocol/errors.ts'
 /** A broker that runs in this process. */
 export interface Node {
   readonly context: BrokerContext
+  readonly resetServices: () => Promise<void>
   /** Returns the result of the broker's work. Rejects with a temporary error if the broker dies first. */
   readonly whileRunning: <T>(work: Promise<T>) => Promise<T>
 }
@@ -63,6 +64,11 @@ export class Nodes {
   /** Returns whether the brokers belong to a cluster. */
   get isCluster(): boolean {
     return this.newest.cluster.hasOthers
+  }
+
+  /** Lets the services of all running brokers forget what they have in memory. */
+  async resetServices(): Promise<void> {
+    await Promise.all(this.#running().map(node => node.whileRunning(node.resetServices())))
   }
 
   /** Calls `run` with the broker that decides changes of topics, settings and quotas. */

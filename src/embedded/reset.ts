@@ -25,6 +25,7 @@ export class Resets {
       .then(prepare)
       .then(() => this.#nodes.onController(context => resetContents(context, this.#topics)))
       .then(() => emptyStore(this.#nodes))
+      .then(() => this.#nodes.resetServices())
     return this.#last
   }
 }

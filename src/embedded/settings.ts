@@ -3,16 +3,19 @@
  * tables with which the broker reads its settings. Every value may also be given as text, as it would be in
  * `server.properties`.
  */
+
 import type { kafkaSettings } from '../broker/settings/broker-settings.ts'
 import type { plannedSettings, unneededSettings } from '../broker/settings/ignored-settings.ts'
 import type { loggerheadSettings } from '../broker/settings/loggerhead-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'
 import type { TopicSettingName, TopicValueOf } from '../broker/settings/topic-settings.ts'
+import type { ServiceSettings } from '../services/catalogue.ts'
 
 type AllSettings = typeof kafkaSettings &
   typeof loggerheadSettings &
   typeof plannedSettings &
-  typeof unneededSettings
+  typeof unneededSettings &
+  ServiceSettings
 
 type Written<T> = T extends null
   ? never

@@ -9,7 +9,7 @@
  */
 import { isError } from '../base/built-ins.ts'
 import type { Http1Limits, HttpHandler } from '../base/http.ts'
-import { httpScheme } from '../broker/settings/store-listeners.ts'
+import { httpScheme } from '../services/endpoints.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 

@@ -8,9 +8,11 @@ import { MemoryDisk } from '../base/memory-disk.ts'
 import type { Address } from '../base/network.ts'
 import type { RpcStream } from '../base/rpc.ts'
 import { type Flag, loadConfig } from '../broker/settings/load.ts'
-import { type Port, type PortHandlers, parseEndpoint } from '../services/port.ts'
+import { allSettings } from '../services/catalogue.ts'
+import { parseEndpoint } from '../services/endpoints.ts'
+import { type Port, type PortHandlers, portOf } from '../services/port.ts'
 import { hostNamesOf } from './cross-site.ts'
-import { openPort } from './port.ts'
+import { openPort, unavailable } from './port.ts'
 
 const SETTING = 'loggerhead.kv.listeners'
 
@@ -30,9 +32,8 @@ async function open(
   const served: ServeOptions[] = []
   let closed = 0
   const note = ({ event }: LogFields, text: string) => void lines.push(`${event}: ${text}`)
-  const config = loadConfig({ flags, overrides: settings })
-  const endpoints = config.value(SETTING).map(parseEndpoint)
-  const port: Port = { name: 'kv', title: 'the store', setting: SETTING, endpoints, ...described }
+  const config = loadConfig({ table: allSettings(), flags, overrides: settings })
+  const port: Port = { ...portOf({ name: 'kv', title: 'the store', setting: SETTING }, config), ...described }
   const serve = async ({ host, port }: Address, options: ServeOptions) => {
     const code = failures[host]
     if (code) throw Object.assign(new Error(code), { code })
@@ -133,7 +134,7 @@ test('a service with any name has its own certificate, log events and host names
   await expect(open(settings, {}, [], { name: 'other', endpoints })).rejects.toThrow('needs TLS')
 })
 
-test('the handlers are loaded once, when the first client needs them', async () => {
+test('the handlers are asked for only when a client needs them', async () => {
   let loads = 0
   const load = async () => {
     loads++
@@ -144,14 +145,13 @@ test('the handlers are loaded once, when the first client needs them', async () 
     servesMetrics: true,
   })
   expect([await ask({}, '/metrics?a'), loads]).toEqual([203, 0])
-  expect([await ask({}), await ask({}), loads]).toEqual([200, 200, 1])
-  expect([(await served[1]!.http2!()).limits, loads]).toMatchObject([{ calls: 7, idleMs: 5_000 }, 1])
+  expect([await ask({}), await ask({}), loads]).toEqual([200, 200, 2])
+  expect((await served[1]!.http2!()).limits).toMatchObject({ calls: 7, idleMs: 5_000 })
 })
 
 test('a service that cannot be loaded is unavailable with HTTP and gRPC', async () => {
-  const { ask, served, lines } = await open({}, {}, [], { load: () => Promise.reject(new Error('broken')) })
+  const { ask, served } = await open({}, {}, [], { load: () => Promise.resolve(unavailable('broken')) })
   expect(await ask({})).toBe(503)
   const method = (await served[0]!.http2!()).methods.get('/any/Method')!
   await expect('stream' in method && method.stream({} as RpcStream)).rejects.toMatchObject({ code: 14 })
-  expect(lines).toEqual(['service-unavailable: the store is not available'])
 })

@@ -5,20 +5,21 @@
  * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
  * broker, the broker starts without it. A port that the user has chosen must be free.
  */
+
 import { hasCode } from '../base/disk.ts'
 import type { HttpHandler, HttpServer, ServeOptions } from '../base/http.ts'
 import { listenOnAll } from '../base/listen-on-all.ts'
-import type { Logger } from '../base/logger.ts'
-import { type Address, formatAddress, type Listener } from '../base/network.ts'
+import type { Address, Listener } from '../base/network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../base/rpc.ts'
 import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
 import { ListenerTls, type ListenerTlsOptions } from '../broker/listener-tls.ts'
 import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
 import { type Config, ConfigError } from '../broker/settings/load.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
-import type { Endpoint, Port, PortHandlers } from '../services/port.ts'
+import { type Endpoint, formatEndpoint } from '../services/endpoints.ts'
+import type { Port, PortHandlers } from '../services/port.ts'
+import { json } from '../services/router.ts'
 import { refuseCrossSite } from './cross-site.ts'
-import { json } from './routes.ts'
 
 /** The status of gRPC after which a client tries another server. */
 const UNAVAILABLE = 14
@@ -63,27 +64,21 @@ export interface PortTexts {
  * Opens the port of a service. Throws a `PortError` if it cannot listen, and a `ConfigError` if it has no
  * certificate.
  *
- * `load` is called once, when the first client needs the handlers, and clients wait for it. If it fails, they
- * get status 503, or UNAVAILABLE with gRPC.
+ * `load` is called whenever a client needs the handlers, and the client waits for it.
  */
 export function openPort(
   context: PortContext,
   port: Port,
   load: () => Promise<PortHandlers>,
 ): Promise<OpenPort> {
-  const { config, limiter, hostNames, metrics, logger } = context
-  let loading: Promise<PortHandlers> | undefined
-  const loaded = () => {
-    loading ??= load().catch(error => unavailable(port, error, logger))
-    return loading
-  }
+  const { config, limiter, hostNames, metrics } = context
   const handler: HttpHandler = async request =>
-    port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await loaded()).http(request)
+    port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await load()).http(request)
   return bindPort(context, port, textsOf(port, config), {
     admit: limiter.admitTo(port.name),
-    handler: refuseCrossSite(handler, hostNames, async () => (await loaded()).needsLogin?.() ?? false),
+    handler: refuseCrossSite(handler, hostNames, async () => (await load()).needsLogin?.() ?? false),
     async http2() {
-      const { grpc = new Map(), limits } = await loaded()
+      const { grpc = new Map(), limits } = await load()
       const wanted = config.value('connections.max.idle.ms')
       const idleMs = wanted < 0 ? Number.POSITIVE_INFINITY : wanted
       return { methods: grpc, limits: { ...DEFAULT_RPC_LIMITS, idleMs, ...limits } }
@@ -146,25 +141,22 @@ function textsOf(port: Port, config: Config): PortTexts {
   const { title, setting, clients = 'clients', protection = 'authorizer.class.name is set' } = port
   const origin = config.isChosen(setting) ? ` (${config.origin(setting)})` : ''
   const remedy = `or leave the setting empty to serve no ${clients}`
-  const urlOf = (endpoint: Endpoint) => `${endpoint.scheme}://${formatAddress(endpoint)}`
   return {
     tlsSetting: setting,
     notServed: `${title} is not served`,
     isOpen: port =>
       `${title} on port ${port} is open to every client that can reach it, unless ${protection}`,
     isInUse(endpoint) {
-      const other = urlOf({ ...endpoint, port: endpoint.port + 10_000 })
-      return `${setting}=${urlOf(endpoint)}${origin} is in use: stop the program that uses the port, choose another one such as ${other}, ${remedy}`
+      const other = formatEndpoint({ ...endpoint, port: endpoint.port + 10_000 })
+      return `${setting}=${formatEndpoint(endpoint)}${origin} is in use: stop the program that uses the port, choose another one such as ${other}, ${remedy}`
     },
     cannotListen: (endpoint, error) =>
-      `cannot listen on ${setting}=${urlOf(endpoint)}${origin} (${String(error)}): choose another address, ${remedy}`,
+      `cannot listen on ${setting}=${formatEndpoint(endpoint)}${origin} (${String(error)}): choose another address, ${remedy}`,
   }
 }
 
-/** Logs why a service could not be loaded, and returns the handlers that take its place. */
-function unavailable({ name, title }: Port, error: unknown, logger: Logger): PortHandlers {
-  const text = `${title} is not available`
-  logger.error({ event: 'service-unavailable', service: name, error: String(error) }, text)
+/** Returns the handlers that take the place of a service: status 503, or UNAVAILABLE with gRPC. */
+export function unavailable(text: string): PortHandlers {
   const refuse: RpcMethod = {
     stream: () => Promise.reject(Object.assign(new Error(text), { code: UNAVAILABLE })),
   }

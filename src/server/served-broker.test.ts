@@ -17,6 +17,7 @@ import { SeededRandom } from '../base/random.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import { createBroker } from '../index.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../security/credentials.ts'
+import { allSettings } from '../services/catalogue.ts'
 import { type ServedBroker, startServedBroker } from './served-broker.ts'
 
 async function start(
@@ -25,6 +26,7 @@ async function start(
   world = nodeWorld(),
 ) {
   const config = loadConfig({
+    table: allSettings(),
     overrides: {
       listeners: 'PLAINTEXT://127.0.0.1:0',
       'log.dirs': '/data',
@@ -77,7 +79,7 @@ test('refuses other paths and methods', async () => {
 
 test('both ports refuse a foreign name until clients must log in, except for health and metrics', async () => {
   const { served } = await start({ 'loggerhead.http.port': 0, 'loggerhead.kv.listeners': 'http://:0' })
-  const [http, store] = [served.http[0]!.port, served.store[0]!.port]
+  const [http, store] = [served.http[0]!.port, served.ports.kv![0]!.port]
   const ask = async (port: number, path: string) => {
     const [response] = await once(
       get({ host: '127.0.0.1', port, path, headers: { host: 'a.example' } }),
@@ -204,6 +206,7 @@ test('answers while the broker starts and stops', async () => {
     },
   }
   const config = loadConfig({
+    table: allSettings(),
     overrides: {
       listeners: 'PLAINTEXT://127.0.0.1:0',
       'log.dirs': '/data',
@@ -249,7 +252,7 @@ test('clients of etcd wait while the broker starts, and are disconnected if it c
     'loggerhead.kv.listeners': 'http://127.0.0.1:0',
   }
   const startOn = (listeners: string) => {
-    const config = loadConfig({ overrides: { ...settings, listeners } })
+    const config = loadConfig({ table: allSettings(), overrides: { ...settings, listeners } })
     const disk = new MemoryDisk({ folders: ['/data'] })
     return startServedBroker({ ...world, http, disk, config, logger: silentLogger })
   }

@@ -1,99 +1,106 @@
 /**
- * Starts a broker together with its HTTP server and the server of the key-value store.
+ * Starts a broker together with its port for health and metrics, and with its services.
  *
- * The HTTP server opens as soon as the broker has locked its data folders, and closes after the broker has
+ * The health port opens as soon as the broker has locked its data folders, and closes after the broker has
  * stopped. Health checks are therefore answered even during a long recovery, and while the broker stops. The
- * server of the store opens at the same time, so that the broker knows its port before it registers itself.
- * Its clients wait until the broker is ready.
+ * ports of the services open at the same time, so that the broker knows them before it registers itself.
+ * Their clients wait until the broker has started.
  */
-import type { HttpRequest, HttpResponse } from '../base/http.ts'
+
+import type { HttpBody, HttpRequest, HttpResponse } from '../base/http.ts'
 import type { Address } from '../base/network.ts'
-import { type Broker, type StartOptions, startBroker } from '../broker/broker.ts'
-import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
-import { bodyBytesOf, type KeyValueStore } from '../broker/kv/key-value-store.ts'
-import type { Config } from '../broker/settings/load.ts'
-import { type Port, type PortHandlers, parseEndpoint } from '../services/port.ts'
+import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
+import type { Services } from '../services/catalogue.ts'
+import { SERVICES } from '../services/index.ts'
+import { json } from '../services/router.ts'
 import { authorizeMetrics } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
-import { type OpenPort, openPort } from './port.ts'
-import { type HealthReport, route, type Sources } from './routes.ts'
+import { HostedService } from './hosted-service.ts'
+import type { OpenPort } from './port.ts'
+import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
 
-/** A running broker with its HTTP server. */
+export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
+  /** The default is all of them. `config` must have been loaded with their settings. */
+  services?: Services
+}
+
+/** A running broker with its ports. */
 export interface ServedBroker {
   readonly broker: Broker
-  /** The addresses of the HTTP server. Empty if the server is disabled. */
+  /** The addresses of the port for health and metrics. Empty if it is disabled. */
   readonly http: readonly Address[]
-  /** The addresses of the key-value store. Empty if it is not served. */
-  readonly store: readonly Address[]
+  /** The addresses of the services, by the name of their port. They are empty if it is not served. */
+  readonly ports: Readonly<Record<string, readonly Address[]>>
+  /** Lets the services forget what they have in memory. */
+  resetServices(): Promise<void>
   close(): Promise<void>
 }
 
-/** Starts a broker with its servers. If the broker cannot start, they are closed again. */
-export async function startServedBroker(options: StartOptions): Promise<ServedBroker> {
-  const phase = new Phase()
-  const keys = Promise.withResolvers<KeyValueStore>()
-  keys.promise.catch(() => {}) // there may be no clients that wait
-  let server: OpenPort | undefined
-  let store: OpenPort | undefined
-  const onLocked = async (limiter: ConnectionLimiter) => {
-    const { config } = options
-    const port = storePortOf(config)
-    const metrics = (request: HttpRequest) => route(request, phase)
-    const context = { ...options, limiter, hostNames: hostNamesOf(config, [port]), metrics }
-    server = await openHealthPort(context, metrics)
-    store = await openPort(context, port, async () => storeHandlersOf(await keys.promise, config))
-    return store.endpoints
+/** Starts a broker with its ports. If the broker cannot start, they are closed again. */
+export async function startServedBroker(options: ServedBrokerOptions): Promise<ServedBroker> {
+  const { services: definitions = SERVICES as Services, ...start } = options
+  const started = Promise.withResolvers<Broker>()
+  started.promise.catch(() => {}) // there may be no service that waits
+  const services = definitions.map(definition => new HostedService(definition, start, started.promise))
+  const phase = new Phase(services)
+  let healthPort: OpenPort | undefined
+  const extensions: Extensions = {
+    topics: services.flatMap(({ topics }) => topics),
+    limits: definitions.flatMap(({ limits = [] }) => limits),
+    async onLocked(limiter) {
+      const metrics = healthRoutes(phase)
+      const hostNames = hostNamesOf(
+        start.config,
+        services.flatMap(({ port }) => port ?? []),
+      )
+      const context = { ...start, limiter, hostNames, metrics }
+      healthPort = await openHealthPort(context, metrics)
+      const listeners = []
+      for (const service of services) listeners.push(...(await service.listen(context)))
+      return listeners
+    },
+    onReplica(topic) {
+      for (const service of services) service.noteReplica(topic)
+    },
   }
+  const closeServices = () => Promise.all(services.map(service => service.close()))
   try {
-    const broker = await startBroker({ ...options, onLocked })
+    const broker = await startBroker({ ...start, extensions })
     phase.begin(broker)
-    keys.resolve(broker.context.store)
+    started.resolve(broker)
     return {
       broker,
-      http: server?.addresses ?? [],
-      store: store?.addresses ?? [],
+      http: healthPort?.addresses ?? [],
+      ports: Object.fromEntries(
+        services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])),
+      ),
+      async resetServices() {
+        await Promise.all(services.map(service => service.reset()))
+      },
       async close() {
         phase.isStopping = true
-        await store?.close()
-        await broker.close().finally(() => server?.close())
+        await closeServices()
+        await broker.close().finally(() => healthPort?.close())
       },
     }
   } catch (error) {
-    keys.reject(error)
-    await Promise.all([store?.close(), server?.close()])
+    started.reject(error)
+    await Promise.all([closeServices(), healthPort?.close()])
     throw error
-  }
-}
-
-function storePortOf(config: Config): Port {
-  return {
-    name: 'kv',
-    title: 'the key-value store',
-    setting: 'loggerhead.kv.listeners',
-    endpoints: config.value('loggerhead.kv.listeners').map(parseEndpoint),
-    advertised: config.value('loggerhead.kv.advertised.listeners').map(parseEndpoint),
-    clients: 'clients of etcd',
-    protection: 'a login is enabled (docs/guides/kv.md)',
-    servesMetrics: true,
-  }
-}
-
-async function storeHandlersOf(store: KeyValueStore, config: Config): Promise<PortHandlers> {
-  const bodyBytesMax = bodyBytesOf(config)
-  return {
-    http: async request => store.answer({ ...request, body: await request.body.read(bodyBytesMax) }),
-    grpc: await store.methods(),
-    needsLogin: () => store.needsLogin(),
-    limits: store.rpcLimits,
   }
 }
 
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */
 class Phase implements Sources {
+  readonly #services: readonly HostedService[]
   #broker: Broker | undefined
   #hasFailed = false
   isStopping = false
+
+  constructor(services: readonly HostedService[]) {
+    this.#services = services
+  }
 
   begin(broker: Broker): void {
     this.#broker = broker
@@ -103,9 +110,8 @@ class Phase implements Sources {
   }
 
   health(): HealthReport {
-    const checks = this.#broker?.health() ?? []
-    const isRunning = this.#broker !== undefined && !this.#hasFailed && !this.isStopping
-    const isReady = isRunning && checks.every(({ ok }) => ok)
+    const checks = [...(this.#broker?.health() ?? []), ...this.#services.flatMap(service => service.health())]
+    const isReady = this.#isRunning && checks.every(({ ok }) => ok)
     return { status: this.#status(isReady), isLive: !this.#hasFailed, isReady, checks }
   }
 
@@ -117,9 +123,16 @@ class Phase implements Sources {
     if (this.#broker) await authorizeMetrics(request, this.#broker.context)
   }
 
-  async answerAsEtcd(request: HttpRequest): Promise<HttpResponse | undefined> {
-    if (this.isStopping || this.#hasFailed) return undefined
-    return this.#broker?.context.store.answer({ ...request, body: Buffer.alloc(0) })
+  askService(request: HttpRequest): Promise<HttpResponse> | undefined {
+    const path = request.url.split('?', 1)[0]!
+    const service = this.#services.find(({ port }) => port?.healthPaths?.test(path))
+    if (!service) return undefined
+    if (!this.#isRunning) return Promise.resolve(json(503, { status: this.#status(false) }))
+    return service.load().then(({ http }) => http({ ...request, body: NO_BODY }))
+  }
+
+  get #isRunning(): boolean {
+    return this.#broker !== undefined && !this.#hasFailed && !this.isStopping
   }
 
   #status(isReady: boolean): string {
@@ -128,4 +141,10 @@ class Phase implements Sources {
     if (this.#broker === undefined) return 'starting'
     return isReady ? 'ready' : 'not ready'
   }
+}
+
+/** The health port reads no bodies, so that its clients need no memory. */
+const NO_BODY: HttpBody = {
+  read: async () => Buffer.alloc(0),
+  async *[Symbol.asyncIterator]() {},
 }

@@ -1,48 +1,69 @@
 /**
- * Describes a port on which a service is served. A description is plain data that is made from the settings,
+ * Describes a port on which a service is served. A description is plain data,
  * so the broker can listen without loading the service. `server/port` does everything else: it binds the
  * addresses, and has TLS, the limits of connections and the checks of `Host` and `Origin`.
  */
 import type { HttpHandler } from '../base/http.ts'
 import type { RpcLimits, RpcMethods } from '../base/rpc.ts'
-import type { Endpoint } from '../broker/settings/store-listeners.ts'
-
-export { type Endpoint, parseEndpoint } from '../broker/settings/store-listeners.ts'
+import type { Config } from '../broker/settings/load.ts'
+import { type Endpoint, parseEndpoint } from './endpoints.ts'
 
 /**
  * @example
- * const setting = 'loggerhead.registry.listeners'
- * const endpoints = config.value(setting).map(parseEndpoint)
- * const port: Port = { name: 'registry', title: 'the schema registry', setting, endpoints }
+ * { name: 'registry', title: 'the schema registry', setting: 'loggerhead.registry.listeners' }
  */
-export interface Port {
+export interface PortDescription {
   /** The NAME in the settings `listener.name.NAME.ssl.*`, and in log events such as `NAME-port-taken`. */
   readonly name: string
   /** The service, as the subject of a sentence: `the key-value store`. */
   readonly title: string
   /** The setting that has the endpoints. If the user has not chosen its value, a port in use is no error. */
   readonly setting: string
-  /** Where to listen. Without any, the service is not served. */
-  readonly endpoints: readonly Endpoint[]
-  /** Further addresses under which clients find the port. Their names are allowed in `Host`. */
-  readonly advertised?: readonly Endpoint[]
+  /** The setting with the endpoints under which clients find the port, if those are other ones. */
+  readonly advertisedSetting?: string
+  /** The name, in lower case, under which brokers tell each other their endpoints; see `Membership`. */
+  readonly registeredAs?: string
+  /** The words in the line that announces the broker: "ready on …, `contents` on http://…". */
+  readonly contents?: string
+  /** The field of that line which has the addresses. The default is `name`. */
+  readonly readyField?: string
   /** The clients, for the advice to "leave the setting empty to serve no clients". */
   readonly clients?: string
   /** The end of the notice that the port "is open to every client that can reach it, unless …". */
   readonly protection?: string
   /** Whether the broker's metrics are served at `/metrics`, because clients expect them there. */
   readonly servesMetrics?: boolean
+  /** The paths on the port for health and metrics that this service answers, for the same reason. */
+  readonly healthPaths?: RegExp
+}
+
+/** A port with the values of its settings. */
+export interface Port extends PortDescription {
+  /** Where to listen. Without any, the service is not served. */
+  readonly endpoints: readonly Endpoint[]
+  /** Further addresses under which clients find the port. Their names are allowed in `Host`. */
+  readonly advertised?: readonly Endpoint[]
+}
+
+export function portOf(description: PortDescription, config: Config): Port {
+  const read = (name: string | undefined) =>
+    name === undefined ? [] : (config.anyValue(name) as readonly string[]).map(parseEndpoint)
+  return {
+    ...description,
+    endpoints: read(description.setting),
+    advertised: read(description.advertisedSetting),
+  }
 }
 
 /** The code that answers the clients of a port. It is loaded when the first of them needs it. */
 export interface PortHandlers {
   /** Answers the requests that do not use gRPC, with HTTP/1.1 or HTTP/2. */
   readonly http: HttpHandler
-  readonly grpc?: RpcMethods
+  readonly grpc?: RpcMethods | undefined
   /** Returns whether clients must log in. Then they may use any name in `Host`. The default is false. */
   readonly needsLogin?: () => boolean | Promise<boolean>
   /**
    * The limits for clients with HTTP/2 that differ from `DEFAULT_RPC_LIMITS` and `connections.max.idle.ms`.
    */
-  readonly limits?: Partial<RpcLimits>
+  readonly limits?: Partial<RpcLimits> | undefined
 }

@@ -4,12 +4,14 @@
  * A supervisor starts a broker again after its process has ended. A broker that ends by itself is an error,
  * unless its disk was full.
  */
+
 import type { LogFields, Logger } from '../../src/base/logger.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { RACK_AWARE_SELECTOR } from '../../src/broker/settings/broker-settings.ts'
 import { loadConfig } from '../../src/broker/settings/load.ts'
 import { startServedBroker } from '../../src/server/served-broker.ts'
+import { allSettings } from '../../src/services/catalogue.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
 import { type Fault, NODES } from './fault-plan.ts'
 import { FlippedBits } from './flipped-bits.ts'
@@ -81,7 +83,8 @@ export class ClusterNodes {
     this.clock = new VirtualClock(simulation.schedule, 'supervisor')
     this.all = NODES.map(id => new ClusterNode(id, new SimulatedHost(simulation, nameOf(id))))
     this.flippedBits = new FlippedBits(simulation, this.all)
-    const configOf = (id: number) => loadConfig({ overrides: { ...settingsOf(id), ...settings } })
+    const configOf = (id: number) =>
+      loadConfig({ table: allSettings(), overrides: { ...settingsOf(id), ...settings } })
     this.foreign = new ForeignCluster(simulation, new Map(NODES.map(id => [id, nameOf(id)])), configOf)
   }
 
@@ -91,7 +94,10 @@ export class ClusterNodes {
     node.isUp = true
     const change = ++node.change
     const isPresent = () => node.change === change
-    const config = loadConfig({ overrides: { ...settingsOf(node.id), ...this.#settings } })
+    const config = loadConfig({
+      table: allSettings(),
+      overrides: { ...settingsOf(node.id), ...this.#settings },
+    })
     const options = { ...node.host.boot(), config, logger: this.#loggerOf(node, isPresent) }
     startServedBroker(options).then(
       ({ broker, close }) => {

@@ -5,11 +5,14 @@
  * The seed determines everything that happens. Each purpose has its own random numbers, so a change in one
  * place does not affect the others.
  */
+
 import type { HostProcess, ProcessUsage } from '../../src/base/host-process.ts'
 import { MemoryNetwork } from '../../src/base/memory/memory-network.ts'
 import { MemoryDisk, type PowerCut } from '../../src/base/memory-disk.ts'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
 import type { World } from '../../src/base/world.ts'
+import type { Services } from '../../src/services/catalogue.ts'
+import { SERVICES } from '../../src/services/index.ts'
 // The broker imports these modules when it needs them. The simulation would not wait until they are loaded,
 // and hours of simulated time could pass. So they are loaded in advance.
 import '../../src/storage/btree/btree.ts'
@@ -22,6 +25,13 @@ import { MemoryHttpServer } from '../support/memory-http-server.ts'
 import { LinkStalls } from './link-stalls.ts'
 import { Schedule } from './schedule.ts'
 import { VirtualClock, type VirtualClockOptions } from './virtual-clock.ts'
+
+/** Loads the modules of services and of their state machines in advance, for the same reason. */
+export async function preload(services: Services): Promise<void> {
+  await Promise.all(services.flatMap(service => [service, ...(service.topics ?? [])]).map(one => one.load()))
+}
+
+await preload(SERVICES)
 
 /** The longest time that an operation of a disk and a message between two hosts take. */
 const DISK_MS_MAX = 2

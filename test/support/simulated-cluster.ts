@@ -2,6 +2,7 @@
  * Three brokers that form a cluster in a simulation, and a client. Time is virtual, so tests can wait for
  * minutes, and the seed determines everything that happens.
  */
+
 import { pause } from '../../src/base/clock.ts'
 import { type Logger, silentLogger } from '../../src/base/logger.ts'
 import type { Broker } from '../../src/broker/broker.ts'
@@ -12,7 +13,10 @@ import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import type { Api, Decoded, Encodable, Fields } from '../../src/protocol/schema.ts'
 import { startServedBroker } from '../../src/server/served-broker.ts'
-import { SimulatedHost, Simulation } from '../simulation/simulation.ts'
+import type { Services } from '../../src/services/catalogue.ts'
+import { etcd } from '../../src/services/etcd/definition.ts'
+import { SERVICES } from '../../src/services/index.ts'
+import { preload, SimulatedHost, Simulation } from '../simulation/simulation.ts'
 import { PortClient } from './port-client.ts'
 
 const NODES = [1, 2, 3]
@@ -32,6 +36,7 @@ export class SimulatedCluster {
   readonly #ports = new Map<string, PortClient>()
   /** The feature levels that the brokers support from their next start on, as if they had another build. */
   levels: LevelRange = OWN_LEVELS
+  services: Services = SERVICES
   /** The logger of the brokers that start from now on. */
   logger: Logger = silentLogger
 
@@ -54,11 +59,29 @@ export class SimulatedCluster {
   ): Promise<void> {
     const cluster = new SimulatedCluster(seed, settings)
     cluster.levels = levels
+    await cluster.#play(story)
+  }
+
+  /** Like `play`, but the brokers have these services, and `settings` can have theirs. */
+  static async playWith(
+    services: Services,
+    story: (cluster: SimulatedCluster) => Promise<void>,
+    settings: object | ((nodeId: number) => object) = {},
+    levels = OWN_LEVELS,
+  ): Promise<void> {
+    await preload(services)
+    const cluster = new SimulatedCluster(1, settings)
+    cluster.levels = levels
+    cluster.services = services
+    await cluster.#play(story)
+  }
+
+  async #play(story: (cluster: SimulatedCluster) => Promise<void>): Promise<void> {
     const played = async () => {
-      await Promise.all(NODES.map(nodeId => cluster.start(nodeId)))
-      await story(cluster)
+      await Promise.all(NODES.map(nodeId => this.start(nodeId)))
+      await story(this)
     }
-    await cluster.simulation.schedule.finish(played(), 3_600_000)
+    await this.simulation.schedule.finish(played(), 3_600_000)
   }
 
   /** Starts a broker as a node of the cluster, or alone with other `settings`. */
@@ -66,24 +89,29 @@ export class SimulatedCluster {
     const voters = NODES.map(id => `${id}@${hostOf(id)}:9093`).join(',')
     const host = hostOf(nodeId)
     const shared = typeof this.#settings === 'function' ? this.#settings(nodeId) : this.#settings
-    const config = configOf({
-      dataDir: '/data',
-      config: {
-        'node.id': nodeId,
-        'controller.quorum.voters': voters,
-        'controller.listener.names': 'CONTROLLER',
-        listeners: `PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093`,
-        'loggerhead.cluster.secret': 'secret',
-        'loggerhead.kv.listeners': `http://${host}:${STORE_PORT}`,
-        ...shared,
-        ...settings,
+    const { levels, services } = this
+    const config = configOf(
+      {
+        dataDir: '/data',
+        config: {
+          'node.id': nodeId,
+          'controller.quorum.voters': voters,
+          'controller.listener.names': 'CONTROLLER',
+          listeners: `PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093`,
+          'loggerhead.cluster.secret': 'secret',
+          ...(services.includes(etcd) && { 'loggerhead.kv.listeners': `http://${host}:${STORE_PORT}` }),
+          ...shared,
+          ...settings,
+        },
       },
-    })
-    const { levels } = this
+      undefined,
+      services,
+    )
     const served = await startServedBroker({
       ...this.hosts.get(nodeId)!.boot(),
       config,
       levels,
+      services,
       logger: this.logger,
     })
     const broker = { ...served.broker, close: served.close }

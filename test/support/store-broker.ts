@@ -76,7 +76,7 @@ export class StoreBroker {
     })
     const broker = { ...served.broker, close: served.close }
     open.push(broker)
-    return new StoreBroker(broker, new PortClient(world.network, served.store[0]!))
+    return new StoreBroker(broker, new PortClient(world.network, served.ports.kv![0]!))
   }
 
   async call<Request extends ProtobufFields, Response extends ProtobufFields>(

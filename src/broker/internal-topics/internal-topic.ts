@@ -6,8 +6,8 @@ import type { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
 import type { Config } from '../settings/load.ts'
 
-/** The part that applies the records of one partition, on one broker. */
-export interface StateMachine {
+/** The part that applies the records of one partition, on one broker. It needs none of these methods. */
+export type StateMachine = object & {
   /** Called when this broker begins to lead the partition. */
   lead?(): void
   /** Called when this broker has a replica, but does not lead, or no longer leads. */
@@ -47,6 +47,8 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * broker owns the topic; see `InternalTopics.own`.
    */
   open?(log: ReplicatedLog): Promise<Machine>
+  /** The feature level from which on a cluster may create a topic with `open`. The default is 9. */
+  readonly featureLevel?: number
   /** Whether the owner lets its own counters jump after a loss of records. Otherwise the offsets jump. */
   readonly hasOwnCounters?: boolean
   /** Whether `readIndex` may use read leases. A new leader must then wait until the lease has ended. */

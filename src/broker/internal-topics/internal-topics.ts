@@ -121,7 +121,8 @@ export class InternalTopics {
     const { cluster, config, topicCreation } = this.#options
     if (!topic.create) return topicCreation.createOnUse(topic.name)
     // An older build would take it for the topic of a user.
-    if (topic.open && config.quorum) cluster.metadata.requireLevel(FeatureLevel.NUMBERED_CALLS)
+    if (topic.open && config.quorum)
+      cluster.metadata.requireLevel(topic.featureLevel ?? FeatureLevel.NUMBERED_CALLS)
     const { partitions, replicationFactor = -1, configs = {} } = topic.create(config)
     return topicCreation.createOnUse(topic.name, {
       partitions,

@@ -6,12 +6,13 @@
  * - A partition has one machine at a time. The next one opens after the last one has closed.
  * - The broker never waits for a machine, and no error of a machine stops it. The next use opens it again.
  */
+import { assert } from '../../base/assert.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { InternalTopic, StateMachine } from './internal-topic.ts'
+import type { StateMachine } from './internal-topic.ts'
 import type { InternalTopics, TopicOwner } from './internal-topics.ts'
 
 export interface StateMachinesOptions {
@@ -48,11 +49,13 @@ export class StateMachines implements TopicOwner {
    * Returns this broker's machine for a partition, and creates the topic if necessary. Rejects with
    * REPLICA_NOT_AVAILABLE if this broker has no replica of it.
    */
-  async of(topic: InternalTopic, index: number): Promise<StateMachine> {
+  async of(topic: string, index: number): Promise<StateMachine> {
     const { internalTopics, cluster } = this.#options
-    await internalTopics.require(topic)
-    const place = { topic: topic.name, index }
-    const partition = cluster.partitions.find(place.topic, index)
+    const description = internalTopics.find(topic)
+    assert(description?.open, `${topic} must be among the \`topics\` of its service`)
+    await internalTopics.require(description)
+    const place = { topic, index }
+    const partition = cluster.partitions.find(topic, index)
     if (!partition)
       throw new KafkaError('REPLICA_NOT_AVAILABLE', `this broker has no replica of ${keyOf(place)}`)
     return this.#entryOf(partition).machine

@@ -5,11 +5,15 @@ import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
 import { callStore } from '../../../test/support/store-calls.ts'
 import { pause } from '../../base/clock.ts'
-import { CompactionRequest } from '../../kv/etcd/kv-service.ts'
 import { Restore } from '../../kv/machine/restore.ts'
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { eventRange } from '../../kv/mvcc/keys.ts'
-import { type EncodableMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import {
+  bool,
+  type EncodableMessage,
+  encodeMessage,
+  int64,
+} from '../../protocol/protobuf/protobuf-message.ts'
 
 const put = (cluster: SimulatedCluster, nodeId: number, key: string, value: string) =>
   callStore(cluster.portOf(nodeId), 'KV/Put', [PutRequest, PutResponse], {
@@ -342,7 +346,12 @@ test('messages may be as large as the largest request, with room for the framing
 test('a physical compaction is answered when the old revisions are removed', async () => {
   const store = await StoreBroker.start()
   await Promise.all(Array.from({ length: 1_000 }, () => store.put('key')))
-  await store.call('KV/Compact', CompactionRequest, { revision: 1_001, physical: true }, {})
+  await store.call(
+    'KV/Compact',
+    { revision: int64(1), physical: bool(2) },
+    { revision: 1_001, physical: true },
+    {},
+  )
   const { engine } = (await store.broker.context.store.open()).region.machine
   expect(await Array.fromAsync(engine.scan(eventRange(0, 1_001)))).toHaveLength(0)
 })

@@ -12,17 +12,15 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
-import type { RpcMethod, RpcMethods } from '../../base/rpc.ts'
+import { Subscribers } from '../../base/subscribers.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
+import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
-import { CallCounts } from '../../kv/etcd/call-counts.ts'
-import { etcdServices, rpcMethodsOf } from '../../kv/etcd/etcd-services.ts'
-import type { StoreNode } from '../../kv/etcd/store-node.ts'
-import { methodsOnceOpen } from '../../kv/etcd/store-opening.ts'
-import { type ServedStore, StoreWeb } from '../../kv/http/store-web.ts'
 import type { Limits } from '../../kv/limits.ts'
+import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
@@ -39,14 +37,17 @@ import { kvTopic } from '../internal-topics/broker-topics.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import { diskOf } from '../log-directories.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { Config } from '../settings/load.ts'
+import type { KvNode, KvReplica } from './kv-node.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 import { StoreAccounts } from './store-accounts.ts'
 import { retentionOf, storeLimitsOf } from './store-limits.ts'
-import { identityOfMember, type MemberOptions, storeNodeOf } from './store-members.ts'
 
 const SYNC_MS = 60_000
 
-export interface KeyValueStoreOptions extends MemberOptions {
+export interface KeyValueStoreOptions {
+  config: Config
+  cluster: Cluster
   internalTopics: InternalTopics
   directories: readonly LogDirectory[]
   clock: Clock
@@ -58,7 +59,7 @@ export interface KeyValueStoreOptions extends MemberOptions {
 }
 
 interface OpenStore {
-  readonly node: StoreNode
+  readonly replica: KvReplica
   readonly store: KvStore
   readonly engine: KeyValueEngine
   readonly log: PartitionReplicatedLog
@@ -67,17 +68,13 @@ interface OpenStore {
   readonly compaction: AutoCompaction | undefined
 }
 
-export class RunningStore {
+export class RunningStore implements KvNode {
   readonly #options: KeyValueStoreOptions
   readonly #limits: Limits
   /** The users of the cluster, who may use the store as their roles say. */
   readonly accounts: StoreAccounts
   readonly authorizer: KvAuthorizer
   #opening: Promise<OpenStore> | undefined
-  #serving: Promise<ServedStore> | undefined
-  #node: StoreNode | undefined
-  /** The procedures for clients. The same map has those of the new store when the store was opened again. */
-  readonly #methods = new Map<string, RpcMethod>()
   /** The replica on which the store was opened last. */
   #partition: Partition | undefined
   #syncs: Timer | undefined
@@ -91,76 +88,29 @@ export class RunningStore {
   /** Aborted when the broker stops. */
   readonly #closing = new AbortController()
 
-  /** Answers the clients that do not use gRPC. */
-  readonly web: StoreWeb
-  /** The procedures for clients with gRPC. A call opens the store, and creates its topic, if necessary. */
-  readonly methods: RpcMethods
-  readonly calls: CallCounts
   readonly activity = new StoreActivity()
+  readonly onOpen = new Subscribers<[KvReplica]>()
+  replica: KvReplica | undefined
 
   constructor(options: KeyValueStoreOptions) {
     this.#options = options
     this.#limits = storeLimitsOf(options.config, options.limitHits)
     this.accounts = new StoreAccounts(options)
     this.authorizer = new KvAuthorizer(this.accounts)
-    const { cluster, config, clock } = options
-    const hasController = () => cluster.controllerId >= 0
-    const opening = {
-      ...options,
-      authorizer: this.authorizer,
-      identity: identityOfMember(cluster),
-      hasController,
-    }
-    this.calls = new CallCounts(clock)
-    this.methods = methodsOnceOpen(opening, () => this.services())
-    this.web = new StoreWeb({
-      ...opening,
-      idleMs: config.value('loggerhead.kv.transaction.idle.ms'),
-      open: () => this.#serve(),
-      isUsed: () => cluster.metadata.findTopic(KV_TOPIC) !== undefined,
-    })
   }
 
-  /** Returns the store for a program in this process. Opens it, and creates its topic, if necessary. */
-  async open(): Promise<KvStore> {
-    await this.#options.internalTopics.require(kvTopic)
-    return (await this.#open()).store
-  }
-
-  /** The store as clients of etcd see it, once it is open. */
-  get node(): StoreNode | undefined {
-    return this.#node
+  get isUsed(): boolean {
+    return this.#options.cluster.metadata.findTopic(KV_TOPIC) !== undefined
   }
 
   /** The state of the store in numbers. Undefined until it is open. */
   get stats(): StoreStats | undefined {
-    return this.#node && statsOf(this.#node.store)
+    return this.replica && statsOf(this.replica.store)
   }
 
-  /** Returns the procedures for clients. Opens the store, and creates its topic, if necessary. */
-  async services(): Promise<RpcMethods> {
-    await this.#serve()
-    return this.#methods
-  }
-
-  #serve(): Promise<ServedStore> {
-    this.#serving ??= this.#openServices().catch(error => {
-      this.#serving = undefined
-      throw error
-    })
-    return this.#serving
-  }
-
-  async #openServices(): Promise<ServedStore> {
+  async open(): Promise<KvReplica> {
     await this.#options.internalTopics.require(kvTopic)
-    const { node } = await this.#open()
-    const progressMs = this.#options.config.value('loggerhead.kv.watch.progress.ms')
-    const services = this.calls.count(
-      etcdServices(node, { ...this.#options, progressMs, authorizer: this.authorizer }),
-    )
-    for (const [path, method] of rpcMethodsOf(services))
-      this.#methods.set(path, this.calls.countBytes(method))
-    return { node, services }
+    return (await this.#open()).replica
   }
 
   /** Opens the store, whose topic exists, so that leases end although no client asks this broker. */
@@ -188,7 +138,6 @@ export class RunningStore {
     // The store may still be opening, and waits as long as the disk is full.
     this.#closing.abort()
     this.#restart?.cancel()
-    this.web.close()
     await this.#end()
   }
 
@@ -233,9 +182,7 @@ export class RunningStore {
     this.#restart = undefined
     if (this.#closing.signal.aborted) return
     this.#opening = undefined
-    this.#serving = undefined
-    const opening = this.#methods.size > 0 ? this.#serve() : this.#open()
-    opening.then(
+    this.#open().then(
       () => this.start(),
       () => this.#reopenAfter(RESTART_MS),
     )
@@ -279,11 +226,13 @@ export class RunningStore {
       const space = this.#watchSpace(region, partition)
       const featureLevel = () => cluster.metadata.featureLevel
       const store = new KvStore({ ...this.#options, region, limits: this.#limits, space, featureLevel })
-      this.#node = storeNodeOf(store, partition, this.#options)
+      const replica = replicaOf(store, partition, this.#options)
       region.observe(this.activity)
       const retention = retentionOf(config)
       const compaction = retention && new AutoCompaction({ ...this.#options, region, retention })
-      return { node: this.#node, store, engine, log, partition, space, compaction }
+      this.replica = replica
+      this.onOpen.notify(replica)
+      return { replica, store, engine, log, partition, space, compaction }
     } catch (error) {
       if (isError(error)) this.#noteFailure(error, partition)
       log.close()
@@ -298,7 +247,7 @@ export class RunningStore {
       region,
       limits: this.#limits,
       clock,
-      memberId: identityOfMember(cluster).memberId,
+      memberId: BigInt(memberIdOf(cluster.nodeId)),
       isDiskFull: () => space.refusalOf(log.root) !== undefined,
       onDiskFull: () => limitHits.note('loggerhead.disk.reserve.bytes'),
     })
@@ -349,6 +298,30 @@ export class RunningStore {
 const TIMEOUT_MS = 7_000
 /** Time until a store that has failed is opened again, unless only its engine was damaged. */
 const RESTART_MS = 30_000
+
+function replicaOf(store: KvStore, partition: Partition, options: KeyValueStoreOptions): KvReplica {
+  const { cluster, directories } = options
+  const findTopic = () => cluster.metadata.findTopicById(partition.topicId)
+  return {
+    store,
+    get term() {
+      return partition.leaderEpoch
+    },
+    get leaderId() {
+      const topic = findTopic()
+      return topic ? cluster.leadershipOf(topic, 0).leaderId : -1
+    },
+    get journalSyncSeconds() {
+      return directories.find(({ root }) => root === partition.log.root)?.journal.syncSeconds
+    },
+    transferLeadership(nodeId) {
+      const topic = findTopic()
+      const { leaders, transfers } = cluster.quorum?.replicas ?? {}
+      const claim = topic && leaders?.find(identityOf(topic, 0))
+      if (claim) transfers?.ask([claim], nodeId)
+    },
+  }
+}
 
 /** Returns the folder of the engine. */
 function folderOf({ log }: Partition): string {

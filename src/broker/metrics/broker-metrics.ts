@@ -38,7 +38,6 @@ import type { Config } from '../settings/load.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import { registerAccessMetrics } from './access-metrics.ts'
 import { registerEngineMetrics } from './engine-metrics.ts'
-import { registerEtcdMetrics } from './etcd-metrics.ts'
 import { registerExporterMetrics } from './exporter-metrics.ts'
 import { registerHousekeepingMetrics } from './housekeeping-metrics.ts'
 import { registerKafkaMetrics } from './kafka-metrics.ts'
@@ -109,7 +108,6 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
   registerProcessMetrics(metrics, host)
   metrics.gauge('loggerhead_timers', 'Active timers.', () => parts.clock.timers)
   registerTelemetryMetrics(metrics, parts.telemetry)
-  registerEtcdMetrics(metrics, parts)
   metrics.gauge(
     'loggerhead_metrics_left_out',
     'Series of a metric that the last scrape left out, because there were too many.',

@@ -29,8 +29,6 @@ export const LIMITS = [
   'loggerhead.decompressed.batch.ratio',
   'loggerhead.disk.reserve.bytes',
   'loggerhead.groups.max',
-  'loggerhead.kv.connection.streams.max',
-  'loggerhead.kv.connections.memory.bytes',
   'loggerhead.kv.leases.max',
   'loggerhead.kv.quota.bytes',
   'loggerhead.kv.request.max.bytes',
@@ -65,10 +63,15 @@ export type Limit = (typeof LIMITS)[number]
 
 /** Counts how often each limit was reached. */
 export class LimitHits {
-  readonly #counts = new Map<string, number>(LIMITS.map(limit => [limit, 0]))
+  readonly #counts: Map<string, number>
   readonly #readers = new Map<Limit, () => number>()
 
-  note(limit: Limit): void {
+  /** `more` has the limits of services. */
+  constructor(more: readonly string[] = []) {
+    this.#counts = new Map([...LIMITS, ...more].map(limit => [limit, 0]))
+  }
+
+  note<OfService extends string = never>(limit: Limit | NoInfer<OfService>): void {
     this.#add(limit)
   }
 

@@ -13,7 +13,6 @@ import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import { settingsTable } from './broker-settings.ts'
 import { parseClientMetricsSettings } from './client-metrics-settings.ts'
 import { findGroupSetting, parseGroupSettings } from './group-settings.ts'
 import { findDynamicSetting, type IgnoredSettings, isDynamic, type SettingsInForce } from './in-force.ts'
@@ -306,7 +305,7 @@ const READ_AT_START = ['sasl.enabled.mechanisms', 'sasl.jaas.config']
 export function requireDynamic(settings: SettingsInForce, wanted: Settings, isForOneBroker: boolean): void {
   const names = [...wanted.keys()]
   refuseAll(
-    names.filter(name => settingsTable.has(name) && !isDynamic(name)),
+    names.filter(name => settings.config.table.has(name) && !isDynamic(name)),
     'Cannot update these configs dynamically',
   )
   refuseAll(

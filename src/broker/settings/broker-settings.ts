@@ -7,6 +7,7 @@
  * default. When a setting from `ignored-settings.ts` gets an effect, it must move here and needs a `doc`.
  * This file is long because Kafka has many settings.
  */
+import { assert } from '../../base/assert.ts'
 import { authorizerSettings } from './authorizer-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
@@ -410,16 +411,31 @@ export interface TableEntry {
   readonly ignored?: 'planned' | 'unneeded'
 }
 
-/** All settings by name, in alphabetical order. */
-export const settingsTable: ReadonlyMap<string, TableEntry> = new Map(
-  [
-    ...entriesOf({ ...kafkaSettings, ...loggerheadSettings }),
-    ...entriesOf(plannedSettings, 'planned'),
-    ...entriesOf(unneededSettings, 'unneeded'),
-  ]
-    .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map(entry => [entry.name, entry]),
-)
+/** Settings by name, in alphabetical order. */
+export type SettingsTable = ReadonlyMap<string, TableEntry>
+
+/** The settings of the broker itself. `Config.table` also has those of the services. */
+export const settingsTable: SettingsTable = tableOf([
+  ...entriesOf({ ...kafkaSettings, ...loggerheadSettings }),
+  ...entriesOf(plannedSettings, 'planned'),
+  ...entriesOf(unneededSettings, 'unneeded'),
+])
+
+/** Returns a table with the settings of the broker and some more. These cannot change while it runs. */
+export function settingsTableWith(groups: readonly Readonly<Record<string, Setting>>[]): SettingsTable {
+  const added = groups.flatMap(group => entriesOf(group))
+  const table = tableOf([...settingsTable.values(), ...added])
+  assert(table.size === settingsTable.size + added.length, 'two settings have the same name')
+  for (const { name, setting } of added) {
+    const isValid = name.startsWith('loggerhead.') && setting.doc !== null && !setting.dynamic
+    assert(isValid, `${name} must begin with "loggerhead.", have a \`doc\`, and not be \`dynamic\``)
+  }
+  return table
+}
+
+function tableOf(entries: TableEntry[]): SettingsTable {
+  return new Map(entries.sort((a, b) => (a.name < b.name ? -1 : 1)).map(entry => [entry.name, entry]))
+}
 
 function entriesOf(settings: Record<string, Setting>, ignored?: TableEntry['ignored']): TableEntry[] {
   return Object.entries(settings).map(([name, setting]) => ({ name, setting, ignored }))

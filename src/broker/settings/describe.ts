@@ -1,5 +1,7 @@
 /** Describes the settings of each type of resource, as Kafka 4.3 reports them in DescribeConfigs. */
+
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
+import type { SettingsTable } from './broker-settings.ts'
 import { settingsTable, synonymsOf } from './broker-settings.ts'
 import { clientMetricsSettings } from './client-metrics-settings.ts'
 import { findGroupDefault, groupDefaultText, groupSettings } from './group-settings.ts'
@@ -45,8 +47,8 @@ export interface DescribedConfig {
 export function describeBroker(settings: SettingsInForce): DescribedConfig[] {
   const { config, own, shared } = settings
   const given = new Set([...config.given.keys(), ...own.keys(), ...shared.keys()])
-  const unknown = [...given].filter(name => !settingsTable.has(name))
-  const known = [...settingsTable.keys()].filter(name => !isOnlyForAuthorizer(name) || given.has(name))
+  const unknown = [...given].filter(name => !config.table.has(name))
+  const known = [...config.table.keys()].filter(name => !isOnlyForAuthorizer(name) || given.has(name))
   return [...known, ...unknown].map(name => describeBrokerSetting(settings, name))
 }
 
@@ -132,9 +134,10 @@ function describeOverride(
 }
 
 function describeBrokerSetting(settings: SettingsInForce, name: string): DescribedConfig {
-  const setting = findDynamicSetting(name)
+  const { table } = settings.config
+  const setting = findSetting(name, table)
   const synonyms = brokerSynonyms(settings, name)
-  const isSensitive = isHidden(name)
+  const isSensitive = isHidden(name, table)
   return {
     name,
     value: isSensitive ? null : valueInForce(settings, name),
@@ -143,12 +146,12 @@ function describeBrokerSetting(settings: SettingsInForce, name: string): Describ
     isSensitive,
     synonyms,
     configType: setting ? typeCodes[setting.type] : UNKNOWN_TYPE,
-    documentation: docOf(name),
+    documentation: docOf(name, table),
   }
 }
 
-function docOf(brokerSetting: string | null): string | null {
-  return (brokerSetting && settingsTable.get(brokerSetting)?.setting.doc) || null
+function docOf(brokerSetting: string | null, table = settingsTable): string | null {
+  return (brokerSetting && table.get(brokerSetting)?.setting.doc) || null
 }
 
 /**
@@ -163,19 +166,19 @@ function docOf(brokerSetting: string | null): string | null {
 function brokerSynonyms(settings: SettingsInForce, name: string): ConfigSynonym[] {
   const names = synonymsOf(name)
   const { own, shared, config } = settings
+  const { table } = config
+  const synonym = (one: string, value: string | null | undefined, source: number): ConfigSynonym[] =>
+    value === undefined || value === null
+      ? []
+      : [{ name: one, value: isHidden(one, table) ? null : value, source }]
   const all = [
     ...names.flatMap(one => synonym(one, own.get(one), ConfigSource.DYNAMIC_BROKER)),
     ...names.flatMap(one => synonym(one, shared.get(one), ConfigSource.DYNAMIC_DEFAULT_BROKER)),
     ...names.flatMap(one => synonym(one, givenText(config.given, one), ConfigSource.STATIC_BROKER)),
-    ...names.flatMap(one => synonym(one, settingsTable.get(one)?.setting.default, ConfigSource.DEFAULT)),
+    ...names.flatMap(one => synonym(one, table.get(one)?.setting.default, ConfigSource.DEFAULT)),
   ]
   const first = all.findIndex(one => one.name === name)
   return first < 0 ? [] : all.slice(first)
-}
-
-function synonym(name: string, value: string | null | undefined, source: number): ConfigSynonym[] {
-  if (value === undefined || value === null) return []
-  return [{ name, value: isHidden(name) ? null : value, source }]
 }
 
 function defaultOf(name: string, setting: Setting): ConfigSynonym[] {
@@ -186,9 +189,13 @@ function defaultOf(name: string, setting: Setting): ConfigSynonym[] {
  * Returns whether the value of a setting must be hidden. This is the case for passwords, and for unknown
  * settings, because they might be passwords.
  */
-function isHidden(name: string): boolean {
-  const setting = findDynamicSetting(name)
+function isHidden(name: string, table: SettingsTable): boolean {
+  const setting = findSetting(name, table)
   return setting === undefined || setting.type === 'PASSWORD'
+}
+
+function findSetting(name: string, table: SettingsTable): Setting | undefined {
+  return table.get(name)?.setting ?? findDynamicSetting(name)
 }
 
 /** The two settings that contain the id of the node. Kafka reports the same value for both. */

@@ -77,14 +77,6 @@ function isServiceLink(variable: string, text: string): boolean {
   )
 }
 
-/** The default that is different in a container, because nobody outside can reach its loopback addresses. */
-export const imageSetting = {
-  name: 'loggerhead.kv.listeners',
-  raw: 'http://:2379',
-  origin: 'default of the image',
-  isDefault: true,
-}
-
 const clusterIds = ['CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID']
 
 /**

@@ -29,8 +29,8 @@ export function namesFor(listener: string, name: string, mechanism?: string): re
  * Returns the setting that a name means, with or without the prefixes of a listener and a mechanism. Returns
  * undefined if the setting is unknown.
  */
-export function findMeantSetting(name: string): TableEntry | undefined {
-  if (!name.startsWith('listener.name.')) return settingsTable.get(name)
+export function findMeantSetting(name: string, table = settingsTable): TableEntry | undefined {
+  if (!name.startsWith('listener.name.')) return table.get(name)
   // The name of a listener may contain dots. So each part that follows a dot can be the setting.
   const parts = name.split('.').slice(3)
   for (; parts.length > 0; parts.shift()) {

@@ -13,17 +13,13 @@ import { suggestion } from '../../base/close-names.ts'
 import {
   type EffectiveName,
   type SettingsReader,
+  type SettingsTable,
   settingsTable,
   type TableEntry,
   type ValueOf,
 } from './broker-settings.ts'
 import { clusterWarnings } from './cluster-warnings.ts'
-import {
-  containerSettings,
-  type EnvironmentSetting,
-  environmentSettings,
-  imageSetting,
-} from './environment.ts'
+import { containerSettings, type EnvironmentSetting, environmentSettings } from './environment.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { isLoopback, type ListenerConfig, parseListeners, unservedEndpoints } from './listeners.ts'
 import { loginProblems, loginWarnings } from './login-settings.ts'
@@ -37,7 +33,7 @@ import {
   registeredAddress,
   requireSecretForLogin,
 } from './quorum.ts'
-import { LONG_MAX, SettingError } from './setting.ts'
+import { LONG_MAX, type Setting, SettingError } from './setting.ts'
 
 export interface ConfigFile {
   path: string
@@ -45,6 +41,8 @@ export interface ConfigFile {
 }
 
 export interface ConfigSources {
+  /** The settings that exist. The default has none of a service. */
+  table?: SettingsTable
   /** The files in the format of `server.properties`. Later ones take precedence. */
   files?: readonly ConfigFile[]
   env?: NodeJS.ProcessEnv
@@ -109,18 +107,19 @@ const devSettings: readonly RawSetting[] = [
 
 /** Reads and checks the settings of all sources. Throws a `ConfigError` that contains all problems. */
 export function loadConfig(sources: ConfigSources = {}): Config {
+  const { table = settingsTable } = sources
   const problems: string[] = []
   const given = new Map<string, GivenSetting>()
   for (const { name, raw, origin, isDefault = false, isOneItem } of rawSettings(sources, problems)) {
-    const entry = findMeantSetting(name)
+    const entry = findMeantSetting(name, table)
     const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
     const parsed = entry && !isOneItem ? entry.setting.parse(raw) : unparsed
     if (parsed) given.set(name, { name, raw, origin, isDefault, ...parsed })
-    else problems.push(problemLine(name, raw, origin, entry!.setting.allowed))
+    else problems.push(problemLine(name, raw, origin, entry!.setting))
   }
   if (problems.length > 0) throw new ConfigError(problems)
   addClusterDefaults(given)
-  return new Config(given)
+  return new Config(given, table)
 }
 
 /** Adds the defaults that are different in a cluster. */
@@ -144,6 +143,7 @@ export class Config implements SettingsReader {
    * sets.
    */
   readonly given: ReadonlyMap<string, GivenSetting>
+  readonly table: SettingsTable
   readonly listeners: readonly ListenerConfig[]
   /** The nodes of the cluster. Null if this node runs alone. */
   readonly quorum: QuorumConfig | null
@@ -153,8 +153,9 @@ export class Config implements SettingsReader {
   readonly notices: readonly Notice[]
 
   /** Throws `ConfigError` if settings contradict each other. */
-  constructor(given: ReadonlyMap<string, GivenSetting>) {
+  constructor(given: ReadonlyMap<string, GivenSetting>, table: SettingsTable) {
     this.given = given
+    this.table = table
     this.nodeId =
       this.isGiven('broker.id') && !this.isGiven('node.id') ? this.value('broker.id') : this.value('node.id')
     this.logDirs = this.value('log.dirs') ?? this.value('log.dir')
@@ -166,15 +167,20 @@ export class Config implements SettingsReader {
     this.quorum = quorum
     const warnings = [...loginWarnings(listeners, this), ...clusterWarnings(this)]
     this.notices = [
-      ...ignoredNotices(given),
+      ...ignoredNotices(this),
       ...warnings.map(text => ({ level: 'warn', text }) as const),
       ...notices,
     ]
   }
 
   value<N extends EffectiveName>(name: N): ValueOf<N> {
+    return this.anyValue(name) as ValueOf<N>
+  }
+
+  /** Returns the value of any setting in the table, also of one that the broker does not know. */
+  anyValue(name: string): unknown {
     const given = this.given.get(name)
-    return (given ? given.value : defaultValue(name)) as ValueOf<N>
+    return given ? given.value : defaultValue(this.table.get(name)!.setting)
   }
 
   /**
@@ -192,7 +198,7 @@ export class Config implements SettingsReader {
   }
 
   text(name: string): string | null {
-    return this.given.get(name)?.text ?? settingsTable.get(name)?.setting.default ?? null
+    return this.given.get(name)?.text ?? this.table.get(name)?.setting.default ?? null
   }
 
   isGiven(name: string): boolean {
@@ -273,7 +279,7 @@ export class Config implements SettingsReader {
 
 /** Returns the settings of all sources. If a name occurs more than once, the last entry takes precedence. */
 function rawSettings(sources: ConfigSources, problems: string[]): RawSetting[] {
-  const { files = [], env = {}, flags = [], overrides = {} } = sources
+  const { files = [], env = {}, flags = [], overrides = {}, table = settingsTable } = sources
   const ofFiles = files.flatMap(file => fileSettings(file, problems))
   const ofProgram = [
     ...flags.map(({ text, flag, ...rest }) => ({ ...rest, raw: text, origin: flag })),
@@ -290,8 +296,14 @@ function rawSettings(sources: ConfigSources, problems: string[]): RawSetting[] {
   ]
   const plain = withEnvironment(environmentSettings(env))
   const isContainer = isOn('loggerhead.container', plain)
-  const all = isContainer ? [imageSetting, ...withEnvironment(containerSettings(env))] : plain
+  const all = isContainer ? [...imageSettings(table), ...withEnvironment(containerSettings(env))] : plain
   return isOn('loggerhead.dev', all) ? [...devSettings, ...all] : all
+}
+
+function imageSettings(table: SettingsTable): RawSetting[] {
+  return [...table.values()].flatMap(({ name, setting: { containerDefault: raw } }) =>
+    raw === undefined ? [] : { name, raw, origin: 'default of the image', isDefault: true },
+  )
 }
 
 function isOn(name: string, settings: readonly RawSetting[]): boolean {
@@ -313,20 +325,16 @@ function fileSettings({ path, text }: ConfigFile, problems: string[]): RawSettin
   }
 }
 
-function problemLine(name: string, raw: string, origin: string, allowed: string): string {
-  return `${name}=${shownValue(name, raw)} (${origin}): must be ${allowed}`
-}
-
-function shownValue(name: string, text: string): string {
-  return isSecret(name) ? '[hidden]' : text
+function problemLine(name: string, raw: string, origin: string, { type, allowed }: Setting): string {
+  return `${name}=${type === 'PASSWORD' ? '[hidden]' : raw} (${origin}): must be ${allowed}`
 }
 
 /**
  * Returns whether the value of a setting must never be shown. This is the case for passwords, and for unknown
  * settings, because they might be passwords.
  */
-export function isSecret(name: string): boolean {
-  const entry = findMeantSetting(name)
+export function isSecret(name: string, table = settingsTable): boolean {
+  const entry = findMeantSetting(name, table)
   return entry === undefined || entry.setting.type === 'PASSWORD'
 }
 
@@ -339,14 +347,12 @@ function sourceOf(config: Config, name: string): string {
   return origin === undefined ? '' : ` (${origin})`
 }
 
-const defaultValues = new Map<string, unknown>()
+const defaultValues = new Map<Setting, unknown>()
 
-function defaultValue(name: EffectiveName): unknown {
-  if (!defaultValues.has(name)) {
-    const { setting } = settingsTable.get(name)!
-    defaultValues.set(name, setting.default === null ? null : setting.parse(setting.default)!.value)
-  }
-  return defaultValues.get(name)
+function defaultValue(setting: Setting): unknown {
+  if (!defaultValues.has(setting))
+    defaultValues.set(setting, setting.default === null ? null : setting.parse(setting.default)!.value)
+  return defaultValues.get(setting)
 }
 
 /** Returns the problems with settings that are allowed individually, but not together. */
@@ -394,20 +400,18 @@ export function findUnknownLogDirs({ logDirs }: Config, cordoned: readonly strin
  * Returns one message for each kind of setting without effect. Settings whose value is the default are not
  * mentioned.
  */
-function ignoredNotices(given: ReadonlyMap<string, GivenSetting>): Notice[] {
-  const changed = [...given.values()].filter(
-    ({ name, text }) => text !== settingsTable.get(name)?.setting.default,
-  )
+function ignoredNotices({ given, table }: Config): Notice[] {
+  const changed = [...given.values()].filter(({ name, text }) => text !== table.get(name)?.setting.default)
   const notice = (
     level: Notice['level'],
     what: string,
     isMeant: (entry?: TableEntry) => boolean,
   ): Notice[] => {
     const names = changed
-      .filter(({ name }) => isMeant(findMeantSetting(name)))
+      .filter(({ name }) => isMeant(findMeantSetting(name, table)))
       .map(
         ({ name, origin }) =>
-          `${name} (${origin}${findMeantSetting(name) ? '' : suggestion(name, settingsTable.keys())})`,
+          `${name} (${origin}${findMeantSetting(name, table) ? '' : suggestion(name, table.keys())})`,
       )
     return names.length === 0 ? [] : [{ level, text: `${what}: ${names.join(', ')}` }]
   }

@@ -1,11 +1,6 @@
 /** Defines the settings that only Loggerhead has. Their names begin with `loggerhead.`. */
 import { boolean, double, int, list, long, password, string } from './setting.ts'
 
-const STORE_ADDRESSES = {
-  test: /^https?:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/,
-  allowed: 'a list of addresses such as http://localhost:2379 or https://:2379, separated by commas',
-}
-
 export const loggerheadSettings = {
   'loggerhead.advertised.host': string(null, {
     pattern: {
@@ -114,12 +109,6 @@ export const loggerheadSettings = {
       'Share of one processor core that may count the keys of topics for the metric loggerhead_topic_keys. ' +
       '0: no metric.',
   }),
-  'loggerhead.kv.advertised.listeners': list('', {
-    pattern: STORE_ADDRESSES,
-    doc:
-      'Where clients of etcd reach this broker, if that is not at loggerhead.kv.listeners. ' +
-      'Port 0 means the port on which it listens.',
-  }),
   'loggerhead.kv.compaction.mode': string('periodic', {
     oneOf: ['periodic', 'revision', 'off'],
     doc: 'Whether loggerhead.kv.compaction.retention is a time or a number of revisions.',
@@ -133,36 +122,13 @@ export const loggerheadSettings = {
       'History that the key-value store keeps: hours, a time such as 30m, or a number of revisions. ' +
       '0: everything, until a client compacts it.',
   }),
-  'loggerhead.kv.connection.streams.max': int(5_000, {
-    min: 1,
-    doc: 'Maximum number of calls and streams of the key-value store on one connection at the same time.',
-  }),
-  'loggerhead.kv.connections.memory.bytes': long(201_326_592, {
-    min: 8_388_608,
-    doc:
-      'Memory for open calls to the key-value store with HTTP/2, for their requests, and for responses that ' +
-      'clients have not read yet. If it is used up, clients wait.',
-  }),
   'loggerhead.kv.leases.max': int(100_000, {
     min: 1,
     doc: 'Maximum number of leases in the key-value store.',
   }),
-  'loggerhead.kv.listeners': list('http://localhost:2379', {
-    pattern: STORE_ADDRESSES,
-    doc:
-      'Where the key-value store listens for clients of etcd. https:// needs a certificate in ' +
-      'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere. ' +
-      'The image of Loggerhead listens on all addresses (http://:2379).',
-  }),
   'loggerhead.kv.log.bytes': int(67_108_864, {
     min: 65_536,
     doc: 'Number of bytes by which the log of the key-value store may grow before it is shortened.',
-  }),
-  'loggerhead.kv.member.names': list('', {
-    doc: 'Names of the brokers 1, 2, 3 and so on, as clients of etcd see them. The default is broker-1 and so on.',
-  }),
-  'loggerhead.kv.member.peer.urls': list('http://localhost:2380', {
-    doc: 'The peer URLs that a broker without others shows to clients of etcd. It does not listen there.',
   }),
   'loggerhead.kv.memory.bytes': int(33_554_432, {
     min: 1_048_576,
@@ -194,10 +160,6 @@ export const loggerheadSettings = {
     min: 1_000,
     doc: 'Time until a client of the key-value store that has been idle must log in again.',
   }),
-  'loggerhead.kv.transaction.idle.ms': int(30_000, {
-    min: 100,
-    doc: 'Time until a transaction ends that a client has begun over HTTP and does not use.',
-  }),
   'loggerhead.kv.transactions.max': int(1000, {
     min: 0,
     doc: 'Maximum number of transactions that clients have begun over HTTP.',
@@ -215,10 +177,6 @@ export const loggerheadSettings = {
   'loggerhead.kv.watchers.max': int(10_000, {
     min: 1,
     doc: 'Maximum number of watches of the key-value store on one broker.',
-  }),
-  'loggerhead.kv.watch.progress.ms': int(600_000, {
-    min: 100,
-    doc: 'Time after which a quiet watch tells its client how far it is, if the client has asked for that.',
   }),
   'loggerhead.log.level': string('info', {
     oneOf: ['trace', 'debug', 'info', 'warn', 'error', 'silent'],

@@ -35,6 +35,8 @@ export interface Setting<T = unknown> {
   readonly default: string | null
   /** Kafka's default. The field is missing if Loggerhead has the same default. */
   readonly kafkaDefault?: string | null
+  /** The default in a container, if it is another one. */
+  readonly containerDefault?: string
   /** Whether Kafka allows this setting to be changed while the broker runs. */
   readonly dynamic: boolean
   /** A description of the allowed values, which completes a sentence that ends in "must be". */

@@ -1,6 +1,5 @@
 /** `loggerhead config`: prints the settings in force and where each was set, without secrets. */
 import type { Command } from 'commander'
-import { settingsTable } from '../../broker/settings/broker-settings.ts'
 import { type Config, isSecret } from '../../broker/settings/load.ts'
 import { type ConfigOptions, configFrom, withConfigOptions } from '../config-options.ts'
 import { printLines } from '../output/output.ts'
@@ -23,10 +22,10 @@ export function register(program: Command, terminal: Terminal): void {
 }
 
 function lines(config: Config, all: boolean): string[] {
-  const known = [...settingsTable.values()].filter(
+  const known = [...config.table.values()].filter(
     ({ ignored, name }) => all || !ignored || config.isGiven(name),
   )
-  const unknown = [...config.given.keys()].filter(name => !settingsTable.has(name))
+  const unknown = [...config.given.keys()].filter(name => !config.table.has(name))
   const names = [...known.map(({ name }) => name), ...unknown]
   const rows = names.map(name => ({
     text: `${name}=${shown(config, name)}`,
@@ -37,5 +36,5 @@ function lines(config: Config, all: boolean): string[] {
 }
 
 function shown(config: Config, name: string): string {
-  return isSecret(name) && config.isGiven(name) ? '[hidden]' : (config.text(name) ?? '')
+  return isSecret(name, config.table) && config.isGiven(name) ? '[hidden]' : (config.text(name) ?? '')
 }

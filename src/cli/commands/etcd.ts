@@ -2,10 +2,12 @@
  * `loggerhead etcd`: runs a node that serves only the key-value store, with the flags and variables of the
  * program `etcd`. So scripts and test suites that start `etcd` can start Loggerhead.
  */
+
 import { type Command, Option } from 'commander'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { loadConfig } from '../../broker/settings/load.ts'
 import { areAllLocal } from '../../broker/settings/quorum.ts'
+import { allSettings, closedPorts } from '../../services/catalogue.ts'
 import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
 import { settingsOf } from '../etcd/settings.ts'
 import { tellSystemd } from '../etcd/systemd.ts'
@@ -53,7 +55,7 @@ export function register(program: Command, terminal: Terminal): void {
 
 /** Prints the version in the form in which scripts look for it. */
 async function printVersion(terminal: Terminal): Promise<void> {
-  const { ETCD_VERSION } = await import('../../kv/etcd/maintenance-service.ts')
+  const { ETCD_VERSION } = await import('../../services/etcd/grpc/maintenance-service.ts')
   await terminal.write(`etcd Version: ${ETCD_VERSION}\nServed by Loggerhead\n`)
 }
 
@@ -61,7 +63,12 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   const read = readFlags(given, env)
   const { texts } = read
   const ignored = [...read.ignored, ...unusedFilesOf(read)]
-  const config = loadConfig({ flags: [...settingsOf(read), ...(await tlsSettingsOf(read, new NodeDisk()))] })
+  // This command serves nothing but what etcd does.
+  const closed = Object.keys(closedPorts()).map(name => ({ name, text: '', flag: 'loggerhead etcd' }))
+  const config = loadConfig({
+    table: allSettings(),
+    flags: [...closed, ...settingsOf(read), ...(await tlsSettingsOf(read, new NodeDisk()))],
+  })
   const signals = new StopSignals()
   const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }, { untilStopped }] =
     await Promise.all([
@@ -85,7 +92,7 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   // Clients of Kafka would connect to this network, but nothing else is in it.
   const network = new MemoryNetwork(world).host('etcd')
   const served = await startServedBroker({ config, logger, ...world, network, peerNetwork: world.network })
-  const places = { clients: served.store, metrics: served.http, data: config.logDirs }
+  const places = { clients: served.ports.kv, metrics: served.http, data: config.logDirs }
   let endUpgrade = () => {}
   void served.broker.readiness.whenReady.then(() => {
     // Scripts wait for these words of etcd.

@@ -4,6 +4,7 @@
  * The snapshot goes through the log of the store like every other write. So a running broker or cluster takes
  * it over the network. For a stopped broker, the command runs the broker in its own process.
  */
+
 import { Command } from 'commander'
 import { isError } from '../../base/built-ins.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'
@@ -11,6 +12,7 @@ import type { World } from '../../base/world.ts'
 import type { SnapshotReader } from '../../kv/backup/snapshot-reader.ts'
 import { KvError } from '../../kv/errors.ts'
 import type { NewCommand } from '../../kv/machine/command.ts'
+import { closedPorts } from '../../services/catalogue.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { procedures } from '../kv/etcd-client.ts'
@@ -166,7 +168,7 @@ async function openSnapshot(file: File, { skipHashCheck }: RestoreOptions): Prom
 
 /** The broker listens only on a port that nobody knows. */
 function withoutClients(options: ConfigOptions): ConfigOptions {
-  const set = [...options.set, { name: 'loggerhead.kv.listeners', text: '', flag: '--set' }]
+  const set = [...options.set, ...Object.keys(closedPorts()).map(name => ({ name, text: '', flag: '--set' }))]
   return { ...options, set, host: '127.0.0.1', port: '0', httpPort: '-1' }
 }
 

@@ -5,6 +5,7 @@
  * clients, ends the process immediately. The log goes to standard output, as plain lines on a terminal and
  * otherwise as JSON.
  */
+
 import { type Command, Option } from 'commander'
 import {
   type ConfigOptions,
@@ -13,7 +14,14 @@ import {
   withConfigOptions,
   withSettings,
 } from '../config-options.ts'
-import { type LogOptions, logNotices, openLog, type ReadyPlaces, readyText } from '../start-log.ts'
+import {
+  type LogOptions,
+  logNotices,
+  openLog,
+  type ReadyPlaces,
+  readyFields,
+  readyText,
+} from '../start-log.ts'
 import { StopSignals } from '../stop-signals.ts'
 import type { Terminal } from '../terminal.ts'
 import { untilStopped } from '../until-stopped.ts'
@@ -91,10 +99,10 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   if (!isSupervised) logNotices(config, logger)
   await localTls?.keepCertificates(config, world.clock, logger)
   const served = await startServedBroker({ config, logger, ...world })
-  const { broker, http, store } = served
-  const places: ReadyPlaces = { listeners: broker.listeners, http, store, data: config.logDirs }
+  const { broker, http, ports } = served
+  const places: ReadyPlaces = { listeners: broker.listeners, http, ports, data: config.logDirs }
   // On a terminal, the text says all of this.
-  const fields = isPretty ? {} : { ...places, state: kafkaState(config.nodeId) }
+  const fields = isPretty ? {} : { ...readyFields(places), state: kafkaState(config.nodeId) }
   // Scripts wait for this line before they stop the next node.
   void broker.readiness.whenReady.then(() => {
     if (isSupervised) tellSupervisor(places)

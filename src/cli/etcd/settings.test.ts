@@ -1,14 +1,20 @@
 import { describe, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
 import { loadConfig } from '../../broker/settings/load.ts'
-import { announcedStore } from '../../broker/settings/store-listeners.ts'
+import { allSettings } from '../../services/catalogue.ts'
+import { announcedEndpoints } from '../../services/endpoints.ts'
+import { etcd } from '../../services/etcd/definition.ts'
+import { portOf } from '../../services/port.ts'
 import { readFlags } from './flags.ts'
 import { settingsOf } from './settings.ts'
 
 type Texts = Record<string, string>
 
 function configOf(flags: Texts, env: Texts = {}) {
-  return loadConfig({ flags: settingsOf(readFlags(new Map(Object.entries(flags)), env)) })
+  return loadConfig({
+    table: allSettings(),
+    flags: settingsOf(readFlags(new Map(Object.entries(flags)), env)),
+  })
 }
 
 const cluster = 'b=http://10.0.0.2:2380,a=http://10.0.0.1:2380,c=http://[::1]:2380'
@@ -16,7 +22,7 @@ const cluster = 'b=http://10.0.0.2:2380,a=http://10.0.0.1:2380,c=http://[::1]:23
 describe('the flags of etcd become settings:', () => {
   test('without any, one node serves clients of etcd on port 2379', () => {
     const config = configOf({})
-    expect(config.value('loggerhead.kv.listeners')).toEqual(['http://localhost:2379'])
+    expect(config.anyValue('loggerhead.kv.listeners')).toEqual(['http://localhost:2379'])
     expect(config.logDirs).toEqual(['default.etcd'])
     expect(config.quorum).toBeNull()
     expect(config.value('loggerhead.http.port')).toBe(-1)
@@ -50,7 +56,8 @@ describe('the flags of etcd become settings:', () => {
 
   test('clients learn the advertised address of a member', () => {
     const served = [{ scheme: 'http', host: '0.0.0.0', port: 2379 }] as const
-    const urlsOf = (flags: Texts) => announcedStore(configOf(flags), served)
+    const urlsOf = (flags: Texts) =>
+      announcedEndpoints(configOf(flags), { ...portOf(etcd.port, configOf(flags)), endpoints: served })
     expect(urlsOf({})).toMatchObject([{ host: '', port: 2379 }])
     expect(urlsOf({ name: 'b', 'initial-cluster': cluster })).toMatchObject([
       { host: '10.0.0.2', port: 2379 },
@@ -74,12 +81,12 @@ describe('the flags of etcd become settings:', () => {
   test('a folder and a name may have commas and spaces', () => {
     expect(configOf({ 'data-dir': '/data/a, b ' }).logDirs).toEqual(['/data/a, b '])
     const config = configOf({ name: 'a,b' })
-    expect([config.logDirs, config.value('loggerhead.kv.member.names')]).toEqual([['a,b.etcd'], ['a,b']])
+    expect([config.logDirs, config.anyValue('loggerhead.kv.member.names')]).toEqual([['a,b.etcd'], ['a,b']])
   })
 
   test('a member without others shows its advertised URL for peers', () => {
     const config = configOf({ 'initial-advertise-peer-urls': 'https://10.0.0.1:2380' })
-    expect(config.value('loggerhead.kv.member.peer.urls')).toEqual(['https://10.0.0.1:2380'])
+    expect(config.anyValue('loggerhead.kv.member.peer.urls')).toEqual(['https://10.0.0.1:2380'])
   })
 
   test('HTTP is served under the names of the whitelist', () => {
@@ -89,7 +96,7 @@ describe('the flags of etcd become settings:', () => {
 
   test('quiet watches report their progress as often as the flag says', () => {
     const config = configOf({ 'watch-progress-notify-interval': '1m5s' })
-    expect(config.value('loggerhead.kv.watch.progress.ms')).toBe(65_000)
+    expect(config.anyValue('loggerhead.kv.watch.progress.ms')).toBe(65_000)
   })
 
   test('limits of the store are passed on, and compaction only if the past is not kept for ever', () => {

@@ -9,13 +9,17 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { loadConfig } from '../../broker/settings/load.ts'
 import { startServedBroker } from '../../server/served-broker.ts'
+import { allSettings } from '../../services/catalogue.ts'
 import { readFlags } from './flags.ts'
 import { settingsOf } from './settings.ts'
 import { tlsSettingsOf, unusedFilesOf } from './tls-settings.ts'
 
 async function configOf(flags: Record<string, string>) {
   const given = readFlags(new Map(Object.entries(flags)), {})
-  return loadConfig({ flags: [...settingsOf(given), ...(await tlsSettingsOf(given, new NodeDisk()))] })
+  return loadConfig({
+    table: allSettings(),
+    flags: [...settingsOf(given), ...(await tlsSettingsOf(given, new NodeDisk()))],
+  })
 }
 
 // This file has the certificate and its key.
@@ -37,7 +41,7 @@ test.each([false, true])(
     const network = new MemoryNetwork(world).host('etcd')
     const served = await startServedBroker({ ...world, network, config, logger: silentLogger })
     try {
-      const endpoint = `https://127.0.0.1:${served.store[0]!.port}`
+      const endpoint = `https://127.0.0.1:${served.ports.kv![0]!.port}`
       const put = (...options: string[]) =>
         runCommand(['kv', 'put', 'a', '1', '--dial-timeout', '30s', '--command-timeout', '30s', ...options])
       const own = ['--cert', certificatePath('alice.pem'), '--key', certificatePath('alice.pem')]

@@ -1,8 +1,9 @@
 /** The output of `member`, `endpoint` and `alarm`. */
-import type { AlarmResponse } from '../../kv/etcd/alarm-method.ts'
-import type { MemberListResponse } from '../../kv/etcd/cluster-service.ts'
-import { type MoveLeaderResponse, StatusResponse } from '../../kv/etcd/maintenance-service.ts'
+
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import type { AlarmResponse } from '../../services/etcd/grpc/alarm-method.ts'
+import type { MemberListResponse } from '../../services/etcd/grpc/cluster-service.ts'
+import { type MoveLeaderResponse, StatusResponse } from '../../services/etcd/grpc/maintenance-service.ts'
 import { HashResponse } from './etcd-client.ts'
 import { quote } from './go-text.ts'
 import { headerFields, headerJson, idText } from './header-view.ts'

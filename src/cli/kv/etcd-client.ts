@@ -5,27 +5,6 @@
  */
 import { type CallHeaders, RpcClient, RpcError } from '../../base/node/rpc-client.ts'
 import type { TlsClient } from '../../base/tls.ts'
-import { AlarmRequest, AlarmResponse } from '../../kv/etcd/alarm-method.ts'
-import { MemberListRequest, MemberListResponse } from '../../kv/etcd/cluster-service.ts'
-import { CompactionRequest, CompactionResponse } from '../../kv/etcd/kv-service.ts'
-import {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveResponse,
-  LeaseLeasesResponse,
-  LeaseRequest,
-  LeaseRevokeResponse,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-} from '../../kv/etcd/lease-service.ts'
-import {
-  DefragmentResponse,
-  MoveLeaderRequest,
-  MoveLeaderResponse,
-  StatusResponse,
-} from '../../kv/etcd/maintenance-service.ts'
-import { RestoreResponse } from '../../kv/etcd/restore-service.ts'
-import { WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
 import { Restore } from '../../kv/machine/restore.ts'
 import {
   DeleteRangeRequest,
@@ -49,6 +28,27 @@ import {
   type ProtobufFields,
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
+import { AlarmRequest, AlarmResponse } from '../../services/etcd/grpc/alarm-method.ts'
+import { MemberListRequest, MemberListResponse } from '../../services/etcd/grpc/cluster-service.ts'
+import { CompactionRequest, CompactionResponse } from '../../services/etcd/grpc/kv-service.ts'
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveResponse,
+  LeaseLeasesResponse,
+  LeaseRequest,
+  LeaseRevokeResponse,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} from '../../services/etcd/grpc/lease-service.ts'
+import {
+  DefragmentResponse,
+  MoveLeaderRequest,
+  MoveLeaderResponse,
+  StatusResponse,
+} from '../../services/etcd/grpc/maintenance-service.ts'
+import { RestoreResponse } from '../../services/etcd/grpc/restore-service.ts'
+import { WatchRequest, WatchResponse } from '../../services/etcd/grpc/watch-messages.ts'
 
 export interface Procedure<Request extends ProtobufFields, Response extends ProtobufFields> {
   readonly path: string

@@ -5,12 +5,12 @@
 
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
 import { KvError, Status } from '../../kv/errors.ts'
-import { type WatchRequest, WatchResponse } from '../../kv/etcd/watch-messages.ts'
 import {
   completeMessage,
   type DecodedMessage,
   type EncodableMessage,
 } from '../../protocol/protobuf/protobuf-message.ts'
+import { type WatchRequest, WatchResponse } from '../../services/etcd/grpc/watch-messages.ts'
 import { type Conversation, type EtcdClient, procedures } from './etcd-client.ts'
 import type { KvSession } from './kv-session.ts'
 

@@ -1,8 +1,8 @@
 /** Renews a lease for as long as the command runs. */
 
 import { pause } from '../../base/clock.ts'
-import type { LeaseKeepAliveResponse } from '../../kv/etcd/lease-service.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import type { LeaseKeepAliveResponse } from '../../services/etcd/grpc/lease-service.ts'
 import { type EtcdClient, procedures } from './etcd-client.ts'
 import type { KvSession } from './kv-session.ts'
 

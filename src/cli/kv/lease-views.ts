@@ -1,12 +1,13 @@
 /** The output of `lease`. The JSON has the fields of the header beside those of the answer. */
+
+import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type {
   LeaseGrantResponse,
   LeaseKeepAliveResponse,
   LeaseLeasesResponse,
   LeaseRevokeResponse,
   LeaseTimeToLiveResponse,
-} from '../../kv/etcd/lease-service.ts'
-import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
+} from '../../services/etcd/grpc/lease-service.ts'
 import { quote } from './go-text.ts'
 import { headerFields, headerJson, leaseText } from './header-view.ts'
 import type { View } from './output.ts'

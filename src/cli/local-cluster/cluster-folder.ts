@@ -5,13 +5,14 @@
  * which they recognize each other. It is written before the first node starts. So it also tells whether a
  * folder belongs to a cluster or to a single broker.
  */
+
 import { type Disk, readIfExists } from '../../base/disk.ts'
 import { writePrivateFile } from '../../base/node/private-file.ts'
 import type { Random } from '../../base/random.ts'
 import { parseProperties } from '../../broker/settings/properties-file.ts'
 import { METADATA_TOPIC } from '../../cluster/metadata/metadata-log.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { newUuid } from '../../protocol/uuid.ts'
+import { isOnEveryBroker } from '../../services/catalogue.ts'
 import { readCheckpoint } from '../../storage/directory/checkpoint.ts'
 import { findOwner } from '../../storage/directory/data-folder.ts'
 import { META_FILE } from '../../storage/directory/folder-identity.ts'
@@ -81,7 +82,7 @@ async function mayHavePartitions(disk: Disk, root: string): Promise<boolean> {
   const checkpoint = await readCheckpoint(disk, root)
   if (!checkpoint) return false
   const { isClean, replicas } = checkpoint
-  return !isClean || replicas.some(({ topic }) => topic !== METADATA_TOPIC && topic !== KV_TOPIC)
+  return !isClean || replicas.some(({ topic }) => topic !== METADATA_TOPIC && !isOnEveryBroker(topic))
 }
 
 /** Returns the cluster id in the folder of a node that was a single broker before, if there is one. */

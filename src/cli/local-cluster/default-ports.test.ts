@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import type { Network } from '../../base/network.ts'
 import { loadConfig } from '../../broker/settings/load.ts'
+import { allSettings } from '../../services/catalogue.ts'
 import { replaceTakenPorts } from './default-ports.ts'
 
 /** Returns the replaced settings and the log of a cluster, on a machine where one port is in use. */
@@ -14,7 +15,7 @@ async function replaceOn(taken: number, overrides: Record<string, string | numbe
     },
   }
   const settings = await replaceTakenPorts([1, 2, 3], {
-    config: loadConfig({ overrides }),
+    config: loadConfig({ table: allSettings(), overrides }),
     network: network as Network,
     logger: {
       ...silentLogger,

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { loadConfig } from '../../broker/settings/load.ts'
+import { allSettings } from '../../services/catalogue.ts'
 import {
   choosePorts,
   clusterSettings,
@@ -32,7 +33,9 @@ test('refuses ports and numbers of nodes that are not possible', async () => {
 
 test('the settings of each node describe the same cluster', async () => {
   const ports = await portsFor()
-  const configs = [1, 2, 3].map(id => loadConfig({ overrides: clusterSettings(id, ports) }))
+  const configs = [1, 2, 3].map(id =>
+    loadConfig({ table: allSettings(), overrides: clusterSettings(id, ports) }),
+  )
   expect(configs.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3])
   expect(configs.map(({ listeners }) => listeners[0]!.advertised)).toEqual(
     [9092, 9093, 9094].map(port => ({ host: 'localhost', port })),
@@ -52,7 +55,7 @@ test('a host that clients can reach is advertised, and a wildcard is not', async
 })
 
 test('each node has its own folders and ports, and topics have three replicas', () => {
-  const config = loadConfig({ overrides: { 'log.dirs': '/a,/b' } })
+  const config = loadConfig({ table: allSettings(), overrides: { 'log.dirs': '/a,/b' } })
   expect(dependentSettings(2, config, identity)).toEqual({
     'log.dirs': '/a/2,/b/2',
     'loggerhead.http.port': 9645,
@@ -73,7 +76,7 @@ test('the settings of the user take precedence over these defaults', () => {
     'loggerhead.kv.listeners': 'http://[::1]:12379,http://0.0.0.0:0',
     'loggerhead.kv.advertised.listeners': 'http://kafka.example:80',
   }
-  expect(dependentSettings(2, loadConfig({ overrides }), identity)).toEqual({
+  expect(dependentSettings(2, loadConfig({ table: allSettings(), overrides }), identity)).toEqual({
     'log.dirs': './data/2',
     'loggerhead.http.port': -1,
     'loggerhead.kv.listeners': 'http://[::1]:12380,http://0.0.0.0:0',
@@ -84,7 +87,7 @@ test('the settings of the user take precedence over these defaults', () => {
 test('a node gets the options of the user, followed by its own settings', () => {
   const set = [{ name: 'node.id', text: '7', flag: '--set' }]
   const options = { config: ['a.properties', 'b.properties'], set, dev: true, logLevel: 'warn', port: '1' }
-  const config = loadConfig({ overrides: { 'node.id': 1 } })
+  const config = loadConfig({ table: allSettings(), overrides: { 'node.id': 1 } })
   expect(nodeArguments(options, config, { 'node.id': 2 }).join(' ')).toBe(
     '--config a.properties --config b.properties --dev --log-level warn --set node.id=7 --set node.id=2',
   )
@@ -92,7 +95,7 @@ test('a node gets the options of the user, followed by its own settings', () => 
 
 test('a node must have the ports that the user has chosen, and can do without the others', () => {
   const argumentsOf = (overrides: Record<string, string>) => {
-    const config = loadConfig({ overrides })
+    const config = loadConfig({ table: allSettings(), overrides })
     return nodeArguments({ config: [], set: [] }, config, dependentSettings(1, config, identity)).join(' ')
   }
   const [http, store] = ['loggerhead.http.port=9644', 'loggerhead.kv.listeners=http://localhost:2379']

@@ -2,9 +2,11 @@
  * The settings that `loggerhead start --nodes` chooses for the nodes, so that they form a cluster on one
  * machine without getting in each other's way.
  */
+
 import { formatAddress } from '../../base/network.ts'
 import type { Config } from '../../broker/settings/load.ts'
-import { parseEndpoint } from '../../broker/settings/store-listeners.ts'
+import { allPorts } from '../../services/catalogue.ts'
+import { parseEndpoint } from '../../services/endpoints.ts'
 import type { ConfigOptions } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import type { ClusterIdentity } from './cluster-folder.ts'
@@ -93,7 +95,7 @@ export function dependentSettings(
   return {
     'log.dirs': nodeFolders(nodeId, config).join(','),
     'loggerhead.http.port': httpPortOf(nodeId, config),
-    ...storeListenersOf(nodeId, config),
+    ...servicePortsOf(nodeId, config),
     ...Object.fromEntries(Object.entries(defaults).filter(([name]) => !config.isGiven(name))),
   }
 }
@@ -104,14 +106,17 @@ export function httpPortOf(nodeId: number, config: Config): number {
   return first > 0 ? first + nodeId - 1 : first
 }
 
-/** Returns where a node serves the key-value store, and where clients find it. The ports count up, too. */
-function storeListenersOf(nodeId: number, config: Config) {
+/** Returns where a node serves each service, and where clients find it. The ports count up, too. */
+function servicePortsOf(nodeId: number, config: Config) {
   const countUp = (text: string) => {
     const { scheme, host, port } = parseEndpoint(text)
     return `${scheme}://${formatAddress({ host, port: port === 0 ? 0 : port + nodeId - 1 })}`
   }
-  const names = ['loggerhead.kv.listeners', 'loggerhead.kv.advertised.listeners'] as const
-  return Object.fromEntries(names.map(name => [name, config.value(name).map(countUp).join(',')]))
+  const names = allPorts().flatMap(({ setting, advertisedSetting }) =>
+    [setting, advertisedSetting ?? []].flat(),
+  )
+  const urlsOf = (name: string) => config.anyValue(name) as readonly string[]
+  return Object.fromEntries(names.map(name => [name, urlsOf(name).map(countUp).join(',')]))
 }
 
 export function nodeFolders(nodeId: number, { logDirs }: Config): string[] {

@@ -7,6 +7,7 @@ import { startOwnCommand } from '../../base/node/child-program.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { prettyLine } from '../../base/pino-logger.ts'
 import type { Config } from '../../broker/settings/load.ts'
+import { allPorts } from '../../services/catalogue.ts'
 import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
 import { keepCertificates, logTrust, tlsSettings, trustOption } from '../local-tls.ts'
 import {
@@ -14,6 +15,7 @@ import {
   logNotices,
   openLog,
   type ReadyPlaces,
+  readyFields,
   readyText,
   type StartLog,
 } from '../start-log.ts'
@@ -102,8 +104,13 @@ function logReady(
     // `localhost` means two addresses with the same port. One of them is enough to find the node.
     listeners: nodes.map(({ listeners }) => listeners[0]!),
     http: nodes.flatMap(({ http }) => http[0] ?? []),
-    store: nodes.flatMap(({ store }) => store[0] ?? []),
+    ports: Object.fromEntries(
+      allPorts().map(({ name }) => [name, nodes.flatMap(({ ports }) => ports[name]?.[0] ?? [])]),
+    ),
     data: nodes.flatMap((_, index) => nodeFolders(index + 1, config)),
   }
-  logger.info({ event: 'ready', ...(!isPretty && places) }, readyText(places, config, ownCommand, trust))
+  logger.info(
+    { event: 'ready', ...(!isPretty && readyFields(places)) },
+    readyText(places, config, ownCommand, trust),
+  )
 }

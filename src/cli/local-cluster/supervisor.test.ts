@@ -19,7 +19,7 @@ class FakeNode {
   }
 
   beReady(port: number): void {
-    this.reports.ready({ listeners: [{ host: '127.0.0.1', port }], http: [], store: [] })
+    this.reports.ready({ listeners: [{ host: '127.0.0.1', port }], http: [], ports: {} })
   }
 
   stop(): void {

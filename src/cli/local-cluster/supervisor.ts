@@ -14,7 +14,7 @@ import type { Address } from '../../base/network.ts'
 export interface NodePlaces {
   readonly listeners: readonly Address[]
   readonly http: readonly Address[]
-  readonly store: readonly Address[]
+  readonly ports: Readonly<Record<string, readonly Address[]>>
 }
 
 /** Receives the reports of a node that runs. */

@@ -2,6 +2,7 @@
  * `loggerhead cluster balance`: distributes partitions evenly over the brokers, and changes how many replicas
  * they have. Uses only Kafka's protocol.
  */
+
 import type { Command } from 'commander'
 import type { TopicView } from '../../../client/cluster-view.ts'
 import { ElectionType, electLeaders } from '../../../client/elections.ts'
@@ -9,7 +10,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { topicContents } from '../../../client/log-dirs.ts'
 import { findMoving } from '../../../client/reassignments.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
-import { KV_TOPIC } from '../../../kv/region/region-log.ts'
+import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { carryOut, copiesOf, type Move } from '../../balance/carry-out.ts'
 import type { Broker, PlacedPartition } from '../../balance/placement.ts'
 import { planBalance } from '../../balance/plan.ts'
@@ -102,9 +103,9 @@ async function readPlaces(client: KafkaClient, topics: readonly TopicView[]): Pr
   )
 }
 
-/** Returns all topics except that of the key-value store, which is on every broker. */
+/** Returns all topics except the internal ones that are on every broker. */
 async function findTopics(client: KafkaClient): Promise<TopicView[]> {
-  return (await client.refresh(null)).filter(({ name }) => name !== KV_TOPIC)
+  return (await client.refresh(null)).filter(({ name }) => !isOnEveryBroker(name))
 }
 
 /** Returns the brokers that can have partitions. */

@@ -4,11 +4,12 @@
  * There are two steps, because the metadata and each partition have majorities of their own. The first one
  * needs the folder of a stopped broker (`recover-folder`), the second one a cluster that has a controller.
  */
+
 import type { Command } from 'commander'
 import { ElectionType, electLeaders } from '../../../client/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
-import { KV_TOPIC } from '../../../kv/region/region-log.ts'
+import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { lacksMajority, seeNodes, votersLeft } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
@@ -114,7 +115,8 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
 function balanceLines(recovered: readonly StuckPartition[]): string[] {
   const counts = new Map<string, number>()
   for (const { topic, left, lost } of recovered)
-    if (topic !== KV_TOPIC) counts.set(topic, Math.max(counts.get(topic) ?? 0, left.length + lost.length))
+    if (!isOnEveryBroker(topic))
+      counts.set(topic, Math.max(counts.get(topic) ?? 0, left.length + lost.length))
   const byCount = Map.groupBy(counts.keys(), topic => counts.get(topic)!)
   byCount.delete(1)
   const commands = Array.from(

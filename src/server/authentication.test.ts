@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest'
+import type { HttpError } from '../base/http.ts'
+import { silentLogger } from '../base/logger.ts'
+import { NodeClock } from '../base/node/node-clock.ts'
+import { SeededRandom } from '../base/random.ts'
+import { SettingsInForce } from '../broker/settings/in-force.ts'
+import { loadConfig } from '../broker/settings/load.ts'
+import { Metadata } from '../cluster/metadata/metadata.ts'
+import { PasswordLogins } from '../security/password-logins.ts'
+import { authenticateAsListener } from './authentication.ts'
+
+const [LOCAL, REMOTE] = ['::ffff:127.0.0.1', '10.0.0.9']
+const CERTIFICATES = { 'ssl.client.auth': 'required' }
+const BEARER = {
+  'sasl.enabled.mechanisms': 'OAUTHBEARER',
+  'sasl.oauthbearer.jwks.endpoint.url': 'file:///keys.json',
+  'sasl.oauthbearer.expected.audience': 'kafka',
+  'sasl.oauthbearer.expected.issuer': 'me',
+}
+
+test.each([
+  ['PLAINTEXT://localhost:9092', {}, LOCAL, 'ANONYMOUS'],
+  ['PLAINTEXT://localhost:9092', {}, REMOTE, 403],
+  ['PLAINTEXT://:9092', {}, REMOTE, 'ANONYMOUS'],
+  ['SSL://:9092', {}, REMOTE, 'ANONYMOUS'],
+  ['SSL://:9092', CERTIFICATES, LOCAL, 403],
+  ['SASL_SSL://:9092', {}, LOCAL, 401],
+  ['SASL_SSL://:9092', CERTIFICATES, REMOTE, 401],
+  ['SASL_SSL://:9092', { 'listener.name.sasl_ssl.ssl.client.auth': 'required' }, REMOTE, 403],
+  ['SASL_SSL://:9092', BEARER, REMOTE, 403],
+  ['PLAINTEXT://:9092,SASL_SSL://:9094', {}, REMOTE, 401],
+  ['SASL_PLAINTEXT://localhost:9092', {}, REMOTE, 403],
+])(
+  'with %s and %j, a client of a service at %s without a password gets %s',
+  async (listeners, more, clientHost, outcome) => {
+    const config = loadConfig({ overrides: { listeners, ...more } })
+    const metadata = new Metadata()
+    const { credentials } = metadata
+    const passwords = new PasswordLogins({
+      credentials,
+      clock: new NodeClock(),
+      random: new SeededRandom(1),
+      delayMs: () => 0,
+    })
+    const context = {
+      config,
+      settings: new SettingsInForce(config, metadata),
+      logger: silentLogger,
+      passwords,
+    }
+    const authenticated = authenticateAsListener({ clientHost, header: () => undefined }, context)
+    expect(
+      await authenticated.then(
+        ({ user }) => user,
+        (error: HttpError) => error.response.status,
+      ),
+    ).toBe(outcome)
+  },
+)

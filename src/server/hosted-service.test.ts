@@ -1,0 +1,95 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { loggedLines } from '../../test/support/logged-lines.ts'
+import type { Logger } from '../base/logger.ts'
+import { MemoryDisk } from '../base/memory-disk.ts'
+import { nodeWorld } from '../base/node/node-world.ts'
+import { loadConfig } from '../broker/settings/load.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import { allSettings } from '../services/catalogue.ts'
+import { endpoints } from '../services/endpoints.ts'
+import type { Service, ServiceDefinition, ServiceHost } from '../services/service.ts'
+import { startServedBroker } from './served-broker.ts'
+
+const SETTING = 'loggerhead.sample.listeners'
+
+async function start(open: (host: ServiceHost) => Service | Promise<Service>) {
+  const definition: ServiceDefinition = {
+    name: 'sample',
+    settings: { [SETTING]: endpoints('', { doc: 'Where it listens.' }) },
+    limits: ['loggerhead.sample.max'],
+    port: { name: 'sample', title: 'the sample', setting: SETTING },
+    load: async () => ({ open }),
+  }
+  const services = [definition]
+  const ports = {
+    listeners: 'PLAINTEXT://localhost:0',
+    'loggerhead.http.port': 0,
+    [SETTING]: 'http://127.0.0.1:0',
+  }
+  const config = loadConfig({ table: allSettings(services), overrides: { ...ports, 'log.dirs': '/data' } })
+  const log = loggedLines()
+  const logger: Logger = { ...log.logger, limited: (_, fields, text) => log.logger.error(fields, text) }
+  const served = await startServedBroker({ ...nodeWorld(), disk: new MemoryDisk(), config, services, logger })
+  onTestFinished(served.close)
+  const get = (path = '/') => fetch(`http://127.0.0.1:${served.ports.sample![0]!.port}${path}`)
+  const health = () => fetch(`http://localhost:${served.http[0]!.port}/health/ready`)
+  return { served, log, get, health }
+}
+
+test('a service is opened once, by its first client, and then is reset and closed with the broker', async () => {
+  const events: string[] = []
+  const { served, get, health } = await start(() => {
+    events.push('open')
+    return { reset: () => void events.push('reset'), close: () => void events.push('close') }
+  })
+  await health()
+  await served.resetServices()
+  expect(await served.broker.metrics()).toContain('limit="loggerhead.sample.max"} 0')
+  expect(events).toEqual([])
+  await Promise.all([get(), get()])
+  await served.resetServices()
+  await served.close()
+  await served.close()
+  expect(events).toEqual(['open', 'reset', 'close'])
+})
+
+test('a service that cannot be opened answers 503 and shows in health, and the broker stays ready', async () => {
+  const { log, get, health } = await start(() => Promise.reject(new Error('no luck')))
+  expect((await get()).status).toBe(503)
+  const response = await health()
+  expect(response.status).toBe(200)
+  const check = { name: 'service sample', ok: true, reason: 'not available: Error: no luck' }
+  expect(await response.json()).toMatchObject({ checks: expect.arrayContaining([check]) })
+  expect(log.lines).toContain('error service-unavailable: the sample is not available')
+})
+
+test('a check of a service can make the broker unready', async () => {
+  const { get, health } = await start(() => ({ health: () => [{ name: 'sample', ok: false }] }))
+  await get()
+  expect((await health()).status).toBe(503)
+})
+
+test.each([
+  [new KafkaError('TOPIC_AUTHORIZATION_FAILED'), 403],
+  [new KafkaError('UNKNOWN_TOPIC_OR_PARTITION'), 404],
+  [new KafkaError('LEADER_NOT_AVAILABLE'), 503],
+  [new TypeError('a bug'), 500],
+])('a handler that throws "%s" causes status %i, and only a bug is logged', async (error, status) => {
+  const { log, get } = await start(() => ({ http: () => Promise.reject(error) }))
+  expect((await get()).status).toBe(status)
+  expect(log.lines.filter(line => line.includes('has a bug'))).toHaveLength(status === 500 ? 1 : 0)
+})
+
+test('the broker stops without waiting for a service that is still opening, which is closed later', async () => {
+  const [opening, opened, closed] = [0, 1, 2].map(() => Promise.withResolvers<void>())
+  const { served, get } = await start(async () => {
+    opening!.resolve()
+    await opened!.promise
+    return { close: closed!.resolve }
+  })
+  get().catch(() => {})
+  await opening!.promise
+  await served.close()
+  opened!.resolve()
+  await closed!.promise
+})

@@ -1,0 +1,181 @@
+/**
+ * Runs one service beside a broker: opens its port, loads it when it is first needed, and closes it.
+ *
+ * Invariant: no error of a service stops the broker. If the service cannot be opened, its clients get status
+ * 503 and health names it, until the broker starts again.
+ */
+
+import { assert } from '../base/assert.ts'
+import { isError } from '../base/built-ins.ts'
+import { HttpError, type HttpRequest, type HttpResponse } from '../base/http.ts'
+import type { Address } from '../base/network.ts'
+import type { Broker, StartOptions } from '../broker/broker.ts'
+import type { ServiceListeners } from '../broker/cluster-options.ts'
+import type { InternalTopic } from '../broker/internal-topics/internal-topic.ts'
+import type { HealthCheck } from '../broker/metrics/health.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import { registeredEndpoints } from '../services/endpoints.ts'
+import { type Port, type PortHandlers, portOf } from '../services/port.ts'
+import { json } from '../services/router.ts'
+import type { Service, ServiceContext, ServiceDefinition } from '../services/service.ts'
+import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
+import { serviceHostOf } from './service-host.ts'
+
+export class HostedService {
+  readonly definition: ServiceDefinition
+  /** The port as the settings want it. */
+  readonly port: Port | undefined
+  readonly topics: readonly InternalTopic[]
+  readonly #context: ServiceContext<never>
+  readonly #broker: Promise<Broker>
+  #open: OpenPort | undefined
+  #loading: Promise<PortHandlers> | undefined
+  #service: Service | undefined
+  #failure: string | undefined
+  #isClosed = false
+
+  /** `broker` resolves when the broker has started. */
+  constructor(definition: ServiceDefinition, options: StartOptions, broker: Promise<Broker>) {
+    const { config, clock, random, logger } = options
+    for (const name of Object.keys(definition.settings))
+      assert(
+        config.table.has(name),
+        `the settings were loaded without ${name}: pass \`allSettings(services)\``,
+      )
+    this.definition = definition
+    this.port = definition.port && portOf(definition.port, config)
+    this.#broker = broker
+    const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
+    this.#context = { clock, random, logger, settings }
+    this.topics = (definition.topics ?? []).map(topic => ({
+      ...topic,
+      clients: 'administrators',
+      open: async log => (await topic.load()).open(log, this.#context),
+    }))
+  }
+
+  /** The addresses that its port has bound. */
+  get addresses(): readonly Address[] {
+    return this.#open?.addresses ?? []
+  }
+
+  /**
+   * Opens the port, and returns what the broker registers of it. Clients wait until the broker has started.
+   */
+  async listen(context: PortContext): Promise<ServiceListeners> {
+    if (!this.port) return []
+    this.#open = await openPort(context, this.port, () => this.load())
+    const { registeredAs: name } = this.port
+    if (name === undefined) return []
+    return registeredEndpoints(context.config, this.#servedPort!).map(({ scheme, ...address }) => ({
+      name,
+      ...address,
+      securityProtocol: scheme === 'https' ? 'SSL' : 'PLAINTEXT',
+    }))
+  }
+
+  /** Loads the service if it needs a topic of which this broker has a replica. */
+  noteReplica(topic: string): void {
+    const { loadsWith = [] } = this.definition
+    if (loadsWith.includes(topic) || this.topics.some(({ name }) => name === topic)) void this.load()
+  }
+
+  /** Returns what answers the clients of the service. Never rejects. */
+  load(): Promise<PortHandlers> {
+    const { name, port } = this.definition
+    this.#loading ??= this.#load().catch(error => {
+      const text = `${port?.title ?? `the service ${name}`} is not available`
+      this.#failure = String(error)
+      if (!this.#isClosed)
+        this.#context.logger.error(
+          { event: 'service-unavailable', service: name, error: this.#failure },
+          text,
+        )
+      return unavailable(text)
+    })
+    return this.#loading
+  }
+
+  /** A service that has failed leaves the broker ready, because it still serves all other clients. */
+  health(): readonly HealthCheck[] {
+    const name = `service ${this.definition.name}`
+    try {
+      if (this.#failure === undefined) return this.#service?.health?.() ?? []
+      return [{ name, ok: true, reason: `not available: ${this.#failure}` }]
+    } catch (error) {
+      return [{ name, ok: true, reason: `its health is unknown: ${String(error)}` }]
+    }
+  }
+
+  async reset(): Promise<void> {
+    await this.#service?.reset?.()
+  }
+
+  /** Closes the port and the service. One that is still opening is closed when it is open. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#open?.close()
+    await this.#closeService()
+  }
+
+  get #servedPort(): Port | undefined {
+    return this.port && { ...this.port, endpoints: this.#open?.endpoints ?? [] }
+  }
+
+  async #load(): Promise<PortHandlers> {
+    const broker = await this.#broker
+    const { open } = await this.definition.load()
+    if (this.#isClosed) throw new Error('the broker stops')
+    const service = await open(serviceHostOf(this.definition.name, this.#context, broker, this.#servedPort))
+    this.#service = service
+    if (this.#isClosed) await this.#closeService()
+    return {
+      http: request => this.#respond(service, request),
+      grpc: service.grpc,
+      limits: service.limits,
+      needsLogin: () => service.needsLogin?.() ?? false,
+    }
+  }
+
+  async #closeService(): Promise<void> {
+    const service = this.#service
+    this.#service = undefined
+    try {
+      await service?.close?.()
+    } catch (error) {
+      this.#logBug(error)
+    }
+  }
+
+  /**
+   * Lets a service answer. An error of the broker gets a status that tells the client whether to try again.
+   */
+  async #respond(service: Service, request: HttpRequest): Promise<HttpResponse> {
+    try {
+      return (await service.http?.(request)) ?? json(404, { error: 'not found' })
+    } catch (error) {
+      if (error instanceof KafkaError)
+        return json(statusOf(error), { error: error.error, message: error.message })
+      if (!(error instanceof HttpError) && !request.signal.aborted) this.#logBug(error)
+      throw error
+    }
+  }
+
+  #logBug(error: unknown): void {
+    const { name } = this.definition
+    const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
+    this.#context.logger.limited(
+      `service ${name}`,
+      fields,
+      `the service ${name} has a bug: ${String(error)}`,
+      'error',
+    )
+  }
+}
+
+function statusOf({ error }: KafkaError): number {
+  if (/_AUTHORIZATION_FAILED$|^SASL_AUTHENTICATION_FAILED$/.test(error)) return 403
+  if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 404
+  if (error === 'MESSAGE_TOO_LARGE' || error === 'RECORD_LIST_TOO_LARGE') return 413
+  return error.startsWith('INVALID_') ? 400 : 503
+}

@@ -1,0 +1,66 @@
+/** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
+import type { Broker } from '../broker/broker.ts'
+import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
+import { isGranted } from '../broker/requests/access.ts'
+import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
+import type { Port } from '../services/port.ts'
+import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
+import { authenticateAsListener } from './authentication.ts'
+
+/** `port` has the endpoints on which the service listens now. */
+export function serviceHostOf(
+  name: string,
+  shared: ServiceContext<never>,
+  broker: Broker,
+  port: Port | undefined,
+): ServiceHost<never> {
+  const { context } = broker
+  return {
+    ...shared,
+    metrics: broker.registry,
+    membership: membershipOf(broker, port),
+    noteLimit: setting => context.limitHits.note<string>(setting),
+    authenticate: request => authenticateAsListener(request, context),
+    authorize({ user, host: clientHost }, operation, resource) {
+      const asking = { broker: context, session: { user, clientHost, isInternal: false } }
+      return isGranted(asking, operation, resource.type, resource.name)
+    },
+    client: principal => broker.clientFor(principal, { clientId: name }),
+    machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
+      context.machines.of(topic.name, partition) as Promise<Machine>,
+    kv: () => context.store.node(),
+  }
+}
+
+function membershipOf(
+  { context: { cluster, config }, readiness }: Broker,
+  port: Port | undefined,
+): Membership {
+  const schemeOf = (protocol: string | undefined) => (protocol === 'SSL' ? 'https' : 'http')
+  const own = port ? announcedEndpoints(config, port) : []
+  const peerEndpointsOf = (nodeId: number): Endpoint[] | undefined => {
+    if (!config.quorum) return undefined
+    const address = cluster.quorum?.addressOf(nodeId)
+    return address ? [{ ...address, scheme: schemeOf(config.quorum.listener.protocol) }] : []
+  }
+  const members = (): Member[] =>
+    Array.from(cluster.metadata.brokers, ([nodeId, { listeners }]) => {
+      const registered = listeners
+        .filter(({ name }) => name === port?.registeredAs)
+        .map(
+          ({ host, port, securityProtocol }) => ({ scheme: schemeOf(securityProtocol), host, port }) as const,
+        )
+      const endpoints = nodeId === cluster.nodeId ? own : registered
+      return { nodeId, endpoints, peerEndpoints: peerEndpointsOf(nodeId) }
+    }).sort((a, b) => a.nodeId - b.nodeId)
+  return {
+    clusterId: cluster.clusterId,
+    nodeId: cluster.nodeId,
+    get hasController() {
+      return cluster.controllerId >= 0
+    },
+    readiness,
+    members,
+    traffic: () => cluster.quorum?.traffic ?? [],
+  }
+}

@@ -1,0 +1,40 @@
+/** Derives from a list of services what other parts need to know before any broker runs. */
+import { BROKER_TOPICS } from '../broker/internal-topics/broker-topics.ts'
+import { type SettingsTable, settingsTableWith } from '../broker/settings/broker-settings.ts'
+import { SERVICES } from './index.ts'
+import type { PortDescription } from './port.ts'
+import type { ServiceDefinition } from './service.ts'
+
+export type Services = readonly ServiceDefinition[]
+
+type Intersection<Union> = (Union extends unknown ? (one: Union) => void : never) extends (
+  all: infer All,
+) => void
+  ? All
+  : never
+
+/** The settings of all services, by name. */
+export type ServiceSettings = Intersection<(typeof SERVICES)[number]['settings']>
+
+const tables = new WeakMap<Services, SettingsTable>()
+
+/** Returns the settings of the broker and its services, for `ConfigSources.table`. */
+export function allSettings(services: Services = SERVICES): SettingsTable {
+  if (!tables.has(services)) tables.set(services, settingsTableWith(services.map(({ settings }) => settings)))
+  return tables.get(services)!
+}
+
+export function allPorts(services: Services = SERVICES): PortDescription[] {
+  return services.flatMap(({ port }) => port ?? [])
+}
+
+/** Returns the settings with which no service listens. */
+export function closedPorts(services: Services = SERVICES): Record<string, ''> {
+  return Object.fromEntries(allPorts(services).map(({ setting }) => [setting, '']))
+}
+
+/** Returns whether a topic is an internal one of which every broker has a replica. */
+export function isOnEveryBroker(topic: string, services: Services = SERVICES): boolean {
+  const topics = [...BROKER_TOPICS, ...services.flatMap(({ topics = [] }) => topics)]
+  return topics.some(({ name, placement }) => name === topic && placement === 'every broker')
+}

@@ -1,0 +1,317 @@
+/**
+ * Decides who may call each procedure of the store, as etcd does. A procedure without a rule cannot be
+ * served.
+ *
+ * While nobody needs to log in, a call costs one check more than without this file.
+ */
+import type { RpcHeaders } from '../../../base/rpc.ts'
+import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
+import { Permit } from '../../../kv/access/permit.ts'
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+  TxnRequest,
+} from '../../../kv/messages.ts'
+import type { Reading } from '../../../kv/region/reads.ts'
+import type { KvStore } from '../../../kv/server/kv-store.ts'
+import { allOf } from '../../../kv/server/lock-waiters.ts'
+import { type DecodedMessage, decodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
+import type { LeaseRequest, LeaseTimeToLiveRequest } from './lease-service.ts'
+import type { EtcdMethod, EtcdMethods, MessageStream } from './method.ts'
+import { withoutStatus } from './session.ts'
+import type { StoreNode } from './store-node.ts'
+
+/** Throws the error for a client that has no right to make a request. */
+type Rule = (rights: ClientRights, request: never, store: KvStore) => void | Promise<void>
+
+/** No login is checked here, so that a client with an old one can get a new one. */
+const everyone: Rule = () => {}
+/** The client need not log in, but a login that it has must be valid. */
+const withLogin: Rule = () => {}
+const users: Rule = rights => rights.requireLogin()
+const root: Rule = rights => rights.requireRoot()
+const range: Rule = (rights, { key, rangeEnd }: RangeRequest) => rights.requireRead(key, rangeEnd)
+
+export async function checkPut(
+  rights: ClientRights,
+  { key, lease, prevKv }: Pick<PutRequest, 'key' | 'lease' | 'prevKv'>,
+  store: KvStore,
+): Promise<void> {
+  rights.requireWrite(key)
+  // A client that ends a lease deletes its keys. So the client must have the right to write all of them.
+  await requireLease(rights, lease, store)
+  if (prevKv) rights.requireRead(key)
+}
+
+function deleteRange(rights: ClientRights, { key, rangeEnd, prevKv }: DeleteRangeRequest): void {
+  rights.requireWrite(key, rangeEnd)
+  if (prevKv) rights.requireRead(key, rangeEnd)
+}
+
+/** Checks all operations of a transaction, whether they are carried out or not. */
+export async function checkTransaction(rights: ClientRights, txn: TxnRequest, store: KvStore): Promise<void> {
+  rights.requireLogin()
+  if (rights.isRoot) return
+  for (const { key, rangeEnd } of txn.compare) rights.requireRead(key, rangeEnd)
+  for (const operation of [...txn.success, ...txn.failure]) await checkOperation(rights, operation, store)
+}
+
+async function checkOperation(rights: ClientRights, operation: RequestOp, store: KvStore): Promise<void> {
+  if (operation.range) rights.requireRead(operation.range.key, operation.range.rangeEnd)
+  if (operation.put) await checkPut(rights, operation.put, store)
+  if (operation.deleteRange) deleteRange(rights, operation.deleteRange)
+  if (operation.txn) await checkTransaction(rights, decodeMessage(TxnRequest, operation.txn), store)
+}
+
+/** Throws unless the client may write all keys of a lease. */
+async function requireLease(rights: ClientRights, lease: bigint, store: KvStore): Promise<void> {
+  await checkLeased(rights, lease, store, key => rights.requireWrite(key))
+}
+
+/** Checks each key of a lease, unless the client may do everything with them anyway. */
+async function checkLeased(
+  { isRoot }: ClientRights,
+  lease: bigint,
+  { region }: KvStore,
+  check: (key: Buffer) => void,
+  reading: Reading = { level: 'index' },
+): Promise<void> {
+  if (isRoot || lease === 0n) return
+  await region.whenReadable(reading)
+  await region.machine.atOnce(async engine => {
+    for await (const keys of region.machine.keysOf(lease, engine)) keys.forEach(check)
+  })
+}
+
+const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
+  rights.requireLogin()
+  await requireLease(rights, id, store)
+}
+
+/** A renewal must not wait until this broker has applied the log, or the lease could end meanwhile. */
+const renewal: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
+  rights.requireLogin()
+  await checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' })
+}
+
+const timeToLive: Rule = async (
+  rights,
+  { id, keys }: DecodedMessage<typeof LeaseTimeToLiveRequest>,
+  store,
+) => {
+  rights.requireLogin()
+  if (keys) await checkLeased(rights, id, store, key => rights.requireRead(key))
+}
+
+/** Checks who takes a place among those that wait for a lock, or for the lead. */
+const place: Rule = async (
+  rights,
+  { name, lease }: { readonly name: Buffer; readonly lease: bigint },
+  store,
+) => {
+  const { key, rangeEnd } = allOf(name)
+  rights.requireRead(key, rangeEnd)
+  rights.requireWrite(key, rangeEnd)
+  await requireLease(rights, lease, store)
+}
+const places: Rule = (rights, { name }: { readonly name: Buffer }) => {
+  const { key, rangeEnd } = allOf(name)
+  rights.requireRead(key, rangeEnd)
+}
+interface OwnPlace {
+  readonly leader?: { readonly key: Buffer; readonly lease: bigint }
+}
+const resign: Rule = (rights, { leader }: OwnPlace) => {
+  rights.requireLogin()
+  if (leader) rights.requireWrite(leader.key)
+}
+/** A client that proclaims a value puts its key again, and chooses the lease of the key. */
+const proclaim: Rule = async (rights, { leader }: OwnPlace, store) => {
+  rights.requireLogin()
+  if (leader) await checkPut(rights, { ...leader, prevKv: false }, store)
+}
+
+const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
+  'etcdserverpb.KV': {
+    Range: range,
+    RangeStream: range,
+    Put: checkPut,
+    DeleteRange: deleteRange,
+    Txn: checkTransaction,
+    Compact: root,
+  },
+  'etcdserverpb.Lease': {
+    LeaseGrant: users,
+    LeaseRevoke: lease,
+    LeaseKeepAlive: renewal,
+    LeaseTimeToLive: timeToLive,
+    // The id of a lease is also that of a session, with which one can see the answers to its writes.
+    LeaseLeases: root,
+  },
+  'etcdserverpb.Cluster': {
+    MemberList: users,
+    MemberAdd: root,
+    MemberRemove: root,
+    MemberUpdate: root,
+    MemberPromote: root,
+  },
+  'etcdserverpb.Maintenance': {
+    Status: users,
+    Alarm: (rights, { action }: { readonly action: number }) =>
+      action === 0 ? rights.requireLogin() : rights.requireRoot(),
+    Hash: root,
+    HashKV: root,
+    MoveLeader: root,
+    Downgrade: root,
+    Defragment: root,
+    Snapshot: root,
+  },
+  // `watch-methods` checks each watch of a stream.
+  'etcdserverpb.Watch': { Watch: everyone },
+  'etcdserverpb.Auth': {
+    AuthStatus: withLogin,
+    AuthEnable: root,
+    AuthDisable: root,
+    Authenticate: everyone,
+    UserAdd: root,
+    UserGet: (rights, { name }: { readonly name: string }) => {
+      if (rights.user === undefined || name !== rights.user) rights.requireRoot()
+    },
+    UserList: root,
+    UserDelete: root,
+    UserChangePassword: root,
+    UserGrantRole: root,
+    UserRevokeRole: root,
+    RoleAdd: root,
+    RoleGet: (rights, { role }: { readonly role: string }) => {
+      if (!rights.roles.includes(role)) rights.requireRoot()
+    },
+    RoleList: root,
+    RoleDelete: root,
+    RoleGrantPermission: root,
+    RoleRevokePermission: root,
+  },
+  'v3lockpb.Lock': {
+    Lock: place,
+    Unlock: (rights, { key }: { readonly key: Buffer }) => rights.requireWrite(key),
+  },
+  'v3electionpb.Election': {
+    Campaign: place,
+    Proclaim: proclaim,
+    Leader: places,
+    Observe: places,
+    Resign: resign,
+  },
+  'loggerhead.Snapshots': { Restore: root },
+  'grpc.health.v1.Health': { Check: everyone, Watch: everyone },
+}
+
+/** The procedures that give back what a client has waited for. Their requests have the same fields. */
+const returns: Readonly<Record<string, string>> = { Lock: 'Unlock', Campaign: 'Resign' }
+
+/** Returns procedures that do the same, but only for clients that have the right to it. */
+export function authorizeServices(
+  services: Readonly<Record<string, EtcdMethods>>,
+  authorizer: KvAuthorizer,
+  node: StoreNode,
+): Readonly<Record<string, EtcdMethods>> {
+  return Object.fromEntries(
+    Object.entries(services).map(([service, methods]) => {
+      const isOpen =
+        service === 'etcdserverpb.Auth' ? () => authorizer.isOpenForUsers : () => authorizer.isOpen
+      const guarded = Object.entries(methods).map(([name, method]) => {
+        const rule = rules[service]?.[name]
+        if (!rule) throw new Error(`${service}.${name} has no rule that says who may call it`)
+        if (rule === everyone) return [name, method]
+        // Like all errors of these services, those about rights have no status code.
+        const isPlain = service === 'v3lockpb.Lock' || service === 'v3electionpb.Election'
+        const checkFor: CheckFor = (request, headers) => {
+          const require = (rights: ClientRights) => rule(rights, request as never, node.store)
+          const permit = new Permit({ authorizer, headers, isOpen, require })
+          return () => {
+            const checking = permit.check()
+            return checking && isPlain ? withoutStatus(() => checking) : checking
+          }
+        }
+        if ('unary' in method) return [name, guardUnary(method, isOpen, checkFor, rule === range)]
+        if ('wait' in method) return [name, guardWait(method, checkFor, methods[returns[name] ?? ''])]
+        return [name, guardStream(method, checkFor)]
+      })
+      return [service, Object.fromEntries(guarded)]
+    }),
+  )
+}
+
+/** Returns the check that is due before each answer to a request, and before the request is served. */
+type CheckFor = (request: unknown, headers: RpcHeaders) => Permit['check']
+
+/** Guards a call that soon ends. For what it has read, the client needs the right at the end as well. */
+function guardUnary(
+  method: Extract<EtcdMethod, { unary: unknown }>,
+  isOpen: () => boolean,
+  checkFor: CheckFor,
+  isRead: boolean,
+): EtcdMethod {
+  const { unary } = method
+  const serve: typeof unary = async (request, headers, caller) => {
+    const check = checkFor(request, headers)
+    await check()
+    if (!isRead) return unary(request, headers, caller)
+    const response = await unary(request, headers, caller)
+    try {
+      await check()
+    } catch (error) {
+      if (response instanceof StreamedMessage) response.release()
+      throw error
+    }
+    return response
+  }
+  return {
+    ...method,
+    unary: (request, headers, caller) => (isOpen() ? unary : serve)(request, headers, caller),
+  }
+}
+
+/** Guards a call that waits. `giveBack` is for a client that has lost the right in the meantime. */
+function guardWait(
+  method: Extract<EtcdMethod, { wait: unknown }>,
+  checkFor: CheckFor,
+  giveBack: EtcdMethod | undefined,
+): EtcdMethod {
+  const wait: typeof method.wait = async (request, signal, headers) => {
+    const check = checkFor(request, headers)
+    await check()
+    const response = await method.wait(request, signal, headers)
+    try {
+      await check()
+    } catch (error) {
+      // If this fails, the place ends with its lease.
+      if (giveBack && 'unary' in giveBack) await giveBack.unary(response as never, headers).catch(() => {})
+      throw error
+    }
+    return response
+  }
+  return { ...method, wait }
+}
+
+function guardStream(method: Extract<EtcdMethod, { stream: unknown }>, checkFor: CheckFor): EtcdMethod {
+  const stream = (one: MessageStream) => {
+    let check: Permit['check'] | undefined
+    async function* allowed() {
+      for await (const request of one.requests) {
+        check = checkFor(request, one.headers)
+        await check()
+        yield request
+      }
+    }
+    const send: typeof one.send = response => {
+      const checking = check?.()
+      return checking ? checking.then(() => one.send(response)) : one.send(response)
+    }
+    return method.stream({ ...one, requests: allowed(), send })
+  }
+  return { ...method, stream }
+}

@@ -1,0 +1,72 @@
+/** etcd's service `Election`: one of several clients leads, and others can see who it is. */
+import type { Random } from '../../../base/random.ts'
+import { KvError } from '../../../kv/errors.ts'
+import { KeyValue, ResponseHeader } from '../../../kv/messages.ts'
+import { Locks } from '../../../kv/server/locks.ts'
+import {
+  bytes,
+  type DecodedMessage,
+  id64,
+  int64,
+  message,
+} from '../../../protocol/protobuf/protobuf-message.ts'
+import { type EtcdMethods, serverStreaming, unary, waiting } from './method.ts'
+import { leaseOf, withoutStatus } from './session.ts'
+import { headerOf, type StoreNode } from './store-node.ts'
+
+const header = message(1, ResponseHeader)
+/** The place of a leader in the election, by which it proves that it leads. */
+const LeaderKey = { name: bytes(1), key: bytes(2), rev: int64(3), lease: id64(4) }
+const CampaignRequest = { name: bytes(1), lease: id64(2), value: bytes(3) }
+const CampaignResponse = { header, leader: message(2, LeaderKey) }
+const LeaderRequest = { name: bytes(1) }
+const LeaderResponse = { header, kv: message(2, KeyValue) }
+const ProclaimRequest = { leader: message(1, LeaderKey), value: bytes(2) }
+const ResignRequest = { leader: message(1, LeaderKey) }
+
+export function electionMethods(node: StoreNode, random: Random): EtcdMethods {
+  const { store } = node
+  const locks = new Locks(store)
+  return {
+    Campaign: waiting(CampaignRequest, CampaignResponse, ({ name, value, ...request }, signal) =>
+      withoutStatus(async () => {
+        const lease = await leaseOf(store, random, request.lease)
+        const { place, newest } = await locks.join(name, lease, value)
+        const isFirst = await locks.whenFirst(name, place, signal)
+        if (isFirst === undefined) throw new KvError('NOT_LEADER')
+        const leader = { name, key: place.key, rev: place.revision, lease }
+        return { header: headerOf(node, newest), leader }
+      }),
+    ),
+    Proclaim: unary(ProclaimRequest, { header }, ({ leader, value }) =>
+      withoutStatus(async () => {
+        const { key, rev, lease } = requireLeader(leader)
+        return { header: headerOf(node, await locks.update({ key, revision: rev }, lease, value)) }
+      }),
+    ),
+    Leader: unary(LeaderRequest, LeaderResponse, ({ name }) =>
+      withoutStatus(async () => {
+        const { revision, kv } = await locks.findFirst(name)
+        if (!kv) throw new KvError('NOBODY_LEADS')
+        return { header: headerOf(node, revision), kv }
+      }),
+    ),
+    Observe: serverStreaming(LeaderRequest, LeaderResponse, ({ name }, { send, signal }) =>
+      withoutStatus(async () => {
+        for await (const { revision, kv } of locks.observe(name, signal))
+          await send({ header: headerOf(node, revision), kv })
+      }),
+    ),
+    Resign: unary(ResignRequest, { header }, ({ leader }) =>
+      withoutStatus(async () => {
+        const { key, rev } = requireLeader(leader)
+        return { header: headerOf(node, await locks.leave({ key, revision: rev })) }
+      }),
+    ),
+  }
+}
+
+function requireLeader(leader: DecodedMessage<typeof LeaderKey> | undefined) {
+  if (!leader) throw new KvError('LEADER_MISSING')
+  return leader
+}

@@ -1,0 +1,134 @@
+/** etcd's service `Lease`: keys that end unless their client renews them. */
+
+import type { Random } from '../../../base/random.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
+import { KvError } from '../../../kv/errors.ts'
+import { ResponseHeader } from '../../../kv/messages.ts'
+import type { KvStore } from '../../../kv/server/kv-store.ts'
+import {
+  bool,
+  bytes,
+  id64,
+  int64,
+  message,
+  repeated,
+  string,
+} from '../../../protocol/protobuf/protobuf-message.ts'
+import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
+import { type EtcdMethods, streaming, unary } from './method.ts'
+import { headerOf, type StoreNode } from './store-node.ts'
+
+const header = message(1, ResponseHeader)
+const ID = { name: 'ID' }
+const TTL = { name: 'TTL' }
+export const LeaseGrantRequest = { ttl: int64(1, TTL), id: id64(2, ID) }
+export const LeaseGrantResponse = { header, id: id64(2, ID), ttl: int64(3, TTL), error: string(4) }
+export const LeaseRequest = { id: id64(1, ID) }
+export const LeaseRevokeResponse = { header }
+export const LeaseKeepAliveResponse = { header, id: id64(2, ID), ttl: int64(3, TTL) }
+export const LeaseTimeToLiveRequest = { id: id64(1, ID), keys: bool(2) }
+export const LeaseTimeToLiveResponse = {
+  header,
+  id: id64(2, ID),
+  ttl: int64(3, TTL),
+  grantedTtl: int64(4, { name: 'grantedTTL' }),
+  keys: repeated(bytes(5)),
+}
+export const LeaseLeasesResponse = { header, leases: repeated(message(2, LeaseRequest)) }
+
+/** A shorter time would end before a new leader could renew the lease. */
+const TTL_MIN = 2
+const TTL_MAX = 9_000_000_000
+/** Number of renewals that are under way: those of one stream, and those of all. */
+const BATCH_MAX = 256
+const RENEWALS_MAX = 16 * BATCH_MAX
+
+export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
+  const { store } = node
+  const { region } = store
+  const renewing = new Semaphore(RENEWALS_MAX)
+  /** Renewals that are asked together share the leader's round trip to the others. */
+  const renew = async (batch: readonly { readonly id: bigint }[]) => {
+    await renewing.acquire(batch.length)
+    const times = batch.map(({ id }) => region.askForLease(id, true))
+    await Promise.allSettled(times)
+    renewing.release(batch.length)
+    return Promise.all(times)
+  }
+  return {
+    LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, async request => {
+      const granted = await grantLease(node.store, random, request)
+      return { header: headerOf(node), ...granted }
+    }),
+    LeaseRevoke: unary(LeaseRequest, LeaseRevokeResponse, async ({ id }) => {
+      const { revision } = await store.propose({ revoke: { lease: id } })
+      return { header: headerOf(node, revision) }
+    }),
+    LeaseKeepAlive: streaming(LeaseRequest, LeaseKeepAliveResponse, async ({ requests, send }) => {
+      for await (const batch of batchesOf(requests, () => region.pause())) {
+        const times = await renew(batch)
+        for (const [index, { id }] of batch.entries()) {
+          const { left, granted } = times[index]!
+          await send({ header: headerOf(node), id, ttl: left < 0 ? 0 : granted })
+        }
+      }
+    }),
+    LeaseTimeToLive: unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, async ({ id, keys }) => {
+      if (keys) await region.whenCurrent()
+      const { left, granted } = await region.askForLease(id, false)
+      const response = { header: headerOf(node), id, ttl: left, grantedTtl: granted }
+      if (!keys || left < 0) return response
+      const snapshot = region.machine.snapshot()
+      const parts = async function* () {
+        yield response
+        for await (const keys of region.machine.keysOf(id, snapshot)) yield { keys }
+      }
+      return new StreamedMessage(parts, () => snapshot.release())
+    }),
+    LeaseLeases: unary({}, LeaseLeasesResponse, async () => {
+      await region.whenCurrent()
+      const header = headerOf(node)
+      const snapshot = region.machine.snapshot()
+      const parts = async function* () {
+        yield { header }
+        for await (const leases of region.machine.readLeases(snapshot))
+          yield { leases: leases.map(({ lease }) => ({ id: lease })) }
+      }
+      return new StreamedMessage(parts, () => snapshot.release())
+    }),
+  }
+}
+
+/** Yields the requests that have arrived together. `pause` resolves in the next turn of the event loop. */
+async function* batchesOf<T>(requests: AsyncIterable<T>, pause: () => Promise<void>): AsyncIterable<T[]> {
+  const iterator = requests[Symbol.asyncIterator]()
+  for (let next = iterator.next(); !(await next).done; ) {
+    const batch: T[] = []
+    const turn = pause()
+    for (let arrived: IteratorResult<T> | undefined = await next; arrived && !arrived.done; ) {
+      batch.push(arrived.value)
+      next = iterator.next()
+      next.catch(() => {}) // it is awaited after this batch
+      arrived = (batch.length < BATCH_MAX && (await Promise.race([next, turn]).catch(() => {}))) || undefined
+    }
+    yield batch
+  }
+}
+
+/** Grants a lease for a time in seconds. Without an id, the lease gets a random one. */
+export async function grantLease(
+  store: KvStore,
+  random: Random,
+  wanted: { readonly ttl: number; readonly id?: bigint },
+): Promise<{ readonly id: bigint; readonly ttl: number }> {
+  if (wanted.ttl > TTL_MAX) throw new KvError('LEASE_TTL_TOO_LARGE')
+  const id = wanted.id || newLeaseId(random)
+  const ttl = Math.max(wanted.ttl, TTL_MIN)
+  await store.propose({ grant: { lease: id, ttl } })
+  return { id, ttl }
+}
+
+/** Returns a random positive id. */
+function newLeaseId(random: Random): bigint {
+  return BigInt.asUintN(63, random.bytes(8).readBigUInt64BE()) || 1n
+}

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { StoreBroker } from '../../../../test/support/store-broker.ts'
+import { post } from '../../../../test/support/store-calls.ts'
+import { maintenanceMethods } from './maintenance-service.ts'
+import type { EtcdMethod } from './method.ts'
+import type { StoreNode } from './store-node.ts'
+
+test('only one client at a time makes the broker read the whole store for a hash', async () => {
+  let reading = 0
+  const read = async () => {
+    expect(++reading).toBe(1)
+    await Promise.resolve()
+    reading--
+    return { hash: 7, newest: 3 }
+  }
+  const store = { region: { machine: { read, compactedRevision: 0, state: { revision: 3 } } } }
+  const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as unknown as StoreNode
+  const { HashKV, Hash } = maintenanceMethods(node, new ManualClock())
+  const ask = (method: EtcdMethod | undefined) =>
+    (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0n }, () => undefined)
+  const answers = await Promise.all([ask(HashKV), ask(HashKV), ask(Hash)])
+  expect(answers).toMatchObject([{ hash: 7 }, { hash: 7 }, { hash: 7 }])
+})
+
+test('a store has a hash also without keys, and another one with a key', async () => {
+  const store = await StoreBroker.start()
+  const hash = async () => (await post(store.port, 'maintenance/hash')).hash ?? 0
+  const empty = await hash()
+  await store.put('a')
+  expect(new Set([0, empty, await hash()]).size).toBe(3)
+})

@@ -1,0 +1,221 @@
+/**
+ * Serves the procedures of etcd's API as JSON, like etcd's own gateway.
+ *
+ * The table of paths names procedures that the store may lack. They are answered as unimplemented.
+ */
+import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http.ts'
+import { KvError, Status } from '../../../kv/errors.ts'
+import { messageFromJson, messageToJson } from '../../../protocol/protobuf/json-message.ts'
+import { JsonError, JsonParser } from '../../../protocol/protobuf/json-parser.ts'
+import type { ProtobufFields } from '../../../protocol/protobuf/protobuf-message.ts'
+import { type AnyMessage, StreamedMessage, streamJson } from '../../../protocol/protobuf/streamed-message.ts'
+import type { EtcdMethod, EtcdMethods, MessageStream } from '../grpc/method.ts'
+import { callerOf } from './caller.ts'
+import { failureOf, httpStatusOf, json } from './responses.ts'
+
+type Streaming = Extract<EtcdMethod, { readonly stream: unknown }>
+
+/** The path of each procedure, by service. */
+const services: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'etcdserverpb.KV': {
+    'kv/range': 'Range',
+    'kv/put': 'Put',
+    'kv/deleterange': 'DeleteRange',
+    'kv/txn': 'Txn',
+    'kv/compaction': 'Compact',
+  },
+  'etcdserverpb.Watch': { watch: 'Watch' },
+  'etcdserverpb.Lease': {
+    'lease/grant': 'LeaseGrant',
+    'lease/revoke': 'LeaseRevoke',
+    'lease/keepalive': 'LeaseKeepAlive',
+    'lease/timetolive': 'LeaseTimeToLive',
+    'lease/leases': 'LeaseLeases',
+    'kv/lease/revoke': 'LeaseRevoke',
+    'kv/lease/timetolive': 'LeaseTimeToLive',
+    'kv/lease/leases': 'LeaseLeases',
+  },
+  'etcdserverpb.Cluster': {
+    'cluster/member/add': 'MemberAdd',
+    'cluster/member/remove': 'MemberRemove',
+    'cluster/member/update': 'MemberUpdate',
+    'cluster/member/list': 'MemberList',
+    'cluster/member/promote': 'MemberPromote',
+  },
+  'etcdserverpb.Maintenance': {
+    'maintenance/alarm': 'Alarm',
+    'maintenance/status': 'Status',
+    'maintenance/defragment': 'Defragment',
+    'maintenance/hash': 'Hash',
+    'maintenance/hashkv': 'HashKV',
+    'maintenance/snapshot': 'Snapshot',
+    'maintenance/transfer-leadership': 'MoveLeader',
+    'maintenance/downgrade': 'Downgrade',
+  },
+  'etcdserverpb.Auth': {
+    'auth/enable': 'AuthEnable',
+    'auth/disable': 'AuthDisable',
+    'auth/status': 'AuthStatus',
+    'auth/authenticate': 'Authenticate',
+    'auth/user/add': 'UserAdd',
+    'auth/user/get': 'UserGet',
+    'auth/user/list': 'UserList',
+    'auth/user/delete': 'UserDelete',
+    'auth/user/changepw': 'UserChangePassword',
+    'auth/user/grant': 'UserGrantRole',
+    'auth/user/revoke': 'UserRevokeRole',
+    'auth/role/add': 'RoleAdd',
+    'auth/role/get': 'RoleGet',
+    'auth/role/list': 'RoleList',
+    'auth/role/delete': 'RoleDelete',
+    'auth/role/grant': 'RoleGrantPermission',
+    'auth/role/revoke': 'RoleRevokePermission',
+  },
+  'v3lockpb.Lock': { 'lock/lock': 'Lock', 'lock/unlock': 'Unlock' },
+  'v3electionpb.Election': {
+    'election/campaign': 'Campaign',
+    'election/proclaim': 'Proclaim',
+    'election/leader': 'Leader',
+    'election/observe': 'Observe',
+    'election/resign': 'Resign',
+  },
+}
+/** The procedures with many answers. Others with a stream have one answer, for which the client may wait. */
+const streams: ReadonlySet<string> = new Set(['Watch', 'LeaseKeepAlive', 'Snapshot', 'Observe'])
+/** Maximum size of their bodies, which may stay in memory for days. The server does not count them. */
+const STREAM_BODY_BYTES_MAX = 128 << 10
+
+const JSON_TYPE = { 'content-type': 'application/json' }
+
+const routes: ReadonlyMap<string, { readonly service: string; readonly name: string }> = new Map(
+  Object.entries(services).flatMap(([service, paths]) =>
+    Object.entries(paths).map(([path, name]) => [`/v3/${path}`, { service, name }] as const),
+  ),
+)
+
+/** Returns the procedures by service. Opens the store if necessary. */
+export type OpenServices = () => Promise<Readonly<Record<string, EtcdMethods>>>
+
+/** Answers a request whose path begins with `/v3/`. */
+export async function answerGateway(
+  path: string,
+  request: HttpRequest<Buffer>,
+  open: OpenServices,
+): Promise<HttpResponse> {
+  const route = routes.get(path)
+  if (!route) return json(404, { code: Status.NOT_FOUND, message: 'Not Found' })
+  if (request.method !== 'POST')
+    return json(501, { code: Status.UNIMPLEMENTED, message: 'Method Not Allowed' })
+  try {
+    const hasManyAnswers = streams.has(route.name)
+    if (hasManyAnswers && request.body.length > STREAM_BODY_BYTES_MAX) throw new KvError('REQUEST_TOO_LARGE')
+    const text = textOf(request.body)
+    const method = (await open())[route.service]?.[route.name]
+    if (!method) {
+      const message = `unknown method ${route.name} for service ${route.service}`
+      return json(501, { code: Status.UNIMPLEMENTED, message })
+    }
+    if ('stream' in method) return await answerStream(method, text, request, hasManyAnswers)
+    const value = new JsonParser(text).next()
+    const message = messageFromJson(method.request, value === undefined ? new Map() : value)
+    const response = await ('wait' in method
+      ? method.wait(message, request.signal, request.header)
+      : method.unary(message, request.header, callerOf(request)))
+    return answerWith(method.response, response, request.signal)
+  } catch (error) {
+    const failure = failureOf(error)
+    return json(httpStatusOf(failure.code), failure)
+  }
+}
+
+function answerWith(
+  fields: ProtobufFields,
+  response: AnyMessage<ProtobufFields>,
+  gone: AbortSignal,
+): HttpResponse {
+  if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
+  // A piece of the body may take long, and nobody needs it if the client has gone.
+  if (gone.aborted) response.release()
+  gone.addEventListener('abort', () => response.release(), { once: true })
+  return { status: 200, headers: JSON_TYPE, body: write => writeStreamed(fields, response, write) }
+}
+
+async function writeStreamed(
+  fields: ProtobufFields,
+  response: StreamedMessage,
+  write: WritePart,
+): Promise<void> {
+  try {
+    await write(streamJson(fields, response))
+  } finally {
+    response.release()
+  }
+}
+
+function textOf(body: Buffer): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(body)
+  } catch {
+    throw new JsonError('invalid UTF-8 in string')
+  }
+}
+
+/** Carries out a procedure with a stream. The body of the request has all messages of the client. */
+async function answerStream(
+  method: Streaming,
+  text: string,
+  { header, signal }: HttpRequest<Buffer>,
+  hasManyAnswers: boolean,
+): Promise<HttpResponse> {
+  // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
+  for (const _ of messagesOf(method, text));
+  const serve = (send: MessageStream['send']) =>
+    method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
+  if (hasManyAnswers) return answerInLines(method, serve)
+  let answer: Parameters<MessageStream['send']>[0] = {}
+  await serve(async response => {
+    answer = response
+  })
+  return answerWith(method.response, answer, signal)
+}
+
+function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof messageFromJson>> {
+  const parser = new JsonParser(text)
+  for (let one = parser.next(); one !== undefined; one = parser.next()) yield messageFromJson(request, one)
+}
+
+async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
+  yield* messages
+}
+
+/** Sends each answer of a stream as a line. The status depends on whether an error comes before the first. */
+async function answerInLines(
+  method: Streaming,
+  serve: (send: MessageStream['send']) => Promise<void>,
+): Promise<HttpResponse> {
+  const writer = Promise.withResolvers<WritePart>()
+  const started = Promise.withResolvers<void>()
+  const served = serve(async response => {
+    started.resolve()
+    const write = await writer.promise
+    if (!(response instanceof StreamedMessage))
+      return write(`${JSON.stringify({ result: messageToJson(method.response, response) })}\n`)
+    await write('{"result":')
+    await writeStreamed(method.response, response, write)
+    await write('}\n')
+  })
+  try {
+    await Promise.race([started.promise, served])
+  } catch (error) {
+    const failure = failureOf(error)
+    return json(httpStatusOf(failure.code), { error: failure })
+  }
+  return {
+    status: 200,
+    headers: JSON_TYPE,
+    body: async write => {
+      writer.resolve(write)
+      await served.catch(error => write(`${JSON.stringify({ error: failureOf(error) })}\n`))
+    },
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Serves single keys over HTTP, with plain values as bodies: `GET`, `PUT` and `DELETE` of `/kv/v1/keys/KEY`.
+ * `/kv/v1/keys?prefix=` lists keys.
+ *
+ * The `ETag` of a key is the revision of its last change. `If-Match` and `If-None-Match` compare it in the
+ * same command that writes.
+ */
+
+import type { Clock } from '../../../base/clock.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
+import {
+  Compare,
+  CompareResult,
+  CompareTarget,
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+} from '../../../kv/messages.ts'
+import { spanOf } from '../../../kv/mvcc/keys.ts'
+import type { KvStore } from '../../../kv/server/kv-store.ts'
+import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import { successorOf } from '../../../storage/lsm/table/key-order.ts'
+import { checkPut } from '../grpc/authorize.ts'
+import { leaseOfHex, readingOf, sessionOf } from '../grpc/call-options.ts'
+import { callerOf } from './caller.ts'
+import { endOfPrefix, type Item, readItems } from './items.ts'
+import { json, RequestError } from './responses.ts'
+import type { Transaction } from './transaction.ts'
+
+export const KEYS_PATH = '/kv/v1/keys'
+
+const NO_KEY = Buffer.alloc(0)
+
+/** Maximum number of keys in a list, unless the client asks for another one. */
+const LIMIT = 1_000
+/** Longest time that a client can wait for a change. Then it asks again. */
+const WAIT_MS = 60_000
+
+export interface KeyRequest {
+  readonly request: HttpRequest<Buffer>
+  readonly query: URLSearchParams
+  readonly store: KvStore
+  readonly clock: Clock
+  readonly authorizer: KvAuthorizer
+  readonly rights: ClientRights
+  /** The transaction to which the request belongs. */
+  readonly transaction: Transaction | undefined
+}
+
+/** Answers a request. `path` is the part of the path after `KEYS_PATH`. */
+export async function answerKeys(path: string, one: KeyRequest): Promise<HttpResponse> {
+  const { method } = one.request
+  const isList = path === '' || path === '/'
+  const key = keyOf(path)
+  if (method === 'GET' || method === 'HEAD') {
+    if (isList) return list(one)
+    one.rights.requireRead(key)
+    return one.query.has('wait') ? wait(key, one) : get(key, one)
+  }
+  if (method === 'PUT' && !isList) return put(key, one)
+  if (method === 'DELETE' && !isList) return remove(key, one)
+  const allow = isList ? 'GET, HEAD' : 'GET, HEAD, PUT, DELETE'
+  return json(405, { message: `use ${allow}` }, { allow })
+}
+
+/** Returns the bytes of a key in a path. Bytes that are not text are possible, too, such as `%FF`. */
+function keyOf(path: string): Buffer {
+  const text = path.slice(1).replace(/%([\dA-Fa-f]{2})/g, (_, hex) => String.fromCharCode(Number(`0x${hex}`)))
+  return Buffer.from(text, 'latin1')
+}
+
+async function get(key: Buffer, { request, query, store, transaction }: KeyRequest): Promise<HttpResponse> {
+  const found = transaction
+    ? await transaction.get(key)
+    : (
+        await readItems(
+          store,
+          { key, revision: numberOf(query, 'revision') ?? 0 },
+          freshnessOf(request, query),
+        )
+      ).items[0]
+  if (!found) return json(404, { message: 'there is no such key' })
+  const isKnown = found.revision !== undefined && request.header('if-none-match') === etagOf(found)
+  return isKnown ? { status: 304, headers: headersOf(found) } : show(found)
+}
+
+/** A client chooses with `?serializable=true`, as in etcd, or with headers. */
+const freshnessOf = ({ header }: HttpRequest<Buffer>, query: URLSearchParams) =>
+  readingOf(header, query.get('serializable') === 'true')
+
+function show(item: Item): HttpResponse {
+  const headers = { 'content-type': 'application/octet-stream', ...headersOf(item) }
+  return { status: 200, headers, body: item.value }
+}
+
+function headersOf(item: Item): Record<string, string> {
+  const etag = etagOf(item)
+  return etag === undefined ? {} : { etag }
+}
+
+const etagOf = ({ revision }: Pick<Item, 'revision'>) =>
+  revision === undefined ? undefined : `"${revision}"`
+
+/** Answers with the first change of a key after the revision in `?wait=`. */
+async function wait(
+  key: Buffer,
+  { request, query, store, clock, authorizer, transaction }: KeyRequest,
+): Promise<HttpResponse> {
+  if (transaction) throw new RequestError('a transaction sees no changes of others: leave out wait')
+  const isAfter = query.get('wait') !== ''
+  const revision = isAfter ? numberOf(query, 'wait')! : 0
+  const ending = new AbortController()
+  const timer = clock.after(WAIT_MS, () => ending.abort(), 'kv-wait')
+  const signal = AbortSignal.any([request.signal, ending.signal])
+  try {
+    const watch = {
+      span: spanOf(key, NO_KEY),
+      startRevision: isAfter ? revision + 1 : 0,
+      isWanted: () => true,
+    }
+    await store.whenWatchable(watch.startRevision)
+    for await (const { events } of store.watches.watch(watch, signal)) {
+      // The client may have lost the right while it has waited.
+      if (!authorizer.isOpen) (await authorizer.rightsOf(request.header)).requireRead(key)
+      const { kv } = events[0]!
+      const item = { key, value: kv.value, revision: kv.modRevision }
+      return kv.version > 0 ? show(item) : json(404, { message: 'the key was deleted' }, headersOf(item))
+    }
+    return { status: 304 }
+  } finally {
+    timer.cancel()
+    ending.abort()
+  }
+}
+
+async function list({ request, query, store, rights, transaction }: KeyRequest): Promise<HttpResponse> {
+  const prefix = Buffer.from(query.get('prefix') ?? '')
+  const after = query.get('after')
+  const first = prefix.length === 0 ? Buffer.of(0) : prefix
+  const key = after === null ? first : successorOf(Buffer.from(after))
+  const range = { key: key.compare(first) < 0 ? first : key, rangeEnd: endOfPrefix(prefix) }
+  rights.requireRead(range.key, range.rangeEnd)
+  const limit = numberOf(query, 'limit') || LIMIT
+  const { items, more, revision } = transaction
+    ? await transaction.list(range, limit)
+    : await readItems(
+        store,
+        { ...range, limit, revision: numberOf(query, 'revision') ?? 0 },
+        freshnessOf(request, query),
+      )
+  return json(200, { revision, more, keys: items.map(describe) })
+}
+
+/** Returns a key for JSON. Bytes that are not text are base64, under another name. */
+function describe({ key, value, revision }: Item) {
+  return { ...textOrBytes('key', key), ...textOrBytes('value', value), revision }
+}
+
+function textOrBytes(name: string, bytes: Buffer): Record<string, string> {
+  const text = bytes.toString()
+  return Buffer.from(text).equals(bytes) ? { [name]: text } : { [`${name}_base64`]: bytes.toString('base64') }
+}
+
+async function put(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
+  const { request, query, store, rights, transaction } = one
+  const value = request.body
+  const lease = leaseOf(query)
+  await checkPut(rights, { key, lease, prevKv: false }, store)
+  if (transaction) {
+    refuseConditions(request)
+    transaction.write(key, { value, lease })
+    return { status: 204 }
+  }
+  const change = { put: completeMessage(PutRequest, { key, value, lease, prevKv: true }) }
+  const { refusal, revision, response } = await changeIf(key, change, one)
+  return refusal ?? { status: response?.put?.prevKv ? 204 : 201, headers: { etag: `"${revision}"` } }
+}
+
+async function remove(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
+  const { request, rights, transaction } = one
+  rights.requireWrite(key)
+  if (transaction) {
+    refuseConditions(request)
+    transaction.write(key, undefined)
+    return { status: 204 }
+  }
+  const change = { deleteRange: completeMessage(DeleteRangeRequest, { key }) }
+  const { refusal, response } = await changeIf(key, change, one)
+  if (refusal) return refusal
+  return response?.deleteRange?.deleted ? { status: 204 } : json(404, { message: 'there is no such key' })
+}
+
+/** Carries out a change if the key is as the client expects. Both are one command. */
+async function changeIf(
+  key: Buffer,
+  change: Partial<RequestOp>,
+  { request, store, authorizer, rights }: KeyRequest,
+) {
+  const compare = conditionsOf(key, request)
+  // The answer to a condition says something about the key.
+  if (compare.length > 0) rights.requireRead(key)
+  const { succeeded, responses, header } = await store.transact(
+    {
+      compare,
+      success: [completeMessage(RequestOp, change)],
+      failure: [
+        completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key, keysOnly: true }) }),
+      ],
+    },
+    await sessionOf(request.header, authorizer),
+    callerOf(request),
+  )
+  const response = responses?.[0]
+  const revision = header?.revision
+  if (succeeded) return { response, revision }
+  const now = response?.range?.kvs?.[0]?.modRevision
+  const headers = now === undefined ? undefined : { etag: `"${now}"` }
+  const message = request.header('if-none-match') ? 'the key exists' : 'the key has another revision'
+  return { refusal: json(412, { message }, headers) }
+}
+
+function conditionsOf(key: Buffer, { header }: HttpRequest<Buffer>): Compare[] {
+  const conditions: Compare[] = []
+  const add = (result: number, modRevision: number) =>
+    conditions.push(completeMessage(Compare, { key, target: CompareTarget.MOD, result, modRevision }))
+  const [match, noneMatch] = [header('if-match'), header('if-none-match')]
+  if (match === '*') add(CompareResult.GREATER, 0)
+  else if (match !== undefined) add(CompareResult.EQUAL, revisionOf(match))
+  if (noneMatch === '*') add(CompareResult.EQUAL, 0)
+  else if (noneMatch !== undefined) add(CompareResult.NOT_EQUAL, revisionOf(noneMatch))
+  return conditions
+}
+
+function refuseConditions({ header }: HttpRequest<Buffer>): void {
+  if (header('if-match') !== undefined || header('if-none-match') !== undefined)
+    throw new RequestError(
+      'a transaction compares by itself what it has read: leave out If-Match and If-None-Match',
+    )
+}
+
+function revisionOf(etag: string): number {
+  const digits = /^(?:"(\d{1,19})"|(\d{1,19}))$/.exec(etag)
+  if (!digits) throw new RequestError(`${etag.slice(0, 100)} is no revision: send the ETag of an answer`)
+  return Number(digits[1] ?? digits[2])
+}
+
+function numberOf(query: URLSearchParams, name: string): number | undefined {
+  const text = query.get(name)
+  if (text === null) return undefined
+  if (!/^\d{1,19}$/.test(text)) throw new RequestError(`${name}=${text.slice(0, 100)} is no number`)
+  return Number(text)
+}
+
+/** Returns the id of a lease: a decimal number, as in JSON, or hexadecimal digits after `0x`. */
+function leaseOf(query: URLSearchParams): bigint {
+  const text = query.get('lease') ?? '0'
+  const decimal = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined
+  const id = text.startsWith('0x') ? leaseOfHex(text.slice(2)) : decimal
+  if (id !== undefined && BigInt.asIntN(64, id) === id) return id
+  const remedy = 'write 0x before an id that etcdctl has printed'
+  throw new RequestError(`lease=${text.slice(0, 100)} is no id of a lease: ${remedy}`)
+}

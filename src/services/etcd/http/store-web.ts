@@ -1,0 +1,135 @@
+/**
+ * Answers the clients of the key-value store that do not use gRPC.
+ *
+ * The store starts with the first request for keys. Until then, health, version and metrics are answered
+ * without it.
+ */
+import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import { ALL_RIGHTS } from '../../../kv/access/kv-authorizer.ts'
+import { KvError, type KvErrorName } from '../../../kv/errors.ts'
+import type { EtcdMethods } from '../grpc/method.ts'
+import type { StoreNode } from '../grpc/store-node.ts'
+import { type OpeningOptions, StoreOpening, servicesWithoutStore } from '../grpc/store-opening.ts'
+import { answerGateway } from './gateway.ts'
+import { answerHealth, answerProbe, answerVersion } from './health.ts'
+import { answerKeys, KEYS_PATH } from './keys.ts'
+import { failureOf, httpStatusOf, json, RequestError, text } from './responses.ts'
+import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './transactions.ts'
+
+/** The parameters of the paths that begin with `/kv/v1/`. */
+const PARAMETERS = 'after lease limit prefix redirect revision serializable transaction wait'.split(' ')
+/** The errors after which a client needs to log in. */
+const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_TOKEN', 'LOGIN_FAILED'])
+
+export interface ServedStore {
+  readonly node: StoreNode
+  /** The procedures of etcd's API, by service. */
+  readonly services: Readonly<Record<string, EtcdMethods>>
+}
+
+export interface StoreWebOptions extends TransactionsOptions, OpeningOptions {
+  /** Opens the store if necessary. */
+  readonly open: () => Promise<ServedStore>
+  /** Whether any client of the cluster has used the store before. */
+  readonly isUsed: () => boolean
+}
+
+export class StoreWeb {
+  readonly #options: StoreWebOptions
+  readonly #transactions: Transactions
+  readonly #opening: StoreOpening<ServedStore>
+
+  constructor(options: StoreWebOptions) {
+    this.#options = options
+    this.#transactions = new Transactions(options)
+    this.#opening = new StoreOpening(options, options.open)
+  }
+
+  /** Ends all transactions. */
+  close(): void {
+    this.#transactions.close()
+  }
+
+  async answer(request: HttpRequest<Buffer>): Promise<HttpResponse> {
+    const [target, query] = splitUrl(request.url)
+    const path = target.replace(/^\/v3beta\//, '/v3/')
+    if (path.startsWith('/v3/')) return answerGateway(path, request, () => this.#servicesFor(path, request))
+    if (path.startsWith('/kv/v1/')) return this.#answerKeys(path, query, request)
+    switch (path) {
+      case '/health':
+        return onlyGet(request) ?? answerHealth(query, this.#options)
+      case '/version':
+        return onlyGet(request) ?? answerVersion()
+    }
+    const probe = await answerProbe(path, query, this.#options)
+    return probe ? (onlyGet(request) ?? probe) : text(404, '404 page not found\n')
+  }
+
+  async #servicesFor(
+    path: string,
+    { header, signal }: HttpRequest<Buffer>,
+  ): Promise<ServedStore['services']> {
+    const isStatus = path === '/v3/maintenance/status'
+    try {
+      return (await this.#opening.wait({ headers: header, signal }, isStatus)).services
+    } catch (error) {
+      if (isStatus) return servicesWithoutStore(this.#options)
+      throw error
+    }
+  }
+
+  async #answerKeys(
+    path: string,
+    query: URLSearchParams,
+    request: HttpRequest<Buffer>,
+  ): Promise<HttpResponse> {
+    try {
+      requireKnownParameters(query)
+      const { authorizer } = this.#options
+      const { node } = await this.#opening.wait({ headers: request.header, signal: request.signal })
+      const rights = authorizer.isOpen ? ALL_RIGHTS : await authorizer.rightsOf(request.header)
+      rights.requireLogin()
+      const leader = query.get('redirect') === 'true' ? addressOfLeader(node) : undefined
+      if (leader !== undefined) return { status: 307, headers: { location: `${leader}${request.url}` } }
+      const { store } = node
+      const rest = (start: string) =>
+        `${path}/`.startsWith(`${start}/`) ? path.slice(start.length) : undefined
+      const [transactionPath, keyPath] = [rest(TRANSACTIONS_PATH), rest(KEYS_PATH)]
+      if (transactionPath !== undefined)
+        return await this.#transactions.answer(transactionPath, { request, store, authorizer, rights })
+      if (keyPath === undefined) return json(404, { message: 'there is no such path' })
+      const id = query.get('transaction')
+      const transaction = id === null ? undefined : this.#transactions.use(id, store)
+      const { clock } = this.#options
+      return await answerKeys(keyPath, { request, query, store, clock, authorizer, rights, transaction })
+    } catch (error) {
+      const failure = failureOf(error)
+      if (error instanceof KvError && LOGIN_ERRORS.has(error.error))
+        return json(401, failure, { 'www-authenticate': 'Basic realm="loggerhead"' })
+      return json(httpStatusOf(failure.code), failure)
+    }
+  }
+}
+
+/** Returns the path as it was sent, and the query. */
+function splitUrl(url: string): [path: string, query: URLSearchParams] {
+  const end = url.indexOf('?')
+  return end < 0 ? [url, new URLSearchParams()] : [url.slice(0, end), new URLSearchParams(url.slice(end))]
+}
+
+/** Throws if a parameter is unknown. A write with a misspelt `transaction` must not take effect at once. */
+function requireKnownParameters(query: URLSearchParams): void {
+  const unknown = [...query.keys()].find(name => !PARAMETERS.includes(name))
+  if (unknown !== undefined)
+    throw new RequestError(`${unknown.slice(0, 100)} is no parameter: use ${PARAMETERS.join(', ')}`)
+}
+
+/** Returns where the leader of the store is, unless it is this broker. */
+function addressOfLeader({ leaderId, memberId, members }: StoreNode): string | undefined {
+  if (BigInt(leaderId) === memberId) return undefined
+  return members().find(({ id }) => id === leaderId)?.clientUrls[0]
+}
+
+function onlyGet({ method }: HttpRequest<Buffer>): HttpResponse | undefined {
+  return method === 'GET' ? undefined : text(405, 'Method Not Allowed\n', { allow: 'GET' })
+}

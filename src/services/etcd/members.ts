@@ -1,0 +1,43 @@
+/** Describes the brokers of a cluster as clients of etcd see them: as members with ids, names and URLs. */
+import type { KvReplica } from '../../broker/kv/kv-node.ts'
+import { memberIdOf, nodeIdOf } from '../../kv/member-id.ts'
+import { formatEndpoint } from '../endpoints.ts'
+import type { Membership, ServiceHost } from '../service.ts'
+import type { NodeIdentity, StoreMember, StoreNode } from './grpc/store-node.ts'
+import type { EtcdSettings } from './settings.ts'
+
+type Host = Pick<ServiceHost<EtcdSettings>, 'membership' | 'settings'>
+
+/** Returns the numbers by which etcd's clients know this broker and its cluster. */
+export function identityOf({ clusterId, nodeId }: Membership): NodeIdentity {
+  const bits = Buffer.from(clusterId.padEnd(12, '_'), 'base64url').readBigUInt64BE()
+  return { clusterId: bits >> 1n, memberId: BigInt(memberIdOf(nodeId)) }
+}
+
+/** Returns this broker as the services of etcd's API see it. */
+export function storeNodeOf(replica: KvReplica, host: Host): StoreNode {
+  return {
+    ...identityOf(host.membership),
+    store: replica.store,
+    readiness: host.membership.readiness,
+    get term() {
+      return replica.term + 1 // terms of etcd begin at 1
+    },
+    get leaderId() {
+      const { leaderId } = replica
+      return leaderId < 0 ? 0 : memberIdOf(leaderId)
+    },
+    transferLeadership: successor => replica.transferLeadership(nodeIdOf(successor)),
+    members: () => membersOf(host),
+  }
+}
+
+function membersOf({ membership, settings }: Host): StoreMember[] {
+  const names = settings.value('loggerhead.kv.member.names')
+  return membership.members().map(({ nodeId, endpoints, peerEndpoints }) => ({
+    id: memberIdOf(nodeId),
+    name: names[nodeId - 1] ?? `broker-${nodeId}`,
+    peerUrls: peerEndpoints?.map(formatEndpoint) ?? settings.value('loggerhead.kv.member.peer.urls'),
+    clientUrls: endpoints.map(formatEndpoint),
+  }))
+}

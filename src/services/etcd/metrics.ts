@@ -1,0 +1,202 @@
+/**
+ * Registers metrics of the key-value store with etcd's names, so that dashboards and alerts for etcd work.
+ * Only those are included whose values mean the same here. They have no samples until the store is open.
+ */
+import type { Histogram, Metrics, Sample } from '../../base/metrics.ts'
+import type { KvNode, KvReplica } from '../../broker/kv/kv-node.ts'
+import { memberIdOf } from '../../kv/member-id.ts'
+import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
+import type { Membership, ServiceHost } from '../service.ts'
+import type { CallCount, CallCounts } from './grpc/call-counts.ts'
+import { ETCD_VERSION } from './grpc/maintenance-service.ts'
+
+/** The store at the moment of one reading. */
+interface Open extends Pick<KvNode, 'activity'> {
+  readonly replica: KvReplica
+  readonly stats: StoreStats
+  readonly calls: CallCounts
+}
+
+type PeerTraffic = ReturnType<Membership['traffic']>[number]
+type Read = (pick: (open: Open) => number | boolean) => () => Sample[]
+
+export function registerEtcdMetrics(
+  { metrics, membership }: Pick<ServiceHost, 'metrics' | 'membership'>,
+  kv: KvNode,
+  calls: CallCounts,
+): void {
+  let open: Open | undefined
+  metrics.beforeReading(() => {
+    const { replica, activity } = kv
+    open = replica && { replica, activity, calls, stats: statsOf(replica.store) }
+  })
+  const read: Read = pick => () => (open ? [{ labels: {}, value: Number(pick(open)) }] : [])
+  registerServer(metrics, read, membership.nodeId)
+  registerState(metrics, read)
+  registerDisk(metrics, () => open)
+  registerClients(metrics, read, () => open?.calls.all ?? [])
+  registerPeers(metrics, () => (open ? membership.traffic() : []))
+  metrics.gauge('etcd_server_version', 'Version of etcd whose API is served. The value is always 1.', () =>
+    open ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : [],
+  )
+}
+
+function registerServer(metrics: Metrics, read: Read, nodeId: number): void {
+  metrics.gauge(
+    'etcd_server_has_leader',
+    '1 if the key-value store has a leader.',
+    read(({ replica }) => replica.leaderId >= 0),
+  )
+  metrics.gauge(
+    'etcd_server_is_leader',
+    '1 on the broker that leads the key-value store.',
+    read(({ replica }) => replica.leaderId === nodeId),
+  )
+  metrics.counter(
+    'etcd_server_leader_changes_seen_total',
+    'Elections of a leader of the key-value store after the first.',
+    read(({ replica }) => replica.term),
+  )
+  metrics.gauge(
+    'etcd_server_proposals_committed_total',
+    'End of the committed part of the log of the key-value store.',
+    read(({ stats }) => stats.committedOffset),
+  )
+  metrics.gauge(
+    'etcd_server_proposals_applied_total',
+    'End of the part of this log that is applied.',
+    read(({ stats }) => stats.appliedOffset),
+  )
+  metrics.gauge(
+    'etcd_server_proposals_pending',
+    'Writes through this broker that are not applied yet.',
+    read(({ stats }) => stats.proposalsPending),
+  )
+  metrics.counter(
+    'etcd_server_proposals_failed_total',
+    'Writes through this broker that were not confirmed in time, or had no leader.',
+    read(({ stats }) => stats.proposalsFailed),
+  )
+  metrics.gauge(
+    'etcd_server_quota_backend_bytes',
+    'The setting loggerhead.kv.quota.bytes.',
+    read(({ stats }) => stats.quotaBytes),
+  )
+}
+
+function registerState(metrics: Metrics, read: Read): void {
+  metrics.gauge(
+    'etcd_mvcc_db_total_size_in_bytes',
+    'Size of the key-value store on this broker.',
+    read(({ stats }) => stats.diskBytes),
+  )
+  metrics.gauge(
+    'etcd_mvcc_db_total_size_in_use_in_bytes',
+    'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
+    read(({ stats }) => stats.bytes),
+  )
+  metrics.counter(
+    'etcd_mvcc_put_total',
+    'Puts that this broker has applied.',
+    read(({ activity }) => activity.puts),
+  )
+  metrics.counter(
+    'etcd_mvcc_delete_total',
+    'Keys that this broker has deleted. etcd counts a range of keys as one.',
+    read(({ activity }) => activity.deletions),
+  )
+  metrics.gauge(
+    'etcd_debugging_mvcc_current_revision',
+    'Newest revision of the key-value store.',
+    read(({ stats }) => stats.revision),
+  )
+  metrics.gauge(
+    'etcd_debugging_mvcc_compact_revision',
+    'Revision of the last compaction.',
+    read(({ stats }) => stats.compactedRevision),
+  )
+  metrics.gauge(
+    'etcd_debugging_mvcc_watcher_total',
+    'Watches of the key-value store on this broker.',
+    read(({ stats }) => stats.watchers),
+  )
+  metrics.gauge(
+    'etcd_debugging_mvcc_slow_watcher_total',
+    'Watches that are behind, and read older changes.',
+    read(({ stats }) => stats.slowWatchers),
+  )
+}
+
+function registerDisk(metrics: Metrics, open: () => Open | undefined): void {
+  const only = (histogram: Histogram | undefined) => (histogram ? [{ labels: {}, histogram }] : [])
+  metrics.histogram(
+    'etcd_disk_wal_fsync_duration_seconds',
+    'Time of the synced writes to the journal that has the log of the key-value store.',
+    () => only(open()?.replica.journalSyncSeconds),
+  )
+  metrics.histogram(
+    'etcd_disk_backend_commit_duration_seconds',
+    'Time in which the engine of the key-value store has made its state durable, once a minute.',
+    () => only(open()?.activity.syncSeconds),
+  )
+}
+
+function registerClients(metrics: Metrics, read: Read, calls: () => readonly CallCount[]): void {
+  const labelsOf = ({ service, method, type }: CallCount) => ({
+    grpc_service: service,
+    grpc_method: method,
+    grpc_type: type,
+  })
+  metrics.counter('grpc_server_started_total', 'Calls of the API of etcd, over gRPC and as JSON.', () =>
+    calls().map(call => ({ labels: labelsOf(call), value: call.started })),
+  )
+  metrics.counter('grpc_server_handled_total', 'Calls of the API of etcd that have ended, by status.', () =>
+    calls().flatMap(call =>
+      Array.from(call.handled, ([code, value]) => ({
+        labels: { ...labelsOf(call), grpc_code: code },
+        value,
+      })),
+    ),
+  )
+  metrics.histogram('grpc_server_handling_seconds', 'Time of the calls that have one response.', () =>
+    calls()
+      .filter(({ type, started }) => type === 'unary' && started > 0)
+      .map(call => ({ labels: labelsOf(call), histogram: call.seconds })),
+  )
+  metrics.counter(
+    'etcd_network_client_grpc_received_bytes_total',
+    'Bytes of the requests with gRPC.',
+    read(open => open.calls.receivedBytes),
+  )
+  metrics.counter(
+    'etcd_network_client_grpc_sent_bytes_total',
+    'Bytes of the responses with gRPC.',
+    read(open => open.calls.sentBytes),
+  )
+}
+
+function registerPeers(metrics: Metrics, peers: () => readonly PeerTraffic[]): void {
+  const labelsOf = (name: string, { nodeId }: PeerTraffic) => ({ [name]: memberIdOf(nodeId).toString(16) })
+  const ofEach = (label: string, pick: (peer: PeerTraffic) => number) => () =>
+    peers().map(peer => ({ labels: labelsOf(label, peer), value: pick(peer) }))
+  metrics.counter(
+    'etcd_network_peer_sent_bytes_total',
+    'Bytes sent to another broker, also those of topics.',
+    ofEach('To', peer => peer.sentBytes),
+  )
+  metrics.counter(
+    'etcd_network_peer_received_bytes_total',
+    'Bytes received from another broker, also those of topics.',
+    ofEach('From', peer => peer.receivedBytes),
+  )
+  metrics.counter(
+    'etcd_network_peer_sent_failures_total',
+    'Messages that could not be sent to another broker.',
+    ofEach('To', peer => peer.droppedFrames),
+  )
+  metrics.histogram('etcd_network_peer_round_trip_time_seconds', 'Time of a ping to another broker.', () =>
+    peers().flatMap(peer =>
+      peer.roundTripSeconds ? { labels: labelsOf('To', peer), histogram: peer.roundTripSeconds } : [],
+    ),
+  )
+}

@@ -1,0 +1,142 @@
+/**
+ * Defines what a service is, and all that it can reach. A service is a server that people would otherwise run
+ * beside Kafka. It is one folder here, and one line in `index`. docs/internals/services.md shows how to write
+ * one.
+ *
+ * Invariants:
+ * - A broker that starts loads only the `definition` of a service. The rest costs nothing until it is used.
+ * - A service sees the broker only through `ServiceHost`, and imports no other service.
+ * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
+ */
+import type { HttpRequest } from '../base/http.ts'
+import type { Logger } from '../base/logger.ts'
+import type { Metrics } from '../base/metrics.ts'
+import type { World } from '../base/world.ts'
+import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
+import type { KvNode } from '../broker/kv/kv-node.ts'
+import type { HealthCheck } from '../broker/metrics/health.ts'
+import type { EffectiveName, ValueOf } from '../broker/settings/broker-settings.ts'
+import type { Setting } from '../broker/settings/setting.ts'
+import type { KafkaClient } from '../client/kafka-client.ts'
+import type { PeerTraffic } from '../cluster/links/peer-links.ts'
+import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
+import type { Readiness } from '../cluster/readiness.ts'
+import type { Principal } from '../security/authorizer.ts'
+import type { Endpoint } from './endpoints.ts'
+import type { PortDescription, PortHandlers } from './port.ts'
+
+/** The settings of one service, by name. `broker/settings/setting` has the functions that define them. */
+export type SettingGroup = Readonly<Record<string, Setting>>
+
+/**
+ * The part of a service that every start loads. It must import the rest only with `import()` or as types.
+ *
+ * @example
+ * export const registry = {
+ *   name: 'registry',
+ *   settings: { 'loggerhead.registry.listeners': endpoints('http://localhost:8081', { doc: '…' }) },
+ *   port: { name: 'registry', title: 'the schema registry', setting: 'loggerhead.registry.listeners' },
+ *   load: () => import('./registry.ts'),
+ * } satisfies ServiceDefinition
+ */
+export interface ServiceDefinition {
+  /** The name in health checks and log lines, and the client id of the service's Kafka clients. */
+  readonly name: string
+  /** They are checked, described and documented like those of the broker, and read when it starts. */
+  readonly settings: SettingGroup
+  /** Those of the settings that are limits. `loggerhead_limit_hits_total` has a series for each. */
+  readonly limits?: readonly string[]
+  readonly port?: PortDescription
+  readonly topics?: readonly ServiceTopic[]
+  /** Internal topics of others. The service is loaded when one of them exists, as for its own. */
+  readonly loadsWith?: readonly string[]
+  /** Called once: for the first client, or when this broker has a replica of one of the topics. */
+  load(): Promise<{ open(host: ServiceHost<never>): Service | Promise<Service> }>
+}
+
+/** An internal topic of a service. Only administrators can read it. */
+export interface ServiceTopic<Machine extends StateMachine = StateMachine>
+  extends Pick<InternalTopic, 'name' | 'placement' | 'featureLevel'>,
+    Required<Pick<InternalTopic, 'create'>> {
+  /**
+   * Loads the module whose `open` returns the state machine of a partition, on each broker with a replica.
+   */
+  load(): Promise<{ open(log: ReplicatedLog, context: ServiceContext<never>): Machine | Promise<Machine> }>
+}
+
+/** A running service. If it cannot be opened, its clients get status 503, and the broker goes on. */
+export interface Service extends Partial<PortHandlers> {
+  /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
+  health?(): readonly HealthCheck[]
+  /** Forgets what is in memory, after `reset()` of an embedded broker has deleted the topics. */
+  reset?(): Promise<void> | void
+  /** Called after its port has closed, and before the broker stops. */
+  close?(): Promise<void> | void
+}
+
+/** The parts that a service shares with its state machines. `Settings` is the type of its settings. */
+export interface ServiceContext<Settings extends SettingGroup = Record<never, Setting>>
+  extends Pick<World, 'clock' | 'random'> {
+  readonly settings: {
+    value<Name extends keyof Settings>(
+      name: Name,
+    ): Settings[Name] extends Setting<infer Value> ? Value : never
+    value<Name extends EffectiveName>(name: Name): ValueOf<Name>
+  }
+  readonly logger: Logger
+}
+
+/** The broker, as a service sees it. */
+export interface ServiceHost<Settings extends SettingGroup = Record<never, Setting>>
+  extends ServiceContext<Settings> {
+  readonly metrics: Metrics
+  readonly membership: Membership
+  /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
+  noteLimit(setting: (keyof Settings & string) | EffectiveName): void
+  /**
+   * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that
+   * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617). Throws an `HttpError` with
+   * status 401, 403 or 429.
+   */
+  authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Principal>
+  /**
+   * Returns whether the ACLs allow an operation, and logs a refusal. `security/acl` has the numbers.
+   *
+   * @example
+   * host.authorize(principal, Operation.READ, { type: ResourceType.TOPIC, name: 'orders' })
+   */
+  authorize(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
+  /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
+  client(principal: Principal): Promise<KafkaClient>
+  /**
+   * Returns this broker's state machine for a partition, and creates the topic if necessary. Ask for each
+   * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.
+   */
+  machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
+  /** Returns the key-value store with its users. This loads its code, but does not create or open it. */
+  kv(): Promise<KvNode>
+}
+
+/** The brokers of the cluster. */
+export interface Membership {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly hasController: boolean
+  /** Tells when this broker has caught up with the others after its start. */
+  readonly readiness: Pick<Readiness, 'reason' | 'whenReady'>
+  /** Returns the registered brokers in the order of their ids, this one included. */
+  members(): readonly Member[]
+  /** Returns what this broker has exchanged with each of the others. */
+  traffic(): readonly PeerTraffic[]
+}
+
+export interface Member {
+  readonly nodeId: number
+  /**
+   * Where it serves this service. Those of other brokers are known only with `PortDescription.registeredAs`.
+   * An empty host means the address to which the client has connected.
+   */
+  readonly endpoints: readonly Endpoint[]
+  /** Where the other brokers reach it, with `https` for TLS. Undefined for a broker that runs alone. */
+  readonly peerEndpoints: readonly Endpoint[] | undefined
+}
