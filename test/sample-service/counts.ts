@@ -1,0 +1,34 @@
+/** A replicated state machine that counts. Each record adds one to the count of the user in its key. */
+import type { StateMachine } from '../../src/broker/internal-topics/internal-topic.ts'
+import type { Replay, ReplicatedLog } from '../../src/cluster/partitions/replicated-log.ts'
+
+export function open(log: ReplicatedLog): Counts {
+  return new Counts(log)
+}
+
+class Counts implements StateMachine {
+  readonly #log: ReplicatedLog
+  readonly #replay: Replay
+  readonly #counts = new Map<string, number>()
+
+  constructor(log: ReplicatedLog) {
+    this.#log = log
+    // Only this callback changes the state, so all brokers have the same, also after a restart.
+    this.#replay = log.replay(({ key }) => {
+      const user = key.toString()
+      this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1)
+    })
+  }
+
+  /** Resolves when a majority of the brokers has the record, and this one has applied it. */
+  async add(user: string): Promise<void> {
+    const end = await this.#log.append([{ key: Buffer.from(user), value: Buffer.of() }])
+    await this.#replay.reach(end)
+  }
+
+  /** Returns a count with all additions that have finished before, on any broker. */
+  async of(user: string): Promise<number> {
+    await this.#replay.reach(await this.#log.readIndex())
+    return this.#counts.get(user) ?? 0
+  }
+}

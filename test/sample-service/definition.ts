@@ -1,0 +1,16 @@
+import type { ServiceDefinition } from '../../src/services/service.ts'
+import { settings } from './settings.ts'
+import { countsTopic } from './topics.ts'
+
+export const guestbook = {
+  name: 'guestbook',
+  settings,
+  port: {
+    name: 'guestbook',
+    title: 'the guestbook',
+    contents: 'guestbook entries',
+    setting: 'loggerhead.guestbook.listeners',
+  },
+  topics: [countsTopic],
+  load: () => import('./guestbook.ts'),
+} satisfies ServiceDefinition

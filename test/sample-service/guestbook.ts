@@ -1,0 +1,42 @@
+/**
+ * The routes of the guestbook:
+ *
+ *     POST /entries   stores the body in the topic `guestbook`, as the caller
+ *     GET  /count     returns how many entries the caller has written
+ */
+import type { HttpRequest, HttpResponse } from '../../src/base/http.ts'
+import { Producer } from '../../src/client/producer.ts'
+import { json, router } from '../../src/services/router.ts'
+import type { Service, ServiceHost } from '../../src/services/service.ts'
+import type { settings } from './settings.ts'
+import { countsTopic } from './topics.ts'
+
+export function open(host: ServiceHost<typeof settings>): Service {
+  let entries = 0
+  host.metrics.counter('loggerhead_guestbook_entries_total', 'Entries through this broker.', () => entries)
+
+  async function addEntry(request: HttpRequest): Promise<HttpResponse> {
+    const principal = await host.authenticate(request)
+    const value = await request.body.read(host.settings.value('loggerhead.guestbook.entry.max.bytes'))
+    const client = await host.client(principal)
+    try {
+      await client.requireTopic('guestbook')
+      const producer = new Producer(client)
+      const key = Buffer.from(principal.user)
+      await producer.send('guestbook', { key, value, headers: [], timestamp: host.clock.wall() })
+      await producer.flush()
+    } finally {
+      await client.close()
+    }
+    await (await host.machineOf(countsTopic)).add(principal.user)
+    entries++
+    return { status: 204 }
+  }
+
+  async function readCount(request: HttpRequest): Promise<HttpResponse> {
+    const { user } = await host.authenticate(request)
+    return json(200, { user, count: await (await host.machineOf(countsTopic)).of(user) })
+  }
+
+  return { http: router({ 'POST /entries': addEntry, 'GET /count': readCount }) }
+}

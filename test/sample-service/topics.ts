@@ -1,0 +1,9 @@
+/** The internal topics of the guestbook. */
+import type { ServiceTopic } from '../../src/services/service.ts'
+
+export const countsTopic = {
+  name: '__guestbook_counts',
+  placement: 'every broker',
+  create: () => ({ partitions: 1 }),
+  load: () => import('./counts.ts'),
+} satisfies ServiceTopic
