@@ -29,6 +29,8 @@ const NEVER_TOLD: Partial<Record<ErrorName, string>> = {
   OFFSET_NOT_AVAILABLE: 'a partition with one replica knows what is committed as soon as it leads',
   RECORD_LIST_TOO_LARGE:
     'groups return INVALID_COMMIT_OFFSET_SIZE or UNKNOWN_SERVER_ERROR instead, as in Kafka',
+  REPLICA_NOT_AVAILABLE: 'only a service gets it, from a state machine that this broker does not have',
+  BROKER_NOT_AVAILABLE: 'only a service gets it, from a broker that has stopped',
 }
 
 /** To cause these errors, a test must wait until brokers time out. */
