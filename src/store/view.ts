@@ -4,6 +4,7 @@ import { requireOptions, requireWhole } from '../base/arguments.ts'
 import { isPromise } from '../base/built-ins.ts'
 import { isSystemError } from '../base/disk.ts'
 import type { LockWatch } from '../base/lock-watch.ts'
+import { successorOf } from '../storage/engine/key-order.ts'
 import { prefixRange } from '../storage/engine/prefix-range.ts'
 import {
   type Entry,
@@ -12,7 +13,6 @@ import {
   type KeyValueEngine,
   type Scan,
 } from '../storage/engine.ts'
-import { successorOf } from '../storage/lsm/table/key-order.ts'
 import type { Encoding, PrefixOf } from './encodings.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 

@@ -11,8 +11,8 @@
  */
 
 import { hasCode } from '../../base/disk.ts'
+import { successorOf } from '../../storage/engine/key-order.ts'
 import type { Operation } from '../../storage/engine.ts'
-import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import { EventType } from '../messages.ts'
 import {
   type ChangePlace,

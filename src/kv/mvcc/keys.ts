@@ -14,10 +14,10 @@
  * versions of a key are neighbours, and keys keep their order.
  */
 
+import { successorOf } from '../../storage/engine/key-order.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { KeyRange, Operation } from '../../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
-import { successorOf } from '../../storage/lsm/table/key-order.ts'
 
 const LATEST = 0x63
 const HISTORY = 0x68

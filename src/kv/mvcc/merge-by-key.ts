@@ -1,5 +1,5 @@
 /** Merges two sequences that are sorted by key, and come in chunks. */
-import { compareKeys } from '../../storage/lsm/table/key-order.ts'
+import { compareKeys } from '../../storage/engine/key-order.ts'
 
 type Chunks<T> = AsyncIterable<readonly T[]> | Iterable<readonly T[]>
 

@@ -10,6 +10,7 @@
 import { isPromise } from '../../base/built-ins.ts'
 import { bytes, encodeMessage, id64, int64 } from '../../protocol/protobuf/protobuf-message.ts'
 import { ProtobufReader } from '../../protocol/protobuf/protobuf-reader.ts'
+import { compareKeys } from '../../storage/engine/key-order.ts'
 import {
   type Entry,
   type KeyRange,
@@ -18,7 +19,6 @@ import {
   type Scan,
   type ScanOptions,
 } from '../../storage/engine.ts'
-import { compareKeys } from '../../storage/lsm/table/key-order.ts'
 import { KvError } from '../errors.ts'
 import type { KeyValue } from '../messages.ts'
 import {

@@ -7,9 +7,9 @@
  * parts, and a draft remembers only the keys that it has put and the spans that it has deleted.
  */
 
+import { successorOf } from '../../storage/engine/key-order.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
 import { BATCH_BYTES_MAX, type Operation } from '../../storage/engine.ts'
-import { successorOf } from '../../storage/lsm/table/key-order.ts'
 import { KvError } from '../errors.ts'
 import { EventType, type KeyValue } from '../messages.ts'
 import { eventKey, historyKey, latestKey, latestRange, leasedKey, nameOf, type Span } from './keys.ts'

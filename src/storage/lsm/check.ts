@@ -1,11 +1,11 @@
 /** Checks the tables and value files of a tree that is not open, and reports damage. Changes nothing. */
 import { CorruptionError, type Disk, hasCode, readWhole } from '../../base/disk.ts'
+import { compareRanges } from '../engine/key-order.ts'
 import { type Finding, findingOf } from '../finding.ts'
 import { lsmContext } from './lsm-context.ts'
 import { MANIFEST_NAME, readManifest } from './manifest.ts'
 import { hashKey } from './table/bloom-filter.ts'
 import { PUT_ELSEWHERE } from './table/cursor.ts'
-import { compareRanges } from './table/key-order.ts'
 import { Table } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
 import { TableCursor } from './table/table-cursor.ts'

@@ -9,8 +9,9 @@
  *   therefore cuts its key out.
  * - This is only a cache in memory. Any range may be forgotten.
  */
+
+import { compareKeys, compareRanges, successorOf } from '../engine/key-order.ts'
 import { copyOf } from './table/cursor.ts'
-import { compareKeys, compareRanges, successorOf } from './table/key-order.ts'
 import type { Span } from './table/range-tombstones.ts'
 
 /** Each put searches the ranges, so their number is limited. */

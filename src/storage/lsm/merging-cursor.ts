@@ -9,8 +9,9 @@
  *
  * Hot path: called for each entry of a scan or a compaction.
  */
+
+import { compareAfterWords } from '../engine/key-order.ts'
 import type { Cursor, Pending } from './table/cursor.ts'
-import { compareAfterWords } from './table/key-order.ts'
 
 export class MergingCursor {
   readonly #runs: readonly Cursor[]

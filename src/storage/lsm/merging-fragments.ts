@@ -5,7 +5,7 @@
  * The result is computed while it is read. So a merge can pause after each fragment, and has only one
  * fragment of each run in memory.
  */
-import { compareKeys } from './table/key-order.ts'
+import { compareKeys } from '../engine/key-order.ts'
 import type { Fragment } from './table/range-tombstones.ts'
 
 /** Fragments that are sorted, and do not overlap. */

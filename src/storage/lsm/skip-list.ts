@@ -25,8 +25,8 @@
  * not through objects.
  */
 import { freeNow } from '../../base/buffer-pool.ts'
+import { compareRanges, isSameKey, wordAt } from '../engine/key-order.ts'
 import { Cursor, copyOf, type Pending } from './table/cursor.ts'
-import { compareRanges, isSameKey, wordAt } from './table/key-order.ts'
 
 const KEY_WORD_0 = 0
 const KEY_WORD_1 = 1

@@ -10,10 +10,10 @@
  *   read therefore searches the levels from top to bottom, and stops at the first match.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { compareKeys } from '../engine/key-order.ts'
 import type { KeyRange } from '../engine.ts'
 import { hashKey } from './table/bloom-filter.ts'
 import { type Cursor, DELETE, PUT_ELSEWHERE } from './table/cursor.ts'
-import { compareKeys } from './table/key-order.ts'
 import { firstBeginningFrom, firstEndingAfter, LevelCursor } from './table/level-cursor.ts'
 import type { DeletedRanges } from './table/range-tombstones.ts'
 import type { SharedFile } from './table/shared-file.ts'

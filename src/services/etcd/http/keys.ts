@@ -21,7 +21,7 @@ import {
 import { spanOf } from '../../../kv/mvcc/keys.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { successorOf } from '../../../storage/lsm/table/key-order.ts'
+import { successorOf } from '../../../storage/engine/key-order.ts'
 import { checkPut } from '../grpc/authorize.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../grpc/call-options.ts'
 import { callerOf } from './caller.ts'

@@ -24,7 +24,7 @@ import {
 import { isIn, spanOf } from '../../../kv/mvcc/keys.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { successorOf } from '../../../storage/lsm/table/key-order.ts'
+import { successorOf } from '../../../storage/engine/key-order.ts'
 import { checkTransaction } from '../grpc/authorize.ts'
 import { type Item, type Items, readItems } from './items.ts'
 

@@ -9,7 +9,7 @@
  * Each move writes the new entry into the fields of the cursor. The cursor does not return an object for each
  * entry, so that a scan creates no garbage.
  */
-import { compareRanges } from './key-order.ts'
+import { compareRanges } from '../../engine/key-order.ts'
 
 export type Pending = Promise<void> | undefined
 

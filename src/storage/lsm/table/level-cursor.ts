@@ -2,8 +2,9 @@
  * Walks over several tables, one after another. The tables must not overlap. Nothing is read from a table
  * before the cursor reaches it.
  */
+
+import { compareKeys } from '../../engine/key-order.ts'
 import { Cursor, type Pending } from './cursor.ts'
-import { compareKeys } from './key-order.ts'
 import type { Table } from './table.ts'
 import { TableCursor, type Walk } from './table-cursor.ts'
 

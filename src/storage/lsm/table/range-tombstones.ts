@@ -9,8 +9,8 @@
  * would hold up the event loop when the table is opened.
  */
 import { ownCopyOf } from '../../../base/buffer-pool.ts'
+import { compareRanges } from '../../engine/key-order.ts'
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
-import { compareRanges } from './key-order.ts'
 
 /** The keys from `from` (included) to `to` (excluded). */
 export interface Span {

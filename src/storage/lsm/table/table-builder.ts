@@ -5,11 +5,11 @@
  */
 import { freeNow, ownCopyOf } from '../../../base/buffer-pool.ts'
 import type { File } from '../../../base/disk.ts'
+import { successorOf } from '../../engine/key-order.ts'
 import { BlockBuilder } from './block.ts'
 import { buildFilter, hashKey } from './bloom-filter.ts'
 import { type Cursor, DELETE } from './cursor.ts'
 import { FileWriter } from './file-writer.ts'
-import { successorOf } from './key-order.ts'
 import { type Fragment, RangeTombstonesBuilder, type Span } from './range-tombstones.ts'
 import {
   encodePointedBytes,

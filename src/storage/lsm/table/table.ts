@@ -4,11 +4,11 @@
  */
 import { freeNow, ownCopyOf } from '../../../base/buffer-pool.ts'
 import { CorruptionError, type File } from '../../../base/disk.ts'
+import { isSameKey } from '../../engine/key-order.ts'
 import type { PieceReader } from '../../read-around.ts'
 import { BlockCursor } from './block.ts'
 import { type BlockOwner, CachedBlock } from './block-cache.ts'
 import { mayContain } from './bloom-filter.ts'
-import { isSameKey } from './key-order.ts'
 import { RangeTombstones } from './range-tombstones.ts'
 import { type FileContext, SharedFile } from './shared-file.ts'
 import type { TableDescription } from './table-builder.ts'
