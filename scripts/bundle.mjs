@@ -37,6 +37,7 @@ const options = {
 const brokerEntries = [
   'broker/broker.ts',
   'server/served-broker.ts',
+  'services/catalogue.ts',
   'broker/settings/load.ts',
   'base/logger.ts',
   'base/node/node-world.ts',

@@ -217,6 +217,19 @@ test('compresses and decompresses with the libraries that it depends on', () => 
   expect(execFileSync(process.execPath, flags, { cwd: installed, encoding: 'utf8' })).toContain('all')
 })
 
+test('a start loads no file with a service, the Kafka client or an engine', () => {
+  const parts = join(installed, 'node_modules', 'loggerhead', 'dist', 'parts')
+  const loaded = new Set(['start.js', 'cluster-folder.js', 'broker.js'])
+  let code = ''
+  for (const name of loaded) {
+    const text = readFileSync(join(parts, name), 'utf8')
+    for (const [, imported] of text.matchAll(/^import .*"\.\/(.+)";$/gm)) loaded.add(imported!)
+    code += text
+  }
+  const classes = ['Dispatcher', 'StoreWeb', 'KvStore', 'KafkaClient', 'LsmEngine']
+  expect(classes.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
+})
+
 test.each(['parts', 'commonjs'])(
   'dist/%s contains the worker program where the broker looks for it',
   async kind => {
