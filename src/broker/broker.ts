@@ -454,7 +454,9 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   const dispatcher = new Dispatcher(context, handlers)
   const { credentials } = context.cluster.metadata
   const onClose = (close: Stop) => stops.push(close)
-  const logins = new Logins({ ...start, credentials, tokens: context.tokens, dispatcher, onClose })
+  const { random, readDocument } = start
+  const forMechanisms = { credentials, tokens: context.tokens, random, readDocument, onClose }
+  const logins = new Logins({ config, clock, logger, dispatcher, ...forMechanisms })
   const server = new Server({
     config,
     clock,
