@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { HttpRequest } from '../base/http.ts'
-import { router } from './router.ts'
+import { json, router } from './router.ts'
 
 const handler = router({ 'GET /a': async () => ({ status: 200 }), 'PUT /a': async () => ({ status: 201 }) })
 
@@ -17,4 +17,16 @@ test.each([
     status,
     status === 405 ? 'GET, HEAD, PUT' : undefined,
   ])
+})
+
+test('a handler gets the decoded parameters and the query, and a broken parameter is refused', async () => {
+  const users = router({
+    'GET /users/me': async () => json(200, ['me']),
+    'GET /users/:name': async (_, { parameters, query }) => json(200, [parameters.name, query.get('q')]),
+  })
+  const get = (url: string) => users({ method: 'GET', url } as HttpRequest)
+  expect((await get('/users/a%2Fb?q=c?d')).body).toBe('["a/b","c?d"]\n')
+  expect((await get('/users/me')).body).toBe('["me"]\n')
+  for (const url of ['/users/', '/users/a/b', '//']) expect((await get(url)).status).toBe(404)
+  await expect(get('/users/%zz')).rejects.toMatchObject({ response: { status: 400 } })
 })

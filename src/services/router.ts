@@ -1,34 +1,66 @@
 /** Chooses the handler of a request by its method and path, and makes responses with JSON. */
-import type { HttpHandler, HttpResponse } from '../base/http.ts'
+import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../base/http.ts'
+
+/** The parts of a request's URL that a route does not fix. */
+export interface RouteMatch {
+  /** The decoded segments that stand where the route has `:name`, by name. */
+  readonly parameters: Readonly<Record<string, string>>
+  readonly query: URLSearchParams
+}
+
+type RouteHandler = (request: HttpRequest, match: RouteMatch) => Promise<HttpResponse>
 
 /**
- * Returns a handler for fixed routes. It ignores the query, answers HEAD like GET, an unknown path with 404,
- * and a wrong method with 405.
+ * Returns a handler for some routes. A segment `:name` in a route matches any one segment that is not empty.
+ * The first route that matches counts. HEAD is answered like GET, an unknown path with 404, a wrong method
+ * with 405, and a parameter that cannot be decoded with 400.
  *
  * @example
- * router({ 'GET /version': async () => json(200, { version: 1 }) })
+ * router({ 'GET /users/:name': async (_, { parameters }) => json(200, { name: parameters.name }) })
  */
-export function router(routes: Readonly<Record<`${string} /${string}`, HttpHandler>>): HttpHandler {
-  const byPath = new Map<string, Map<string, HttpHandler>>()
-  for (const [route, handler] of Object.entries(routes)) {
+export function router(handlers: Readonly<Record<`${string} /${string}`, RouteHandler>>): HttpHandler {
+  const routes = Object.entries(handlers).flatMap(([route, handler]) => {
     const [method, path] = route.split(' ') as [string, string]
-    const byMethod = byPath.get(path) ?? new Map<string, HttpHandler>()
-    byPath.set(path, byMethod.set(method, handler))
-    if (method === 'GET' && !byMethod.has('HEAD')) byMethod.set('HEAD', handler)
-  }
+    const methods = method === 'GET' ? ['GET', 'HEAD'] : [method]
+    return methods.map(method => ({ method, path, pattern: path.split('/'), handler }))
+  })
+  const paths = [...new Set(routes.map(({ path }) => path))]
   return async request => {
     const path = request.url.split('?', 1)[0]!
-    const byMethod = byPath.get(path)
-    if (!byMethod) return json(404, { error: 'not found', paths: [...byPath.keys()] })
-    const handler = byMethod.get(request.method)
-    if (handler) return handler(request)
-    const methods = [...byMethod.keys()]
+    const segments = path.split('/')
+    const matching = routes.filter(({ pattern }) => matches(pattern, segments))
+    if (matching.length === 0) return json(404, { error: 'not found', paths })
+    const route = matching.find(({ method }) => method === request.method)
+    if (route) {
+      const query = new URLSearchParams(request.url.slice(path.length))
+      return route.handler(request, { parameters: parametersOf(route.pattern, segments), query })
+    }
+    const methods = [...new Set(matching.map(({ method }) => method))]
     return json(
       405,
       { error: `${path} supports only ${methods.join(' and ')}` },
       { allow: methods.join(', ') },
     )
   }
+}
+
+function matches(pattern: readonly string[], segments: readonly string[]): boolean {
+  return (
+    pattern.length === segments.length &&
+    pattern.every((part, index) => (part.startsWith(':') ? segments[index] !== '' : segments[index] === part))
+  )
+}
+
+function parametersOf(pattern: readonly string[], segments: readonly string[]): Record<string, string> {
+  const parameters: Record<string, string> = {}
+  for (const [index, part] of pattern.entries()) {
+    try {
+      if (part.startsWith(':')) parameters[part.slice(1)] = decodeURIComponent(segments[index]!)
+    } catch {
+      throw new HttpError(json(400, { error: `${part} is not percent-encoded UTF-8` }))
+    }
+  }
+  return parameters
 }
 
 export function json(status: number, body: object, more: HttpResponse['headers'] = {}): HttpResponse {
