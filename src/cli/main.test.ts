@@ -1,4 +1,5 @@
 /** @module-tag system */
+
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -8,6 +9,7 @@ import { delimiter, join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
+import { closedPorts } from '../services/catalogue.ts'
 import { bytes, openStore } from '../store.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-cli-'))
@@ -30,9 +32,11 @@ function run(args: string[], env: Record<string, string> = {}) {
   return { status, lines: stdout.trimEnd().split('\n'), errors: stderr.trimEnd().split('\n') }
 }
 
+const CLOSED_PORTS = Object.keys(closedPorts()).flatMap(name => ['--set', `${name}=`])
+
 /** Returns the arguments that start a broker which only clients of Kafka can reach. */
 function startIn(name: string): string[] {
-  const ports = ['--port', '0', '--http-port', '-1', '--set', 'loggerhead.kv.listeners=']
+  const ports = ['--port', '0', '--http-port', '-1', ...CLOSED_PORTS]
   return ['start', ...ports, '--data', join(folder, name)]
 }
 
@@ -200,7 +204,7 @@ test('SIGTERM ends a broker that is still starting', async () => {
 })
 
 test('the ready line says where the key-value store is', async () => {
-  const store = ['--set', 'loggerhead.kv.listeners=http://127.0.0.1:0']
+  const store = [...CLOSED_PORTS, '--set', 'loggerhead.kv.listeners=http://127.0.0.1:0']
   const args = ['start', '--port', '0', '--http-port', '-1', '--data', join(folder, 'keys'), ...store]
   const broker = spawn(process.execPath, [bin, ...args])
   try {

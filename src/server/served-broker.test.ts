@@ -17,7 +17,7 @@ import { SeededRandom } from '../base/random.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import { createBroker } from '../index.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../security/credentials.ts'
-import { allSettings } from '../services/catalogue.ts'
+import { allSettings, closedPorts } from '../services/catalogue.ts'
 import { type ServedBroker, startServedBroker } from './served-broker.ts'
 
 async function start(
@@ -31,7 +31,7 @@ async function start(
       listeners: 'PLAINTEXT://127.0.0.1:0',
       'log.dirs': '/data',
       'loggerhead.dev': true,
-      'loggerhead.kv.listeners': '',
+      ...closedPorts(),
       ...overrides,
     },
   })
@@ -212,7 +212,7 @@ test('answers while the broker starts and stops', async () => {
       'log.dirs': '/data',
       'loggerhead.http.port': 0,
       'loggerhead.http.host': '127.0.0.1',
-      'loggerhead.kv.listeners': '',
+      ...closedPorts(),
     },
   })
   const disk = new MemoryDisk({ folders: ['/data'] })
@@ -249,6 +249,7 @@ test('clients of etcd wait while the broker starts, and are disconnected if it c
   const settings = {
     'log.dirs': '/data',
     'loggerhead.http.port': -1,
+    ...closedPorts(),
     'loggerhead.kv.listeners': 'http://127.0.0.1:0',
   }
   const startOn = (listeners: string) => {
@@ -271,6 +272,7 @@ test('metrics and the key-value store can be served with TLS', async () => {
     config: {
       'loggerhead.http.host': '127.0.0.1',
       'loggerhead.http.tls': true,
+      ...closedPorts(),
       'loggerhead.kv.listeners': 'https://127.0.0.1:0',
       'ssl.keystore.key': pem,
       'ssl.keystore.certificate.chain': pem,

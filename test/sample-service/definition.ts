@@ -1,3 +1,4 @@
+/** A guestbook. It stores each entry in a topic, as its author, and counts the entries of each user. */
 import type { ServiceDefinition } from '../../src/services/service.ts'
 import { settings } from './settings.ts'
 import { countsTopic } from './topics.ts'

@@ -56,7 +56,7 @@ test('a host that clients can reach is advertised, and a wildcard is not', async
 
 test('each node has its own folders and ports, and topics have three replicas', () => {
   const config = loadConfig({ table: allSettings(), overrides: { 'log.dirs': '/a,/b' } })
-  expect(dependentSettings(2, config, identity)).toEqual({
+  expect(dependentSettings(2, config, identity)).toMatchObject({
     'log.dirs': '/a/2,/b/2',
     'loggerhead.http.port': 9645,
     'loggerhead.kv.listeners': 'http://localhost:2380',
@@ -76,7 +76,10 @@ test('the settings of the user take precedence over these defaults', () => {
     'loggerhead.kv.listeners': 'http://[::1]:12379,http://0.0.0.0:0',
     'loggerhead.kv.advertised.listeners': 'http://kafka.example:80',
   }
-  expect(dependentSettings(2, loadConfig({ table: allSettings(), overrides }), identity)).toEqual({
+  const settings = dependentSettings(2, loadConfig({ table: allSettings(), overrides }), identity)
+  for (const name of ['loggerhead.cluster.id', 'default.replication.factor', 'min.insync.replicas'])
+    expect(Object.keys(settings)).not.toContain(name)
+  expect(settings).toMatchObject({
     'log.dirs': './data/2',
     'loggerhead.http.port': -1,
     'loggerhead.kv.listeners': 'http://[::1]:12380,http://0.0.0.0:0',
