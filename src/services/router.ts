@@ -3,7 +3,7 @@ import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from
 
 /** The parts of a request's URL that a route does not fix. */
 export interface RouteMatch {
-  /** The decoded segments that stand where the route has `:name`, by name. */
+  /** The decoded segments at the places where the route has `:name`, by name. */
   readonly parameters: Readonly<Record<string, string>>
   readonly query: URLSearchParams
 }
