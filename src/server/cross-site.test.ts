@@ -13,12 +13,12 @@ const PORT: Port = {
 
 function ask(headers: Texts, { url = '/kv/v1/keys/a', settings = {} as Texts, needsLogin = false } = {}) {
   const answer = async () => ({ status: 200, headers: { etag: '"2"' } })
-  const guarded = refuseCrossSite(
-    answer,
-    hostNamesOf(loadConfig({ overrides: settings }), [PORT]),
-    async () => needsLogin,
-  )
-  return guarded({ url, header: name => headers[name] } as HttpRequest)
+  const guarded = refuseCrossSite(answer, {
+    hostNames: hostNamesOf(loadConfig({ overrides: settings }), [PORT]),
+    needsLogin: async () => needsLogin,
+    isMonitoringPath: path => !path.startsWith('/kv/'),
+  })
+  return guarded({ method: 'GET', url, header: name => headers[name] } as HttpRequest)
 }
 const statusOf = async (...request: Parameters<typeof ask>) => (await ask(...request)).status
 

@@ -18,21 +18,26 @@ import type { Port } from '../services/port.ts'
 const SETTING = 'loggerhead.http.names'
 /** The names that no web site can have, although they have a dot. */
 const PRIVATE_NAMES = ['*.localhost', '*.svc', '*.cluster.local', '*.docker.internal']
-const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:[/?]|$)/
 const HEADERS = { 'x-content-type-options': 'nosniff', 'cross-origin-resource-policy': 'same-origin' }
 
-/**
- * Returns a handler that answers like `handler`, but not to the pages of web sites. `hostNames` are those
- * from `hostNamesOf`.
- */
+export interface CrossSiteRules {
+  /** The names from `hostNamesOf`. */
+  readonly hostNames: readonly string[]
+  needsLogin(): Promise<boolean>
+  /**
+   * Returns whether this port has health or metrics at a path. On another port, it may name a user's data.
+   */
+  isMonitoringPath(path: string): boolean
+}
+
+/** Returns a handler that answers like `handler`, but not to the pages of web sites. */
 export function refuseCrossSite(
   handler: HttpHandler,
-  hostNames: readonly string[],
-  needsLogin: () => Promise<boolean>,
+  { hostNames, needsLogin, isMonitoringPath }: CrossSiteRules,
 ): HttpHandler {
   return async request => {
-    const { url, header } = request
-    const isMonitoring = MONITORING_PATH.test(url)
+    const { method, url, header } = request
+    const isMonitoring = (method === 'GET' || method === 'HEAD') && isMonitoringPath(url.split('?', 1)[0]!)
     const host = header(':authority') ?? header('host') ?? ''
     // Prometheus has links to the metrics of its targets.
     const isLink = isMonitoring && header('sec-fetch-dest') === 'document'

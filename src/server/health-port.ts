@@ -14,6 +14,7 @@ import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 
 const SETTING = 'loggerhead.http.port'
+const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:\/|$)/
 const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
 const TEXTS: PortTexts = {
@@ -32,7 +33,11 @@ export function openHealthPort(context: PortContext, routes: HttpHandler): Promi
   const { config, limiter, hostNames } = context
   const [host, port] = [config.value('loggerhead.http.host'), config.value(SETTING)]
   const endpoints = port < 0 ? [] : [{ scheme: httpScheme(config), host, port }]
-  const guarded = refuseCrossSite(routes, hostNames, async () => config.value('authorizer.class.name') !== '')
+  const guarded = refuseCrossSite(routes, {
+    hostNames,
+    needsLogin: async () => config.value('authorizer.class.name') !== '',
+    isMonitoringPath: path => MONITORING_PATH.test(path),
+  })
   return bindPort(context, { name: 'http', setting: SETTING, endpoints }, TEXTS, {
     admit: limiter.admitFromReserve,
     http1: LIMITS,

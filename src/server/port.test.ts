@@ -50,9 +50,9 @@ async function open(
     metrics: async () => ({ status: 203 }),
   }
   const server = await openPort(context, port, load)
-  const ask = async (headers: Record<string, string>, url = '/') => {
+  const ask = async (headers: Record<string, string>, url = '/', method = 'GET') => {
     const header = (name: string) => headers[name]
-    return (await served[0]!.handler({ url, header } as HttpRequest)).status
+    return (await served[0]!.handler({ method, url, header } as HttpRequest)).status
   }
   return { server, lines, bound, served, ask, countClosed: () => closed }
 }
@@ -154,4 +154,13 @@ test('a service that cannot be loaded is unavailable with HTTP and gRPC', async 
   expect(await ask({})).toBe(503)
   const method = (await served[0]!.http2!()).methods.get('/any/Method')!
   await expect('stream' in method && method.stream({} as RpcStream)).rejects.toMatchObject({ code: 14 })
+})
+
+test('only the health and metrics that a port has are served under any name, and only for reading', async () => {
+  const foreign = { host: 'a.example' }
+  const plain = await open()
+  for (const url of ['/health', '/metrics', '/metrics/push']) expect(await plain.ask(foreign, url)).toBe(403)
+  const { ask } = await open({}, {}, [], { servesMetrics: true, healthPaths: /^\/health$/ })
+  expect([await ask(foreign, '/health?a'), await ask(foreign, '/metrics')]).toEqual([200, 203])
+  expect([await ask(foreign, '/health', 'POST'), await ask(foreign, '/metrics/push')]).toEqual([403, 403])
 })

@@ -74,9 +74,15 @@ export function openPort(
   const { config, limiter, hostNames, metrics } = context
   const handler: HttpHandler = async request =>
     port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await load()).http(request)
+  const isMonitoringPath = (path: string) =>
+    path === '/metrics' ? port.servesMetrics === true : port.healthPaths?.test(path) === true
   return bindPort(context, port, textsOf(port, config), {
     admit: limiter.admitTo(port.name),
-    handler: refuseCrossSite(handler, hostNames, async () => (await load()).needsLogin?.() ?? false),
+    handler: refuseCrossSite(handler, {
+      hostNames,
+      needsLogin: async () => (await load()).needsLogin?.() ?? false,
+      isMonitoringPath,
+    }),
     async http2() {
       const { grpc = new Map(), limits } = await load()
       const wanted = config.value('connections.max.idle.ms')
