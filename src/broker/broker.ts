@@ -62,7 +62,12 @@ import { offsetsTopic, transactionsTopic } from './internal-topics/broker-topics
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
-import { type TopicTable, topicTableOf, withInternalSettings } from './internal-topics/topic-table.ts'
+import {
+  levelOf,
+  type TopicTable,
+  topicTableOf,
+  withInternalSettings,
+} from './internal-topics/topic-table.ts'
 import { KeyCounter } from './key-counter.ts'
 import { KeyValueStore } from './kv/key-value-store.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
@@ -293,9 +298,10 @@ async function openCluster(start: Start, { folders, directories, producers, time
     registration: registrationOf(config, start.serviceListeners),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
     isEverywhere: topic => topicTable.get(topic)?.placement === 'every broker',
+    reservedTopics: new Map(Array.from(topicTable, ([name, topic]) => [name, levelOf(topic)])),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
     settingsOf: (topic, overrides) =>
-      withInternalSettings(topicTable.get(topic), topics.of(topic, overrides)),
+      withInternalSettings(topicTable.get(topic), topics.of(topic, overrides), config),
     reportAssignment: (replica, directoryId) =>
       reportAssignment({ clock, askController: askAsBroker }, replica, directoryId),
   })

@@ -30,6 +30,7 @@ export interface ClusterAdminOptions {
   placement: () => Placement
   /** Waits until the partitions of a topic are open. */
   whenUsable: (topic: TopicImage | undefined) => Promise<unknown>
+  reservedTopics: ReadonlyMap<string, number> | undefined
   /** Returns the record of the cluster's UUID, if it needs one to reach a feature level. */
   uuidChanges: (level: number) => MetadataChange[]
 }
@@ -138,7 +139,7 @@ export class ClusterAdmin {
   async raiseLevel(level: number, validateOnly: boolean): Promise<void> {
     await this.#change(() => {
       const uuid = this.#options.uuidChanges(level)
-      const changes = [...raiseLevel(this.#metadata, level), ...uuid]
+      const changes = [...raiseLevel(this.#metadata, level, this.#options.reservedTopics), ...uuid]
       return { changes: validateOnly ? [] : changes, result: undefined }
     })
   }

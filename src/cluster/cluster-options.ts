@@ -58,6 +58,8 @@ export interface ClusterOptions {
   isCordoned?: (directory: LogDirectory) => boolean
   /** Returns whether all brokers need the partitions of a topic. */
   isEverywhere?: (topic: string) => boolean
+  /** The names of internal topics, each with the feature level from which on the broker uses it. */
+  reservedTopics?: ReadonlyMap<string, number>
   /**
    * Returns the settings of a topic, given the topic's own overrides. Called again when the overrides change.
    */

@@ -125,6 +125,7 @@ export class Cluster {
       change: decide => this.#change(decide),
       placement: () => this.#placement(),
       whenUsable: topic => this.whenUsable(topic),
+      reservedTopics: options.reservedTopics,
       uuidChanges: level => uuidChanges(options, level, quorum?.admission.knownUuid),
     })
   }

@@ -53,9 +53,6 @@ export const kvTopic: InternalTopic = {
   create: config => ({
     partitions: 1,
     configs: {
-      'retention.ms': -1,
-      'retention.bytes': -1,
-      'cleanup.policy': 'delete',
       'compression.type': 'producer',
       'max.message.bytes': 16 << 20,
       // Only whole segments are deleted.

@@ -37,7 +37,8 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    *     as in Kafka      the access rules decide, and only Kafka's own admin client can produce
    *     administrators   nobody can produce; everything but describing needs the right to alter the cluster
    *
-   * Retention deletes nothing from the second kind, whatever the topic's settings say.
+   * Retention deletes nothing from the second kind, and it is compacted only if `create` says so. Settings of
+   * the topic or the broker change neither.
    */
   readonly clients: 'as in Kafka' | 'administrators'
   /** Returns the shape of the topic, when it is first needed. Without this, the name is only reserved. */
@@ -47,7 +48,7 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * broker owns the topic; see `InternalTopics.own`.
    */
   open?(log: ReplicatedLog): Promise<Machine>
-  /** The feature level from which on a cluster may create a topic with `open`. The default is 9. */
+  /** The feature level from which on a topic with `open` is created and used. The default is 9. */
   readonly featureLevel?: number
   /** Whether the owner lets its own counters jump after a loss of records. Otherwise the offsets jump. */
   readonly hasOwnCounters?: boolean

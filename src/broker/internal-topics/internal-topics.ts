@@ -1,7 +1,7 @@
 /**
  * Creates the internal topics, tells their owners which partitions this broker leads and follows, and carries
- * requests to the leaders of these partitions. It does not matter whether the broker or a client has created
- * a topic.
+ * requests to the leaders of these partitions. It does not matter whether the broker or an
+ * administrator has created a topic.
  *
  * A request for a leader names its partition, unless the topic has a call of its own:
  *
@@ -12,7 +12,6 @@ import type { Clock } from '../../base/clock.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import {
@@ -24,7 +23,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { Config } from '../settings/load.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 import type { InternalTopic } from './internal-topic.ts'
-import type { TopicTable } from './topic-table.ts'
+import { configsOf, levelOf, type TopicTable } from './topic-table.ts'
 
 const TOPIC_ID_BYTES = 16
 const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
@@ -102,6 +101,7 @@ export class InternalTopics {
   async require(topic: InternalTopic): Promise<TopicImage> {
     const { cluster } = this.#options
     const { name } = topic
+    cluster.metadata.requireLevel(levelOf(topic))
     const present = await cluster.whenUsable(cluster.metadata.findTopic(name))
     if (present) return present
     const creating =
@@ -118,17 +118,17 @@ export class InternalTopics {
   }
 
   async #create(topic: InternalTopic): Promise<TopicImage> {
-    const { cluster, config, topicCreation } = this.#options
+    const { config, topicCreation } = this.#options
     if (!topic.create) return topicCreation.createOnUse(topic.name)
-    // An older build would take it for the topic of a user.
-    if (topic.open && config.quorum)
-      cluster.metadata.requireLevel(topic.featureLevel ?? FeatureLevel.NUMBERED_CALLS)
-    const { partitions, replicationFactor = -1, configs = {} } = topic.create(config)
+    const { partitions, replicationFactor = -1 } = topic.create(config)
     return topicCreation.createOnUse(topic.name, {
       partitions,
       replicationFactor:
         topic.placement === 'every broker' ? (config.quorum?.servers.length ?? 1) : replicationFactor,
-      configs: Object.entries(configs).map(([name, value]) => ({ name, value: String(value) })),
+      configs: Object.entries(configsOf(topic, config)).map(([name, value]) => ({
+        name,
+        value: String(value),
+      })),
     })
   }
 

@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { deleteTopics } from '../../client/topics.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { FeatureLevel, OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import type { Replay, ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import type { InternalTopic, StateMachine } from './internal-topic.ts'
@@ -167,3 +169,56 @@ test('the topic is not created while older builds may be in the cluster', () =>
     {},
     FeatureLevel.NUMBERED_CALLS - 1,
   ))
+
+test('a topic that a client has created before its level is not trusted, and holds the upgrade up', () =>
+  play(
+    async cluster => {
+      cluster.levels = OWN_LEVELS
+      for (const nodeId of NODES) {
+        await cluster.brokers.get(nodeId)!.close()
+        await cluster.start(nodeId)
+      }
+      await cluster.createTopic(TOPIC, [NODES])
+      await expect(machineOf(cluster, 1)).rejects.toThrow('loggerhead cluster upgrade')
+      const clusters = Array.from(cluster.brokers.values(), ({ context }) => context.cluster)
+      const upgrade = () => clusters.find(one => one.isController)!.admin.raiseLevel(OWN_LEVELS.newest, false)
+      await expect(upgrade()).rejects.toThrow('use the topic name __notes themselves')
+      await deleteTopics(cluster.client, [TOPIC])
+      await upgrade()
+      await (await machineOf(cluster, 1)).add('a')
+    },
+    {},
+    FeatureLevel.NUMBERED_CALLS - 1,
+  ))
+
+test.each([
+  ['delete', 'compact', 3],
+  ['compact', 'delete', 2],
+])(
+  'a topic that is described with the policy %s keeps it, although it is changed to %s',
+  (own, other, count) =>
+    play(
+      async cluster => {
+        const machine = await machineOf(cluster, 1)
+        const configs = [{ name: 'cleanup.policy', configOperation: 0, value: other }]
+        const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: TOPIC, configs }]
+        const { responses } = await cluster.ask(1, IncrementalAlterConfigs, {
+          resources,
+          validateOnly: false,
+        })
+        expect(responses[0]!.errorCode).toBe(ErrorCode.NONE)
+        for (const key of ['a', 'a', 'b']) {
+          await machine.log.append([{ key: Buffer.from(key), value: Buffer.of(1) }])
+          await cluster.pause(20_000)
+        }
+        const parts = await Array.fromAsync(machine.log.read(0), ({ entries }) => entries.length)
+        expect(parts.reduce((sum, length) => sum + length)).toBe(count)
+      },
+      {
+        create: () => ({
+          partitions: 1,
+          configs: { 'cleanup.policy': own, 'segment.ms': 1_000, 'min.cleanable.dirty.ratio': 0 },
+        }),
+      },
+    ),
+)

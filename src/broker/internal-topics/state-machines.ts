@@ -6,6 +6,7 @@
  * - A partition has one machine at a time. The next one opens after the last one has closed.
  * - The broker never waits for a machine, and no error of a machine stops it. The next use opens it again.
  */
+
 import { assert } from '../../base/assert.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -14,10 +15,11 @@ import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-
 import { KafkaError } from '../../protocol/errors.ts'
 import type { StateMachine } from './internal-topic.ts'
 import type { InternalTopics, TopicOwner } from './internal-topics.ts'
+import { levelOf } from './topic-table.ts'
 
 export interface StateMachinesOptions {
   readonly internalTopics: InternalTopics
-  readonly cluster: Pick<Cluster, 'partitions'>
+  readonly cluster: Pick<Cluster, 'partitions' | 'metadata'>
   readonly logger: Logger
   /** Returns the reason why nothing may be appended to a partition now, such as a full disk. */
   readonly refusesAppends: (partition: Partition) => string | undefined
@@ -62,7 +64,9 @@ export class StateMachines implements TopicOwner {
   }
 
   lead(partition: Partition): void {
-    if (!this.#isClosed) this.#tellRole(this.#entryOf(partition))
+    const { internalTopics, cluster } = this.#options
+    const isOurs = cluster.metadata.featureLevel >= levelOf(internalTopics.find(partition.topic)!)
+    if (isOurs && !this.#isClosed) this.#tellRole(this.#entryOf(partition))
   }
 
   follow(partition: Partition): void {

@@ -1,8 +1,13 @@
 /** All internal topics by name, and what follows from their descriptions for the cluster's partitions. */
+
 import { assert } from '../../base/assert.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
+import type { Config } from '../settings/load.ts'
 import { BROKER_TOPICS } from './broker-topics.ts'
 import type { InternalTopic } from './internal-topic.ts'
+
+const KEEP_ALL = { 'retention.ms': -1, 'retention.bytes': -1, 'cleanup.policy': 'delete' }
 
 export type TopicTable = ReadonlyMap<string, InternalTopic>
 
@@ -17,18 +22,32 @@ export function topicTableOf(more: readonly InternalTopic[] = []): TopicTable {
   return table
 }
 
+/**
+ * Returns the feature level from which on a topic is that of its owner. Before, a user may have created it.
+ */
+export function levelOf({ open, featureLevel = FeatureLevel.NUMBERED_CALLS }: InternalTopic): number {
+  return open ? featureLevel : FeatureLevel.FIRST
+}
+
+/** Returns the settings with which a topic is created. Those of a state machine keep its records. */
+export function configsOf(topic: InternalTopic, config: Config): Record<string, string | number> {
+  return { ...(topic.clients === 'administrators' && KEEP_ALL), ...topic.create?.(config).configs }
+}
+
 /** Adds the settings that no topic of a user can have, if the topic is internal. */
 export function withInternalSettings(
   topic: InternalTopic | undefined,
   settings: TopicSettings,
+  config: Config,
 ): TopicSettings {
   if (!topic) return settings
   const { clients, tailBytesMax, hasOwnCounters = false, hasReadLeases = false } = topic
+  const isCompacted = String(configsOf(topic, config)['cleanup.policy']).includes('compact')
   return {
     log: {
       ...settings.log,
       ...(tailBytesMax !== undefined && { tailBytesMax }),
-      ...(clients === 'administrators' && { retentionMs: -1, retentionBytes: -1 }),
+      ...(clients === 'administrators' && { retentionMs: -1, retentionBytes: -1, isCompacted }),
     },
     rules: { ...settings.rules, hasOwnCounters },
     hasReadLeases,

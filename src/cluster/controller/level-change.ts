@@ -12,12 +12,23 @@ import type { MetadataChange } from '../metadata/metadata-records.ts'
  * Returns the change that raises the feature level. There is none if the cluster has this level already.
  *
  * Throws the error for the client if a registered broker does not support the level. This includes brokers
- * that are down, because they could not start any more.
+ * that are down, because they could not start any more. It also throws if a topic exists whose name the new
+ * level reserves (`reservedTopics` has the level of each). The broker would trust the records of a user.
  */
-export function raiseLevel(metadata: Metadata, level: number): MetadataChange[] {
+export function raiseLevel(
+  metadata: Metadata,
+  level: number,
+  reservedTopics: ReadonlyMap<string, number> = new Map(),
+): MetadataChange[] {
   const { featureLevel } = metadata
   if (level === featureLevel) return []
   if (level < featureLevel) throw refusal(`The cluster has level ${featureLevel}, which is never lowered.`)
+  for (const [topic, since] of reservedTopics) {
+    if (since <= featureLevel || since > level || !metadata.findTopic(topic)) continue
+    throw refusal(
+      `From level ${since} on, the brokers use the topic name ${topic} themselves, but a client has created such a topic. Copy its records if you need them, and delete it first.`,
+    )
+  }
   const tooOld = [...metadata.brokers].filter(([, broker]) => levelsOf(broker).newest < level)
   if (tooOld.length === 0) return [{ type: 'featureLevel', name: LEVEL_FEATURE, level }]
   const names = tooOld.map(([nodeId, broker]) => `broker ${nodeId} (up to ${levelsOf(broker).newest})`)
