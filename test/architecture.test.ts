@@ -180,6 +180,7 @@ describe('a service', () => {
       'broker/kv/kv-node',
       'broker/metrics/health',
       'broker/settings/setting',
+      'cluster/metadata/feature-level',
       'cluster/partitions/replicated-log',
     ].map(name => `src/${name}.ts`)
     const findings = ofServices.flatMap(file =>

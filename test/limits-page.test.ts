@@ -119,7 +119,7 @@ test('fixed limits have the values of the source', () => {
       'src/services/etcd/http/transactions.ts',
       'ANSWERS_MAX = 10_000',
     ],
-    'connections with HTTP/1.1 to the key-value store': [
+    'connections with HTTP/1.1 to the key-value store, or to another service': [
       'src/base/node/http1-server.ts',
       'connectionsMax: 1_000',
     ],

@@ -56,8 +56,8 @@ export interface ServiceDefinition {
 
 /** An internal topic of a service. Only administrators can read it. */
 export interface ServiceTopic<Machine extends StateMachine = StateMachine>
-  extends Pick<InternalTopic, 'name' | 'placement' | 'featureLevel'>,
-    Required<Pick<InternalTopic, 'create'>> {
+  extends Pick<InternalTopic, 'name' | 'placement'>,
+    Required<Pick<InternalTopic, 'create' | 'featureLevel'>> {
   /**
    * Loads the module whose `open` returns the state machine of a partition, on each broker with a replica.
    */

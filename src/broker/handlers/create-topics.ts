@@ -34,8 +34,12 @@ export const createTopics = handler(CreateTopics, {
       return { topics: request.topics.map(({ name }) => refused(name, error)) }
     }
     const repeated = repeatedNames(request.topics)
-    const wanted = request.topics.filter(topic => !repeated.has(topic.name))
-    const { topicCreation, throttle, limitHits } = context.broker
+    const { topicCreation, internalTopics, throttle, limitHits } = context.broker
+    // Only its description has the right shape for the topic of a service.
+    const isReserved = ({ name }: CreatableTopic) =>
+      !context.session.isInternal && internalTopics.find(name)?.open !== undefined
+    const single = request.topics.filter(topic => !repeated.has(topic.name))
+    const wanted = single.filter(topic => !isReserved(topic))
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
     const created = await topicCreation.create(wanted.map(wantedOf), request.validateOnly, charge.take)
     const results = wanted.map((topic, index) => {
@@ -44,6 +48,10 @@ export const createTopics = handler(CreateTopics, {
       if (outcome instanceof KafkaError) return refused(topic.name, outcome)
       return accepted(topic, outcome, context)
     })
+    for (const { name } of single.filter(isReserved))
+      results.push(
+        refused(name, new KafkaError('INVALID_TOPIC_EXCEPTION', `only the broker may create ${name}`)),
+      )
     for (const name of repeated) {
       results.push(refused(name, new KafkaError('INVALID_REQUEST', 'Duplicate topic name.')))
     }

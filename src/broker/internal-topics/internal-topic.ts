@@ -48,7 +48,10 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * broker owns the topic; see `InternalTopics.own`.
    */
   open?(log: ReplicatedLog): Promise<Machine>
-  /** The feature level from which on a topic with `open` is created and used. The default is 9. */
+  /**
+   * The feature level from which on a topic with `open` is created and used. Every build that supports this
+   * level must have the topic.
+   */
   readonly featureLevel?: number
   /** Whether the owner lets its own counters jump after a loss of records. Otherwise the offsets jump. */
   readonly hasOwnCounters?: boolean

@@ -1,7 +1,6 @@
 /**
  * Creates the internal topics, tells their owners which partitions this broker leads and follows, and carries
- * requests to the leaders of these partitions. It does not matter whether the broker or an
- * administrator has created a topic.
+ * requests to the leaders of these partitions.
  *
  * A request for a leader names its partition, unless the topic has a call of its own:
  *

@@ -47,6 +47,7 @@ function play(
   const create = () => ({ partitions: 2, configs: { 'max.message.bytes': 10_000 } })
   const topic = {
     name: TOPIC,
+    featureLevel: FeatureLevel.NUMBERED_CALLS,
     placement: 'every broker',
     create,
     open: async (log: ReplicatedLog) => new Notes(log),
@@ -178,7 +179,7 @@ test('a topic that a client has created before its level is not trusted, and hol
         await cluster.brokers.get(nodeId)!.close()
         await cluster.start(nodeId)
       }
-      await cluster.createTopic(TOPIC, [NODES])
+      await cluster.brokers.get(1)!.context.topicCreation.createOnUse(TOPIC) // as an older build would
       await expect(machineOf(cluster, 1)).rejects.toThrow('loggerhead cluster upgrade')
       const clusters = Array.from(cluster.brokers.values(), ({ context }) => context.cluster)
       const upgrade = () => clusters.find(one => one.isController)!.admin.raiseLevel(OWN_LEVELS.newest, false)
@@ -222,3 +223,39 @@ test.each([
       },
     ),
 )
+
+test('no client can create the topic, in whatever shape', () =>
+  play(async cluster => {
+    expect(await cluster.createTopic(TOPIC, [[1]])).toMatchObject({
+      errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION,
+    })
+    expect(await allOf(cluster, 1)).toHaveLength(3)
+  }))
+
+test('a topic that the broker cannot create is unavailable, and no mistake of the caller', () =>
+  play(
+    async cluster => {
+      await expect(machineOf(cluster, 1)).rejects.toMatchObject({ error: 'COORDINATOR_NOT_AVAILABLE' })
+    },
+    { placement: 'some brokers', create: () => ({ partitions: 1, replicationFactor: 4 }) },
+  ))
+
+test('a replay refuses a log that has lost its beginning, and retention is off even for builds without the topic', () =>
+  play(async cluster => {
+    await (await machineOf(cluster, 1)).add('a', 'b')
+    const leader = cluster.leadersOf(TOPIC, 1)[0]!
+    const { partitions, metadata } = cluster.brokers.get(leader)!.context.cluster
+    expect(metadata.configsOf(ConfigResource.TOPIC, TOPIC).get('retention.ms')).toBe('-1')
+    await partitions.require(TOPIC, 0).deleteRecordsBefore(1)
+    const { log } = await machineOf(cluster, leader)
+    await expect(log.replay(() => {}).reach(2)).rejects.toThrow('has lost its records below offset 1')
+  }))
+
+test('a caller of a machine whose topic is deleted does not wait for a leader', () =>
+  play(async cluster => {
+    const { log } = await machineOf(cluster, 1)
+    await deleteTopics(cluster.client, [TOPIC])
+    const began = cluster.client.clock.mono()
+    await expect(log.readIndex()).rejects.toMatchObject({ error: 'LEADER_NOT_AVAILABLE' })
+    expect(cluster.client.clock.mono() - began).toBeLessThan(100)
+  }))

@@ -55,7 +55,11 @@ export class StateMachines implements TopicOwner {
     const { internalTopics, cluster } = this.#options
     const description = internalTopics.find(topic)
     assert(description?.open, `${topic} must be among the \`topics\` of its service`)
-    await internalTopics.require(description)
+    await internalTopics.require(description).catch(error => {
+      // The error is about a request of the broker, so the caller must not take it for its own mistake.
+      if (!(error instanceof KafkaError) || error.error === 'UNSUPPORTED_VERSION') throw error
+      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', `${topic} cannot be created now: ${error.message}`)
+    })
     const place = { topic, index }
     const partition = cluster.partitions.find(topic, index)
     if (!partition)

@@ -25,8 +25,8 @@ export function topicTableOf(more: readonly InternalTopic[] = []): TopicTable {
 /**
  * Returns the feature level from which on a topic is that of its owner. Before, a user may have created it.
  */
-export function levelOf({ open, featureLevel = FeatureLevel.NUMBERED_CALLS }: InternalTopic): number {
-  return open ? featureLevel : FeatureLevel.FIRST
+export function levelOf({ featureLevel }: InternalTopic): number {
+  return featureLevel ?? FeatureLevel.FIRST
 }
 
 /** Returns the settings with which a topic is created. Those of a state machine keep its records. */

@@ -18,6 +18,8 @@ interface Waiter extends PromiseWithResolvers<void> {
 
 export interface LogReplayOptions {
   readonly log: Pick<ReplicatedLog, 'committedEnd' | 'read' | 'watch'>
+  /** Throws if records from an offset on were deleted. A state without them would be wrong. */
+  readonly requireRecords: (fromOffset: number) => void
   readonly apply: (record: LoggedRecord) => void
   readonly fromOffset: number
   readonly clock: Clock
@@ -71,9 +73,11 @@ export class LogReplay implements Replay {
   }
 
   async #applyCommitted(): Promise<void> {
-    const { log, apply, clock } = this.#options
+    const { log, apply, requireRecords, clock } = this.#options
+    requireRecords(this.#appliedEnd)
     for await (const { entries, end } of log.read(this.#appliedEnd)) {
       if (this.#isClosed) return
+      requireRecords(this.#appliedEnd)
       for (const entry of entries) {
         if (!isEnd(entry)) apply(entry)
         this.#appliedEnd = entry.offset + 1

@@ -68,6 +68,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
   readonly #watchers: (() => void)[] = []
   readonly #replays: LogReplay[] = []
   #isTelling = false
+  #isClosed = false
   #jumping: Promise<void> | undefined
 
   constructor(options: PartitionReplicatedLogOptions) {
@@ -107,7 +108,8 @@ export class PartitionReplicatedLog implements ReplicatedLog {
   }
 
   replay(apply: (record: LoggedRecord) => void, fromOffset = 0): Replay {
-    const replay = new LogReplay({ log: this, apply, fromOffset, clock: this.#options.clock })
+    const requireRecords = (offset: number) => this.#requireRecords(offset)
+    const replay = new LogReplay({ log: this, apply, fromOffset, requireRecords, clock: this.#options.clock })
     this.#replays.push(replay)
     return replay
   }
@@ -162,10 +164,18 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     if (replica.jump === due) replica.endJump()
   }
 
-  /** Ends all watches and replays. */
+  /** Ends all watches and replays, and the search for a leader. */
   close(): void {
+    this.#isClosed = true
     for (const notify of this.#watchers.splice(0)) this.partition.unwatch(notify)
     for (const replay of this.#replays.splice(0)) replay.close()
+  }
+
+  #requireRecords(fromOffset: number): void {
+    const { log, topic, index } = this.partition
+    if (log.startOffset <= fromOffset || log.settings.isCompacted) return
+    const text = `${topic}-${index} has lost its records below offset ${log.startOffset}: restore a backup, or delete the topic to begin with an empty state`
+    throw new KafkaError('OFFSET_OUT_OF_RANGE', text)
   }
 
   #watch(notify: () => void): void {
@@ -224,7 +234,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
   async #ask(kind: number, content: Buffer): Promise<Buffer> {
     const { clock, askLeader } = this.#options
     const deadline = clock.mono() + TIMEOUT_MS
-    while (clock.mono() < deadline) {
+    while (clock.mono() < deadline && !this.#isClosed) {
       const timeoutMs = Math.min(TIMEOUT_MS, deadline + LAST_TRY_MS - clock.mono())
       try {
         return await (this.isLeading
