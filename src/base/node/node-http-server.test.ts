@@ -7,9 +7,11 @@ import { connect as connectTls } from 'node:tls'
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
 import { admitAll } from '../../../test/support/admit-all.ts'
 import { certificateText } from '../../../test/support/certificates.ts'
+import { PREFACE } from '../../../test/support/frame-client.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import type { SentHeaders } from '../../../test/support/port-client.ts'
 import type { Clock } from '../clock.ts'
+import { FrameType, frameOf, settingsFrame } from '../grpc/http2-frames.ts'
 import { describeHttpServer, type Exchange } from '../http.contract.ts'
 import type { HttpHandler, ServeOptions, WritePart } from '../http.ts'
 import type { Address, AdmitConnection, Listener } from '../network.ts'
@@ -40,6 +42,10 @@ const echo = {
   }),
   handler: echoUpTo(1 << 20),
 } satisfies ServeOptions
+
+const certificate = certificateText('server.pem')
+const context = { key: certificate, certificate, versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' } } as const
+const TLS: TlsServer = { context: () => context, clientCertificates: 'none', handshakeMs: 5_000 }
 
 const endOf = (signal: AbortSignal) =>
   new Promise<void>(resolve => signal.addEventListener('abort', () => resolve()))
@@ -166,6 +172,28 @@ test('closes while the procedures open, which may take any time', async () => {
   await listener.close()
   await expect(calling).rejects.toThrow()
 })
+
+test.each(['without', 'with'])(
+  'no frame is lost that arrives while the procedures open, %s TLS',
+  async kind => {
+    const opening = Promise.withResolvers<void>()
+    const http2 = () => opening.promise.then(echo.http2)
+    const { port } = await serve({ http2 }, {}, kind === 'with' ? TLS : undefined)
+    const address = { port, host: '127.0.0.1', rejectUnauthorized: false }
+    const socket = kind === 'with' ? connectTls(address) : connect(address)
+    sockets.push(socket.setNoDelay())
+    let received = ''
+    socket.on('data', bytes => {
+      received += bytes
+    })
+    for (const part of [PREFACE, settingsFrame([]), frameOf(FrameType.PING, 0, 0, Buffer.from('is there'))]) {
+      await new Promise(resolve => socket.write(part, resolve))
+      await new Promise(resolve => setTimeout(resolve, 20)) // so that the server reads each part by itself
+    }
+    opening.resolve()
+    await expect.poll(() => received, { timeout: 5_000 }).toContain('is there')
+  },
+)
 
 test('the protocol is found when the first bytes come one by one', async () => {
   const { open } = await serve()
@@ -307,17 +335,7 @@ test('a streamed response that is shorter than its header says is an error', asy
 })
 
 test('a client with TLS that offers both protocols gets HTTP/2, as a proxy needs it', async () => {
-  const certificate = certificateText('server.pem')
-  const context = {
-    key: certificate,
-    certificate,
-    versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' },
-  } as const
-  const { port } = await serve(
-    {},
-    {},
-    { context: () => context, clientCertificates: 'none', handshakeMs: 5_000 },
-  )
+  const { port } = await serve({}, {}, TLS)
   const chosen = async (...ALPNProtocols: string[]) => {
     const socket = connectTls({ host: '127.0.0.1', port, ALPNProtocols, rejectUnauthorized: false })
     sockets.push(socket)

@@ -120,7 +120,8 @@ export class NodeNetwork implements Network {
       handle.readStop()
       handle.reading = false // otherwise the new socket would not begin to read
     }
-    const first: Buffer | null = accepted.read()
+    // Without a length, newer versions of Node return only the first chunk.
+    const first: Buffer | null = accepted.read(accepted.readableLength || undefined)
     this.#begin(accepted, connection => {
       const events = accept(connection)
       if (first) events.data(first)

@@ -49,7 +49,8 @@ export function serveWithTls(
 export function adoptSecured(socket: TLSSocket, accept: (connection: Connection) => ConnectionEvents): void {
   const { _parent: accepted } = socket as TLSSocket & { readonly _parent: Socket }
   const connection = new TlsConnection(accepted, () => {})
-  const first: Buffer | null = socket.read()
+  // Without a length, newer versions of Node return only the first chunk.
+  const first: Buffer | null = socket.read(socket.readableLength || undefined)
   // The first bytes may already have a request, which needs the name.
   const certificate = socket.getPeerX509Certificate()
   if (certificate) connection.certificateSubject = subjectNameOf(certificate.raw)
