@@ -50,3 +50,36 @@ export async function withinTime<T>(
 export function pause(clock: Clock, delayMs: number, tag = 'pause'): Promise<void> {
   return new Promise(resolve => clock.after(delayMs, resolve, tag))
 }
+
+const TURN_BUDGET_MS = 2
+
+/**
+ * Limits the time that the streams of one server take together in a turn of the event loop.
+ *
+ * A stream that waits only for its client never waits if the client reads fast, or has gone. Without this
+ * limit, its loop would keep all other clients and all timers from running.
+ */
+export class TurnBudget {
+  readonly #clock: Clock
+  #beganMs = 0
+  /** Resolves in the next turn. Undefined if no stream has asked in this one. */
+  #nextTurn: Promise<void> | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Returns a promise for the next turn if the time of this one is used up. Call it after each part. */
+  pause(): Promise<void> | undefined {
+    const now = this.#clock.mono()
+    if (this.#nextTurn) return now - this.#beganMs < TURN_BUDGET_MS ? undefined : this.#nextTurn
+    this.#beganMs = now
+    this.#nextTurn = new Promise(resolve =>
+      this.#clock.soon(() => {
+        this.#nextTurn = undefined
+        resolve()
+      }),
+    )
+    return undefined
+  }
+}

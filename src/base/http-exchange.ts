@@ -1,5 +1,20 @@
-/** The rules for a request and its response that do not depend on the version of HTTP. */
-import { type HttpBody, HttpError, type HttpResponse } from './http.ts'
+/**
+ * The rules for a request and its response that do not depend on the version of HTTP.
+ *
+ * Invariants:
+ * - No invalid status or header leaves. The client gets status 500 instead.
+ * - The function of a body is called exactly once, even if nobody reads what it writes.
+ * - A client never gets a complete response whose body has failed, or has another length than announced.
+ */
+import type { TurnBudget } from './clock.ts'
+import { type HttpBody, HttpError, type HttpResponse, type WritePart } from './http.ts'
+
+const NOTHING: Buffer = Buffer.alloc(0)
+/** The syntax of headers (RFC 9110 §5). HTTP/2 also forbids space around a value. */
+const NAME = /^[\w!#$%&'*+.^`|~-]+$/
+const INVALID_VALUE = /[^\t -~\x80-\xff]|^[\t ]|[\t ]$/
+/** The headers that belong to the server, because they describe the connection (RFC 9113 §8.2.2). */
+const CONNECTION_HEADER = /^(?:connection|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/
 
 const REASONS = {
   400: 'the body of the request is incomplete\n',
@@ -17,11 +32,6 @@ export function refusalOf(status: keyof typeof REASONS): HttpResponse {
 /** Returns the response for what a handler has thrown. Other errors may have secrets in their messages. */
 export function responseTo(error: unknown): HttpResponse {
   return error instanceof HttpError ? error.response : refusalOf(500)
-}
-
-/** Returns the header with the length of a body. A response that never has one must not (RFC 9110 §8.6). */
-export function lengthHeaderOf(status: number, length: number): Readonly<Record<string, number>> {
-  return status === 204 || status === 304 ? {} : { 'content-length': length }
 }
 
 /** Returns a text or bytes as a buffer. Bytes are not copied. */
@@ -58,5 +68,130 @@ export function bodyOf(source: BodySource): HttpBody {
       begin()
       return source.readParts()
     },
+  }
+}
+
+/** A valid response. */
+export interface Reply {
+  readonly status: number
+  /** The names are in lower case. */
+  readonly headers: Readonly<Record<string, string>>
+  /** All bytes that follow the headers. Undefined if they are streamed. */
+  readonly bytes: Buffer | undefined
+}
+
+/** Returns what to send for a response to a request with this method. */
+export function replyOf(response: HttpResponse, method: string): Reply {
+  try {
+    return validReplyOf(response, method === 'HEAD')
+  } catch (error) {
+    response.onError?.(error)
+    return replyOf(refusalOf(500), method)
+  }
+}
+
+function validReplyOf({ status, headers: given = {}, body = NOTHING }: HttpResponse, isHead: boolean): Reply {
+  if (!Number.isInteger(status) || status < 200 || status > 599)
+    throw new Error(`a response has the invalid status ${status}`)
+  const headers: Record<string, string> = {}
+  for (const [name, value] of Object.entries(given)) {
+    // The message leaves out the value, which may be a secret.
+    if (!isValidHeader(name, value))
+      throw new Error(`a response has an invalid header ${JSON.stringify(name)}`)
+    headers[name.toLowerCase()] = value
+  }
+  if (status === 204) delete headers['content-length'] // RFC 9110 §8.6
+  if (status === 204 || status === 304) return { status, headers, bytes: NOTHING }
+  if (typeof body === 'function') return { status, headers, bytes: isHead ? NOTHING : undefined }
+  const bytes = bufferOf(body)
+  headers['content-length'] ??= `${bytes.length}`
+  if (isHead) return { status, headers, bytes: NOTHING }
+  const length = Number(headers['content-length'])
+  if (length !== bytes.length) throw lengthError(bytes.length, length)
+  return { status, headers, bytes }
+}
+
+function isValidHeader(name: string, value: unknown): boolean {
+  if (!NAME.test(name) || typeof value !== 'string') return false
+  const lower = name.toLowerCase()
+  if (lower === 'content-length') return /^\d{1,15}$/.test(value)
+  return !CONNECTION_HEADER.test(lower) && !INVALID_VALUE.test(value)
+}
+
+function lengthError(bytes: number, announced: number): Error {
+  return new Error(`the body of a response has ${bytes} bytes, but its content-length is ${announced}`)
+}
+
+/** Takes a streamed body, as one version of HTTP sends it. */
+export interface BodySink {
+  /** The signal of the request. When it is aborted, nobody reads. */
+  readonly signal: AbortSignal
+  readonly budget: TurnBudget
+  /** Sends a part. Resolves when the client is ready for more, or has gone. */
+  write(part: string | Buffer): Promise<void>
+  /** Runs `work` when there is memory for its pieces. Does nothing if nobody reads. */
+  withRoom(work: () => Promise<void>): Promise<void>
+  /** Ends the response so that the client gets an error, and aborts the signal. */
+  abort(): void
+}
+
+/**
+ * Calls the function of a body, if the response has one. Never rejects. If the reply is not streamed, the
+ * caller must abort the signal first.
+ */
+export async function streamBody(
+  { body, onError }: HttpResponse,
+  reply: Reply,
+  sink: BodySink,
+): Promise<void> {
+  if (typeof body !== 'function') return
+  const { signal, budget } = sink
+  const fail = (error: unknown) => {
+    if (signal.aborted) return
+    sink.abort()
+    onError?.(error)
+  }
+  const length = reply.headers['content-length']
+  const measured = length === undefined ? undefined : measuredWriter(sink, Number(length), fail)
+  const send = async (part: string | Buffer) => {
+    if (!signal.aborted) await (measured ?? sink).write(part)
+    return budget.pause()
+  }
+  const write: WritePart = async part => {
+    if (typeof part === 'string') return send(part)
+    if (!(Symbol.asyncIterator in part)) return send(bufferOf(part))
+    await sink.withRoom(async () => {
+      for await (const piece of part) {
+        await send(bufferOf(piece))
+        if (signal.aborted) return
+      }
+    })
+    return budget.pause()
+  }
+  try {
+    await body(write)
+    if (!signal.aborted) await measured?.end()
+  } catch (error) {
+    fail(error)
+  }
+}
+
+/**
+ * Returns a writer for a body with an announced length. It keeps the last byte until the end, because with
+ * that byte a client of HTTP/1.1 takes the response for complete.
+ */
+function measuredWriter(sink: BodySink, length: number, fail: (error: Error) => void) {
+  let written = 0
+  let last = NOTHING
+  return {
+    async write(part: string | Buffer): Promise<void> {
+      const bytes = bufferOf(part)
+      written += bytes.length
+      if (written > length) return fail(lengthError(written, length))
+      if (written < length || bytes.length === 0) return sink.write(bytes)
+      last = bytes.subarray(-1)
+      return sink.write(bytes.subarray(0, -1))
+    },
+    end: async () => (written === length ? sink.write(last) : fail(lengthError(written, length))),
   }
 }

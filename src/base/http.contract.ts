@@ -7,7 +7,14 @@ import { admitAll } from '../../test/support/admit-all.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
 import { PortClient, type SentHeaders } from '../../test/support/port-client.ts'
 import type { Clock } from './clock.ts'
-import { HttpError, type HttpHandler, type HttpServer, type ServeOptions } from './http.ts'
+import {
+  HttpError,
+  type HttpHandler,
+  type HttpResponse,
+  type HttpServer,
+  type ServeOptions,
+  type WritePart,
+} from './http.ts'
 import type { Address, Network } from './network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from './rpc.ts'
 
@@ -47,6 +54,18 @@ const methods = new Map<string, RpcMethod>([
   ],
 ])
 
+/** Writes 100 parts, each of which takes a millisecond. Returns the most that one turn has written. */
+async function partsPerTurn(clock: ManualClock, write: () => Promise<void>): Promise<number> {
+  let [parts, most] = [0, 0]
+  for (let i = 0; i < 100; i++) {
+    if (parts === 0) clock.soon(() => (parts = 0))
+    most = Math.max(most, ++parts)
+    clock.freeze(1)
+    await write()
+  }
+  return most
+}
+
 /** `create` returns a server whose time limits follow the clock. */
 export function describeHttpServer(name: string, create: (clock: Clock) => Subject): void {
   async function serve(handler: HttpHandler, options: Partial<ServeOptions> = {}) {
@@ -80,6 +99,13 @@ export function describeHttpServer(name: string, create: (clock: Clock) => Subje
       return { status: 200 }
     })
     return { ...served, reading }
+  }
+
+  /** Serves one response, and notes the errors that the server reports for it. */
+  async function serveResponse(respond: (signal: AbortSignal) => HttpResponse) {
+    const errors: string[] = []
+    const onError = (error: unknown) => void errors.push(String(error))
+    return { ...(await serve(async ({ signal }) => ({ ...respond(signal), onError }))), errors }
   }
 
   describe(`${name}: a listener`, () => {
@@ -247,6 +273,40 @@ export function describeHttpServer(name: string, create: (clock: Clock) => Subje
     })
   })
 
+  describe(`${name}: a response`, () => {
+    test.each<Partial<HttpResponse>>([
+      { headers: { 'x-out': 'a\r\nx-more: b' } },
+      { headers: { 'x-out': 'a\u010d\u010ax-more: b' } },
+      { headers: { 'x-out': 'a ' } },
+      { headers: { 'x out': 'a' } },
+      { headers: { ':status': '200' } },
+      { headers: { 'Transfer-Encoding': 'chunked' } },
+      { headers: { 'content-length': '0x2' } },
+      { headers: { 'content-length': '3' } },
+      { status: 100 },
+    ])('with %j is reported, and replaced by status 500', async invalid => {
+      const { fetch, errors } = await serveResponse(() => ({ status: 200, body: 'ok', ...invalid }))
+      const { status, headers } = await fetch('GET /')
+      expect([status, headers['x-out'], errors.length]).toEqual([500, undefined, 1])
+    })
+
+    test('has each header once, whatever the case of its name', async () => {
+      const sent = { 'Content-Length': '2', 'x-out': 'a', 'X-Out': 'ö' }
+      const { fetch } = await serveResponse(() => ({ status: 200, headers: sent, body: 'ok' }))
+      expect((await fetch('GET /')).headers).toMatchObject({ 'content-length': '2', 'x-out': 'ö' })
+    })
+
+    test('to HEAD can have a length without a body', async () => {
+      const { fetch } = await serveResponse(() => ({ status: 200, headers: { 'content-length': '7' } }))
+      expect(await fetch('HEAD /')).toMatchObject({ status: 200, headers: { 'content-length': '7' } })
+    })
+
+    test.each([204, 304])('with status %i has no body', async status => {
+      const { fetch } = await serveResponse(() => ({ status, body: 'dropped' }))
+      expect(await fetch('GET /')).toMatchObject({ status, body: NOTHING })
+    })
+  })
+
   describe(`${name}: a streamed response`, () => {
     test('has texts and bytes', async () => {
       async function* pieces() {
@@ -277,12 +337,99 @@ export function describeHttpServer(name: string, create: (clock: Clock) => Subje
       expect([bytes.read, bytes.aheadMax < BUFFERED_BYTES_MAX]).toEqual([2 * BUFFERED_BYTES_MAX, true])
     })
 
-    test('that fails is an error for the client', async () => {
-      const { fetch } = await serve(async () => ({
+    test.each([
+      ['GET', 'a'],
+      ['GET', ''],
+      ['HEAD', 'a'],
+    ])('to %s with the parts "%s" lets other work run', async (method, part) => {
+      const most = Promise.withResolvers<number>()
+      const { fetch, clock } = await serve(async () => ({
+        status: 200,
+        body: write => partsPerTurn(clock, () => write(part)).then(most.resolve),
+      }))
+      await fetch(`${method} /`)
+      expect(await most.promise).toBeLessThan(10)
+    })
+
+    test('of gRPC lets other work run', async () => {
+      let most = Number.NaN
+      const flood: RpcMethod = {
+        async stream({ send }) {
+          most = await partsPerTurn(clock, () => send(NOTHING))
+        },
+      }
+      const http2 = async () => ({ methods: new Map([['/test/Flood', flood]]), limits: DEFAULT_RPC_LIMITS })
+      const { client, clock } = await serve(echo, { http2 })
+      await client.call('/test/Flood')
+      expect(most).toBeLessThan(10)
+    })
+
+    test.each([
+      ['HEAD', 200, 200],
+      ['GET', 204, 204],
+      ['GET', 304, 304],
+      ['GET', 99, 500],
+    ])('to %s with status %i learns at once that nobody reads', async (method, status, sent) => {
+      const seen: unknown[] = []
+      async function* pieces() {
+        yield `${seen.push('a piece')}`
+      }
+      const { fetch, errors } = await serveResponse(signal => ({
+        ...{ status, headers: { 'content-length': '100' } },
+        async body(write) {
+          const { aborted } = signal
+          for (const part of ['dropped', pieces()]) await write(part)
+          seen.push(aborted)
+          signal.throwIfAborted()
+        },
+      }))
+      const response = await fetch(`${method} /`)
+      expect([response.status, response.body.includes('dropped')]).toEqual([sent, false])
+      await until(() => seen.length > 0)
+      expect([seen, errors.length]).toEqual([[true], sent === 500 ? 1 : 0])
+    })
+
+    test.each([
+      [['a', 'ö', ''], 'aö'],
+      [['a', 'b'], 'error'],
+      [['ab', 'cd'], 'error'],
+      [['abc', 'd'], 'error'],
+    ])('with the length 3 and the parts %j arrives as %s', async (parts, expected) => {
+      const body = async (write: WritePart) => {
+        for (const part of parts) await write(part).then(() => clock.settle())
+      }
+      const headers = { 'Content-Length': '3' }
+      const { fetch, errors, clock } = await serveResponse(() => ({ status: 200, headers, body }))
+      const { body: received } = await fetch('GET /').catch(() => ({ body: 'error' }))
+      expect([String(received), errors.length]).toEqual([expected, expected === 'error' ? 1 : 0])
+    })
+
+    test('that fails is reported, and is an error for the client', async () => {
+      const { fetch, errors } = await serveResponse(() => ({
         status: 200,
         body: write => write('a').then(() => Promise.reject(new Error('broken'))),
       }))
       await expect(fetch('GET /')).rejects.toThrow()
+      expect(errors).toEqual(['Error: broken'])
+    })
+
+    test('that fails because its client has gone is not reported', async () => {
+      const state = { hasBegun: false, hasEnded: false }
+      const { open, errors, clock } = await serveResponse(signal => ({
+        status: 200,
+        async body() {
+          state.hasBegun = true
+          await new Promise(resolve => signal.addEventListener('abort', resolve))
+          state.hasEnded = true
+          throw new Error('gone')
+        },
+      }))
+      const exchange = await open('GET /')
+      await until(() => state.hasBegun)
+      exchange.cancel()
+      await until(() => state.hasEnded)
+      await clock.settle()
+      expect(errors).toEqual([])
     })
   })
 }

@@ -19,7 +19,7 @@ export interface HttpRequest<Body = HttpBody> {
   /** Returns a header. Its name is in lower case. */
   readonly header: (name: string) => string | undefined
   readonly body: Body
-  /** Aborted when the client has gone. */
+  /** Aborted when nobody reads the response any more, for example because the client has gone. */
   readonly signal: AbortSignal
 }
 
@@ -45,15 +45,45 @@ export interface HttpBody extends AsyncIterable<Buffer> {
 /**
  * Sends a part of a body. Resolves when the client is ready for more, or has gone. A large part should come
  * in pieces of at most a megabyte: the server asks for them only when it has room, and as fast as the client
- * reads. Bytes are not copied, so they must not change afterwards.
+ * reads. Bytes are not copied, so they must not change afterwards. A loop that awaits each part does not
+ * block the event loop.
  */
 export type WritePart = (part: string | Uint8Array | AsyncIterable<string | Uint8Array>) => Promise<void>
 
+/**
+ * A response. If its status or a header is invalid, the client gets status 500 instead.
+ *
+ * @example
+ * const body = async (write: WritePart) => {
+ *   try {
+ *     while (!request.signal.aborted) await write(await lines.next())
+ *   } finally {
+ *     lines.close()
+ *   }
+ * }
+ */
 export interface HttpResponse {
+  /** From 200 to 599. */
   readonly status: number
+  /**
+   * Names may have any case. A value has only printable characters of Latin-1, and no space at its ends.
+   * Headers of the connection, such as `connection` and `transfer-encoding`, are invalid.
+   */
   readonly headers?: Readonly<Record<string, string>>
-  /** The body, or a function that writes it part by part. If that throws, the client gets an error. */
+  /**
+   * The body, or a function that writes it part by part. The client gets an error if the function throws, or
+   * if the body has another length than `content-length` says.
+   *
+   * The function is always called, so that it can free what the handler holds. Nobody reads if the method is
+   * HEAD, the status is 204 or 304, the response is invalid, or the client has gone. Then the signal of the
+   * request is aborted already, and `write` drops its parts and does not begin an iterable.
+   */
   readonly body?: string | Uint8Array | ((write: WritePart) => Promise<void>)
+  /**
+   * Called if the response is invalid, or if its body fails while the client reads. Must not throw. For a
+   * service, the default logs the error like one of its handler.
+   */
+  readonly onError?: (error: unknown) => void
 }
 
 /**

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { loggedLines } from '../../test/support/logged-lines.ts'
+import type { HttpResponse } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
@@ -78,6 +79,21 @@ test.each([
   const { log, get } = await start(() => ({ http: () => Promise.reject(error) }))
   expect((await get()).status).toBe(status)
   expect(log.lines.filter(line => line.includes('has a bug'))).toHaveLength(status === 500 ? 1 : 0)
+})
+
+const failing = (error: Error) => ({ status: 200, body: () => Promise.reject(error) })
+
+test.each<[string, HttpResponse, number]>([
+  ['an invalid header', { status: 200, headers: { a: '\n' } }, 1],
+  ['a bug in its body', failing(new TypeError('a bug')), 1],
+  ['an error of the broker in its body', failing(new KafkaError('LEADER_NOT_AVAILABLE')), 0],
+  ['its own way to report errors', { ...failing(new Error('expected')), onError() {} }, 0],
+])('a response with %s is logged only if the service has a bug', async (_, response, lines) => {
+  const { log, get } = await start(() => ({ http: async () => response }))
+  await get()
+    .then(answer => answer.text())
+    .catch(() => {})
+  expect(log.lines.filter(line => line.includes('has a bug'))).toHaveLength(lines)
 })
 
 test('the broker stops without waiting for a service that is still opening, which is closed later', async () => {

@@ -8,6 +8,7 @@
 import { assert } from '../base/assert.ts'
 import { isError } from '../base/built-ins.ts'
 import { HttpError, type HttpRequest, type HttpResponse } from '../base/http.ts'
+import { responseTo } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
@@ -129,8 +130,11 @@ export class HostedService {
     const service = await open(serviceHostOf(this.definition.name, this.#context, broker, this.#servedPort))
     this.#service = service
     if (this.#isClosed) await this.#closeService()
+    const onError = (error: unknown) => {
+      if (!(error instanceof HttpError || error instanceof KafkaError)) this.#logBug(error)
+    }
     return {
-      http: request => this.#respond(service, request),
+      http: async request => ({ onError, ...(await this.#respond(service, request).catch(responseTo)) }),
       grpc: service.grpc,
       limits: service.limits,
       needsLogin: () => service.needsLogin?.() ?? false,

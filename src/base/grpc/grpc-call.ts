@@ -7,7 +7,7 @@
  * Messages leave in the order in which they were sent. Each streamed one is released exactly once. If the
  * call fails in the middle of one, no status can follow, and the stream is reset.
  */
-import type { Clock, Timer } from '../clock.ts'
+import type { Clock, Timer, TurnBudget } from '../clock.ts'
 import type { Connection } from '../network.ts'
 import { Queue } from '../queue.ts'
 import {
@@ -53,6 +53,7 @@ export interface CallOptions {
   readonly headers: Headers
   readonly methods: RpcMethods
   readonly clock: Clock
+  readonly budget: TurnBudget
   /** Size of the largest message that is received. */
   readonly messageBytes: number
   readonly client: Pick<Connection, 'remote' | 'certificateSubject'>
@@ -183,9 +184,9 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       send: response => {
         this.hasBegun = true
         if (this.#sending || !Buffer.isBuffer(response))
-          return this.#sendInOrder(response).then(() => stream.whenReady())
+          return this.#sendInOrder(response).then(() => this.#whenReady())
         this.#sendWhole(response)
-        return stream.whenReady()
+        return this.#whenReady()
       },
       signal: stream.signal,
     })
@@ -210,6 +211,12 @@ export class GrpcCall implements StreamEvents, RpcCaller {
         await new Promise<void>(resolve => (this.#wake = resolve))
       }
     }
+  }
+
+  /** Resolves when the client is ready for more, and other work has had its turn. */
+  #whenReady(): Promise<void> {
+    const { stream, budget } = this.#options
+    return budget.pause()?.then(() => stream.whenReady()) ?? stream.whenReady()
   }
 
   #start(): void {
@@ -286,7 +293,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       if (left < 0) break
       if (isPaced && left > 0) {
         send()
-        await stream.whenReady()
+        await this.#whenReady()
       }
       if (this.#hasEnded) return
     }

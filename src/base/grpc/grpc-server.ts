@@ -7,7 +7,7 @@
  * A connection without calls is closed after a while. The client hears of it, and connects again when it has
  * something to ask.
  */
-import type { Clock, Timer } from '../clock.ts'
+import { type Clock, type Timer, TurnBudget } from '../clock.ts'
 import type { HttpHandler } from '../http.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
@@ -32,6 +32,7 @@ export class GrpcServer {
   readonly #clock: Clock
   readonly #limits: RpcLimits
   readonly #handler: HttpHandler
+  readonly #budget: TurnBudget
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
@@ -41,17 +42,19 @@ export class GrpcServer {
     this.#clock = clock
     this.#limits = limits
     this.#handler = handler
+    this.#budget = new TurnBudget(clock)
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
   accept(client: Connection): ConnectionEvents {
     const clock = this.#clock
     const methods = this.#methods
+    const budget = this.#budget
     const { messageBytes } = this.#limits
     const open: OpenStream = (stream, headers) =>
       isGrpc(headers)
-        ? new GrpcCall({ stream, headers, methods, clock, messageBytes, client })
-        : new HttpCall(stream, headers, this.#handler, client.remote.host)
+        ? new GrpcCall({ stream, headers, methods, clock, budget, messageBytes, client })
+        : new HttpCall(stream, headers, this.#handler, client.remote.host, budget)
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open)
     this.#checkStallsLater()
     this.#connections.add(http2)

@@ -6,8 +6,17 @@
  * If a body fails after its status is sent, the stream is reset. So the client cannot take a part of it for
  * the whole.
  */
-import { HttpError, type HttpHandler, type HttpResponse, type WritePart } from '../http.ts'
-import { type BodySource, bodyOf, bufferOf, lengthHeaderOf, refusalOf, responseTo } from '../http-exchange.ts'
+import type { TurnBudget } from '../clock.ts'
+import { HttpError, type HttpHandler, type HttpResponse } from '../http.ts'
+import {
+  type BodySource,
+  bodyOf,
+  bufferOf,
+  refusalOf,
+  replyOf,
+  responseTo,
+  streamBody,
+} from '../http-exchange.ts'
 import { CLIENT_HOST } from '../rpc.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import type { Headers } from './header-decoder.ts'
@@ -22,6 +31,7 @@ export class HttpCall implements StreamEvents, BodySource {
   readonly #stream: Http2Stream
   readonly #headers: Headers
   readonly #clientHost: string
+  readonly #budget: TurnBudget
   /** The bytes of the body that the handler has not taken yet. */
   #unread = new GrowingBuffer()
   #hasWholeBody = false
@@ -30,7 +40,14 @@ export class HttpCall implements StreamEvents, BodySource {
   /** Wakes the handler. Undefined unless it waits for the body. */
   #wake: (() => void) | undefined
 
-  constructor(stream: Http2Stream, headers: Headers, handler: HttpHandler, clientHost: string) {
+  constructor(
+    stream: Http2Stream,
+    headers: Headers,
+    handler: HttpHandler,
+    clientHost: string,
+    budget: TurnBudget,
+  ) {
+    this.#budget = budget
     this.#stream = stream
     this.#headers = headers
     this.#clientHost = clientHost
@@ -138,37 +155,27 @@ export class HttpCall implements StreamEvents, BodySource {
     return handler({ method, url, clientHost: this.#clientHost, header, body: bodyOf(this), signal })
   }
 
-  async #send({ status, headers, body = '' }: HttpResponse): Promise<void> {
+  async #send(response: HttpResponse): Promise<void> {
     const stream = this.#stream
-    const begin = (length: object) => {
-      const all = Object.entries({ ':status': status, ...length, ...headers })
-      stream.sendHeaders(all.map(([name, value]) => [name.toLowerCase(), String(value)]))
-      this.#hasSentHeaders = true
+    const reply = replyOf(response, this.#header(':method')!)
+    const { status, headers, bytes } = reply
+    if (bytes && !stream.mayHold(bytes.length)) return this.#send(refusalOf(503))
+    stream.sendHeaders([[':status', `${status}`], ...Object.entries(headers)])
+    this.#hasSentHeaders = true
+    if (bytes) {
+      stream.send(bytes)
+      stream.finish([])
+      this.#wake?.()
     }
-    const isHead = this.#header(':method') === 'HEAD'
-    if (typeof body === 'function') {
-      begin({})
-      if (!isHead) await body(part => this.#write(part))
-      return
-    }
-    const bytes = bufferOf(body)
-    if (!stream.mayHold(bytes.length)) return this.#send(refusalOf(503))
-    begin(lengthHeaderOf(status, bytes.length))
-    if (!isHead) stream.send(bytes)
-  }
-
-  async #write(part: Parameters<WritePart>[0]): Promise<void> {
-    const stream = this.#stream
-    const send = (piece: string | Uint8Array) => {
-      stream.send(bufferOf(piece))
-      return stream.whenReady()
-    }
-    if (typeof part === 'string' || !(Symbol.asyncIterator in part)) return send(part)
-    await stream.withRoom('long', async () => {
-      for await (const piece of part) {
-        await send(piece)
-        if (stream.isCancelled) return
-      }
+    await streamBody(response, reply, {
+      signal: stream.signal,
+      budget: this.#budget,
+      write(part) {
+        stream.send(bufferOf(part))
+        return stream.whenReady()
+      },
+      withRoom: work => stream.withRoom('long', work),
+      abort: () => stream.reset(Http2Error.INTERNAL_ERROR),
     })
   }
 }

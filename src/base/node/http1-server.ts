@@ -8,9 +8,9 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Clock } from '../clock.ts'
-import type { Http1Limits, HttpHandler, HttpResponse, WritePart } from '../http.ts'
-import { bodyOf, bufferOf, lengthHeaderOf, responseTo } from '../http-exchange.ts'
+import { type Clock, TurnBudget } from '../clock.ts'
+import type { Http1Limits, HttpHandler, HttpResponse } from '../http.ts'
+import { type BodySink, bodyOf, type Reply, replyOf, responseTo, streamBody } from '../http-exchange.ts'
 import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
 import { CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
@@ -45,6 +45,7 @@ export class Http1Server {
   readonly #limits: Http1ServerLimits
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
+  readonly #budget: TurnBudget
   #server: Server | undefined
   #connections = 0
 
@@ -54,6 +55,7 @@ export class Http1Server {
     const { clock, requestMs, bodiesBytesMax, partsBytes } = this.#limits
     this.#bodies = { clock, requestMs, freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
+    this.#budget = new TurnBudget(clock)
   }
 
   get connectionsMax(): number {
@@ -120,7 +122,7 @@ export class Http1Server {
     // A stream may last for days, and does not need the body any more.
     body.release()
     try {
-      await this.#send(response, answer, body, gone.signal)
+      await this.#send(response, answer, body, gone)
     } catch {
       response.destroy()
     }
@@ -129,45 +131,57 @@ export class Http1Server {
 
   async #send(
     response: ServerResponse,
-    { status, headers, body = '' }: HttpResponse,
+    answer: HttpResponse,
     received: Http1Body,
-    gone: AbortSignal,
+    gone: AbortController,
   ): Promise<void> {
+    const { socket, method = '' } = response.req
     const { clock, stalledMs } = this.#limits
-    // A function is called even if the client has gone, so that it can free what it holds.
-    if (typeof body === 'function') {
-      const { socket } = response.req
-      // Otherwise a client would wait for the rest of a body that is shorter than its header says.
-      response.strictContentLength = true
-      response.writeHead(status, headers).flushHeaders()
-      await body(writerOf(response, new MemoryAccount(this.#parts), clock, gone))
-      response.setTimeout(stalledMs).end()
-      if (!(await received.discard())) socket.destroySoon()
-    } else if (!response.destroyed) {
-      const bytes = bufferOf(body)
-      const closing = received.hasEnded ? undefined : { connection: 'close' }
-      response.setTimeout(stalledMs)
-      response.writeHead(status, { ...lengthHeaderOf(status, bytes.length), ...closing, ...headers })
-      if (!closing) return void response.end(bytes)
-      // If the connection closed while the client still sends, a reset could overtake the response.
-      response.flushHeaders()
-      response.write(bytes)
-      await received.discard()
-      response.end()
+    const reply = replyOf(answer, method)
+    const stream = () =>
+      streamBody(answer, reply, sinkOf(response, new MemoryAccount(this.#parts), clock, this.#budget, gone))
+    if (reply.bytes) {
+      if (typeof answer.body === 'function') {
+        gone.abort()
+        void stream()
+      }
+      return this.#sendWhole(response, reply, reply.bytes, received)
     }
+    response.writeHead(reply.status, reply.headers).flushHeaders()
+    await stream()
+    if (response.destroyed) return
+    response.setTimeout(stalledMs).end()
+    if (!(await received.discard())) socket.destroySoon()
+  }
+
+  async #sendWhole(
+    response: ServerResponse,
+    { status, headers }: Reply,
+    bytes: Buffer,
+    received: Http1Body,
+  ): Promise<void> {
+    if (response.destroyed) return
+    response.setTimeout(this.#limits.stalledMs)
+    if (received.hasEnded) return void response.writeHead(status, headers).end(bytes)
+    // If the connection closed while the client still sends, a reset could overtake the response.
+    response.writeHead(status, { ...headers, connection: 'close' }).flushHeaders()
+    response.write(bytes)
+    await received.discard()
+    response.end()
   }
 }
 
-/** Returns the function that writes a body. It disconnects a client that has stalled. */
-function writerOf(
+/** Returns what takes a streamed body. It disconnects a client that has stalled. */
+function sinkOf(
   response: ServerResponse,
   account: MemoryAccount,
   clock: Clock,
-  gone: AbortSignal,
-): WritePart {
+  budget: TurnBudget,
+  gone: AbortController,
+): BodySink {
   const writeChunk = (chunk: string | Buffer) =>
     new Promise<void>(resolve => {
-      if (response.destroyed) return resolve()
+      if (response.destroyed || response.writableEnded) return resolve()
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
       if (response.write(chunk)) return process.nextTick(resolve)
@@ -186,20 +200,22 @@ function writerOf(
       response.on('drain', goOn).on('close', goOn)
     })
   const writeSlices = async (bytes: Buffer) => {
-    for (let at = 0; at < bytes.length; at += SLICE_BYTES)
+    for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
+      if (at > 0) await budget.pause()
       await writeChunk(bytes.subarray(at, at + SLICE_BYTES))
-  }
-  return async part => {
-    if (typeof part === 'string') return writeChunk(part)
-    if (!(Symbol.asyncIterator in part)) return writeSlices(bufferOf(part))
-    if (!(await account.take(2 * STREAMING_BYTES, gone))) return
-    try {
-      for await (const piece of part) {
-        await writeSlices(bufferOf(piece))
-        if (response.destroyed) return
-      }
-    } finally {
-      account.add(-2 * STREAMING_BYTES)
     }
+  }
+  return {
+    signal: gone.signal,
+    budget,
+    write: part => (typeof part === 'string' ? writeChunk(part) : writeSlices(part)),
+    async withRoom(work) {
+      if (!(await account.take(2 * STREAMING_BYTES, gone.signal))) return
+      await work().finally(() => account.add(-2 * STREAMING_BYTES))
+    },
+    abort() {
+      response.destroy()
+      gone.abort()
+    },
   }
 }

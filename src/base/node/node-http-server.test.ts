@@ -328,10 +328,15 @@ test('a stream ends when its client goes', async () => {
   await ended.promise
 })
 
-test('a streamed response that is shorter than its header says is an error', async () => {
-  const headers = { 'content-length': '2' }
-  const { url } = await serve({ handler: async () => ({ status: 200, headers, body: write => write('a') }) })
-  await expect(fetch(url).then(response => response.text())).rejects.toThrow()
+test('HEAD for a stream without end leaves the connection free for the next request', async () => {
+  const { open } = await serve({
+    handler: async () => ({ status: 200, body: () => new Promise(() => {}) }),
+  })
+  const socket = open().setEncoding('utf8')
+  for (let i = 0; i < 2; i++) {
+    socket.write('HEAD / HTTP/1.1\r\nhost: a\r\n\r\n')
+    expect((await once(socket, 'data'))[0]).toMatch(/^HTTP\/1.1 200 OK.*\r\n\r\n$/s)
+  }
 })
 
 test('a client with TLS that offers both protocols gets HTTP/2, as a proxy needs it', async () => {

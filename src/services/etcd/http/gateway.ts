@@ -137,7 +137,9 @@ function answerWith(
   // A piece of the body may take long, and nobody needs it if the client has gone.
   if (gone.aborted) response.release()
   gone.addEventListener('abort', () => response.release(), { once: true })
-  return { status: 200, headers: JSON_TYPE, body: write => writeStreamed(fields, response, write) }
+  const body = (write: WritePart) => writeStreamed(fields, response, write)
+  // The store may close or drop the snapshot amid the body. As with gRPC, only the client hears of that.
+  return { status: 200, headers: JSON_TYPE, body, onError() {} }
 }
 
 async function writeStreamed(
