@@ -5,6 +5,7 @@ import type { Logger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { loadConfig } from '../broker/settings/load.ts'
+import { ConnectionError } from '../client/connection-error.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { endpoints } from '../services/endpoints.ts'
@@ -74,6 +75,7 @@ test.each([
   [new KafkaError('TOPIC_AUTHORIZATION_FAILED'), 403],
   [new KafkaError('UNKNOWN_TOPIC_OR_PARTITION'), 404],
   [new KafkaError('LEADER_NOT_AVAILABLE'), 503],
+  [new ConnectionError({ host: 'node', port: 2 }, 'the broker has stopped'), 503],
   [new TypeError('a bug'), 500],
 ])('a handler that throws "%s" causes status %i, and only a bug is logged', async (error, status) => {
   const { log, get } = await start(() => ({ http: () => Promise.reject(error) }))

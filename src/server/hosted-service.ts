@@ -14,6 +14,7 @@ import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { InternalTopic } from '../broker/internal-topics/internal-topic.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
+import type { ConnectionError } from '../client/connection-error.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { registeredEndpoints } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
@@ -160,6 +161,10 @@ export class HostedService {
     } catch (error) {
       if (error instanceof KafkaError)
         return json(statusOf(error), { error: error.error, message: error.message })
+      if (isConnectionError(error)) {
+        const name = error.code === 'ETIMEDOUT' ? 'REQUEST_TIMED_OUT' : 'BROKER_NOT_AVAILABLE'
+        return json(503, { error: name, message: error.message })
+      }
       if (!(error instanceof HttpError) && !request.signal.aborted) this.#logBug(error)
       throw error
     }
@@ -175,6 +180,11 @@ export class HostedService {
       'error',
     )
   }
+}
+
+/** Recognizes the Kafka client's error without its class, because a start must not load `src/client`. */
+function isConnectionError(error: unknown): error is ConnectionError {
+  return isError(error) && error.name === 'ConnectionError' && 'address' in error
 }
 
 function statusOf({ error }: KafkaError): number {
