@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { createAcls } from '../../src/client/acls.ts'
+import { Place, requireOffsets } from '../../src/client/offsets.ts'
+import { alterQuotas } from '../../src/client/quotas.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import { DescribeConfigs } from '../../src/protocol/messages/describe-configs.ts'
@@ -92,6 +94,22 @@ test('an entry is produced with the rights of its author, also on another broker
       'super.users': 'User:ANONYMOUS',
     }),
   ))
+
+test('an author above the quota gets 503 on every broker, and the entry is not stored', () =>
+  play(async cluster => {
+    const quota = new Map([['producer_byte_rate', 10]])
+    await alterQuotas(cluster.client, [{ type: 'user', name: 'ANONYMOUS' }], quota)
+    await cluster.pause(500)
+    const post = (nodeId: number) => cluster.portOf(nodeId, PORT).fetch('POST /entries', 'x'.repeat(1_000))
+    expect((await post(1)).status).toBe(204)
+    for (const { status, body } of await Promise.all(NODES.map(post))) {
+      const refusal = { error: 'REQUEST_TIMED_OUT', message: 'node:2: no answer to Produce in 10 s' }
+      expect([status, JSON.parse(String(body))]).toEqual([503, refusal])
+    }
+    const place = { topic: 'guestbook', partition: 0 }
+    await cluster.client.requireTopic(place.topic)
+    expect(await requireOffsets(cluster.client, [place], Place.END)).toEqual([1])
+  }))
 
 test('its setting takes effect, is described to clients, and is checked at the start', async () => {
   const name = 'loggerhead.guestbook.entry.max.bytes'

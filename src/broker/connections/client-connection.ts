@@ -15,10 +15,13 @@
  *
  *   #pause        a limit is reached (`connection-requests`) or the client is throttled: the broker no longer
  *                 reads from the socket, and TCP slows the client down
+ *   #holdBack     a service's client waits, because another one has exceeded the quota that they share
  *   drained       the client has read its responses, so waiting requests may start
  *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-watch`)
  *   end           the broker closes: requests that have started are answered, others are dropped
  *   closed        the socket is closed: everything that the connection holds is released
+ *
+ * This file is long because all these steps change the same queue of requests.
  */
 import { AssertionError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
@@ -48,6 +51,7 @@ import {
 import type { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
 
+const SIZE_BYTES = 4
 const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
 /** A request, from its arrival until its response is sent. */
@@ -69,6 +73,11 @@ export interface ConnectionOptions {
   dispatcher: RequestDispatcher
   /** The gate that serves requests only after a login. Missing if the listener has no logins. */
   gate?: LoginGate | undefined
+  /**
+   * Returns the time in milliseconds for which a request must wait because of what other connections have
+   * used. `frame` may be only its beginning. Missing for a socket, which waits only for its own usage.
+   */
+  waitMsOf?: ((frame: Buffer, session: Session) => number) | undefined
   pool: BufferPool
   clock: Clock
   logger: Logger
@@ -201,6 +210,14 @@ export class ClientConnection implements Session, WatchedConnection {
     return this.#waiters.add(run)
   }
 
+  /**
+   * Looks at a chunk before it is read, and pauses the connection if the chunk begins a request that must
+   * wait. So this request takes none of the memory that the requests of all clients share.
+   */
+  peek(chunk: Buffer): void {
+    if (this.#assembler.pendingBytes === 0) this.#holdBack(chunk.subarray(SIZE_BYTES))
+  }
+
   receive(chunk: Buffer): void {
     if (this.isClosed || this.#isEnding) return
     const now = this.#options.clock.mono()
@@ -241,10 +258,19 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #startNext(): void {
     while (this.#started < this.#slots.length && this.#mayStart(this.#slots[this.#started]!)) {
-      const slot = this.#slots[this.#started++]!
+      const slot = this.#slots[this.#started]!
+      if (this.#holdBack(slot.frame)) return
+      this.#started++
       this.#start(slot)
       if (this.isClosed) return
     }
+  }
+
+  /** Throttles the connection if a request must wait, and returns whether it must. */
+  #holdBack(frame: Buffer): boolean {
+    const waitMs = this.#options.waitMsOf?.(frame, this) ?? 0
+    if (waitMs > 0) this.mute(waitMs)
+    return waitMs > 0
   }
 
   #mayStart(slot: Slot): boolean {

@@ -18,8 +18,7 @@ import type { Logins } from '../logins/logins.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { Dispatcher } from '../requests/dispatch.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
-import { SERVICE_LISTENER } from '../requests/sender.ts'
-import type { ListenerConfig } from '../settings/listeners.ts'
+import { type ListenerConfig, SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
 import { ClientConnection, type ConnectionOptions } from './client-connection.ts'
@@ -36,6 +35,12 @@ const HELD_MAX = 1_000
 
 const NO_CERTIFICATES: ReadonlyMap<string, ListenerTls> = new Map()
 const NO_EVENTS: ConnectionEvents = { data() {}, drain() {}, close() {} }
+
+/** The events of a connection that can show a chunk before it hands it over. */
+export interface ServiceEvents extends ConnectionEvents {
+  /** Called before `data`. If it pauses the connection, the chunk stays unread, and is shown again later. */
+  peek?(chunk: Buffer): void
+}
 
 export interface ServerOptions {
   config: Config
@@ -200,27 +205,37 @@ export class Server {
    * Serves a connection on which a service acts for a user whom it has authenticated. The limits on the
    * number of connections do not apply, because the user's own connection to the service has been counted.
    */
-  acceptService(connection: Connection, user: string): ConnectionEvents {
+  acceptService(
+    connection: Connection,
+    user: string,
+    waitMsOf: ConnectionOptions['waitMsOf'],
+  ): ServiceEvents {
     if (!this.isListening) {
       connection.destroy()
       return NO_EVENTS
     }
     const { config } = this.#options
     const advertised = announcedAddress(config.listeners[0]!, config, this.#listeners[0]!.address)
-    const client = this.#serve(connection, { listenerName: SERVICE_LISTENER, advertised, onClosed() {} })
+    const client = this.#serve(connection, {
+      listenerName: SERVICE_LISTENER,
+      advertised,
+      waitMsOf,
+      onClosed() {},
+    })
     client.admit(user)
-    return eventsOf(client)
+    return { ...eventsOf(client), peek: chunk => client.peek(chunk) }
   }
 
   #serve(
     connection: Connection,
-    own: Pick<ConnectionOptions, 'gate' | 'listenerName' | 'advertised' | 'onClosed'>,
+    own: Pick<ConnectionOptions, 'gate' | 'waitMsOf' | 'listenerName' | 'advertised' | 'onClosed'>,
   ): ClientConnection {
     const { dispatcher, pool, clock, logger, responses, limitHits } = this.#options
     const client = new ClientConnection({
       connection,
       dispatcher: own.gate ?? dispatcher,
       gate: own.gate,
+      waitMsOf: own.waitMsOf,
       pool,
       clock,
       logger,

@@ -34,9 +34,9 @@ import type { RequestContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
-import { SERVICE_LISTENER } from '../requests/sender.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { admissionError } from '../transactions/admission-error.ts'
 
 type ProduceResponse = ResponseOf<typeof Produce>

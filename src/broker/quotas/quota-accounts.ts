@@ -26,14 +26,20 @@ export class QuotaAccounts<Meter> {
     this.#meters.clear()
   }
 
-  /** Returns the meter of an account, and creates it if there is none. */
-  of(account: string): Meter {
+  /** Returns the meter of an account if there is one. This counts as a use. */
+  find(account: string): Meter | undefined {
     const known = this.#meters.get(account)
     if (known !== undefined) {
       this.#meters.delete(account)
       this.#meters.set(account, known)
-      return known
     }
+    return known
+  }
+
+  /** Returns the meter of an account, and creates it if there is none. */
+  of(account: string): Meter {
+    const known = this.find(account)
+    if (known !== undefined) return known
     if (this.#meters.size >= TRACKED_CLIENTS_MAX) {
       for (const oldest of this.#meters.keys()) {
         this.#meters.delete(oldest)

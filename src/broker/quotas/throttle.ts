@@ -7,6 +7,9 @@
  *
  * The methods that count the usage of a request return the throttle time in milliseconds, so that the caller
  * can put it into the response. They also make the broker stop reading from the connection for this time.
+ *
+ * A service may open a client for each request of its user, so a wait that ends with the connection would
+ * limit nothing. For the clients of services, the quota's account keeps the wait instead (`serviceWaitMs`).
  */
 import type { Clock } from '../../base/clock.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
@@ -14,6 +17,9 @@ import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import type { Charge } from '../../cluster/controller/controller.ts'
 import type { ClientQuotas } from '../../cluster/metadata/client-quotas.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { Fetch } from '../../protocol/messages/fetch.ts'
+import { Produce } from '../../protocol/messages/produce.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { QuotaAccounts } from './quota-accounts.ts'
 import { type ClientQuotaKey, type Limit, QuotaLimits } from './quota-limits.ts'
@@ -41,16 +47,32 @@ const THROTTLE_MS_MAX = 2 ** 31 - 1
 /** The client that sent a request. */
 interface Caller {
   readonly clientId: string | null
-  readonly session: { readonly user: string; mute(ms: number): void }
+  readonly session: { readonly user: string; readonly listenerName: string; mute(ms: number): void }
+}
+
+/** The usage of an account, and the wait that the clients of services have incurred on it. */
+class Account extends RateMeter {
+  #waitUntil = 0
+  /** The quota from which the wait was computed. The wait does not apply under any other. */
+  #waitLimit = 0
+
+  extendWait(ms: number, limit: number, now: number): void {
+    this.#waitUntil = now + Math.max(ms, this.waitMs(limit, now))
+    this.#waitLimit = limit
+  }
+
+  waitMs(limit: number, now: number): number {
+    return limit === this.#waitLimit ? Math.max(0, this.#waitUntil - now) : 0
+  }
 }
 
 /** Measures the usage of all clients, and throttles the clients that exceed a quota. */
 export class Throttle {
   readonly #options: ThrottleOptions
   readonly #limits: QuotaLimits
-  readonly #produced: QuotaAccounts<RateMeter>
-  readonly #fetched: QuotaAccounts<RateMeter>
-  readonly #worked: QuotaAccounts<RateMeter>
+  readonly #produced: QuotaAccounts<Account>
+  readonly #fetched: QuotaAccounts<Account>
+  readonly #worked: QuotaAccounts<Account>
   readonly #connected: QuotaAccounts<RateMeter>
   readonly #mutated: QuotaAccounts<TokenBucket>
   readonly counters: Record<ThrottleKind, { times: number; ms: number }> = {
@@ -66,11 +88,11 @@ export class Throttle {
     this.#options = options
     this.#limits = new QuotaLimits(options.quotas)
     const { mutationWindows: mutations } = options
-    const newMeter = () => new RateMeter(options.windows)
-    this.#produced = new QuotaAccounts(newMeter)
-    this.#fetched = new QuotaAccounts(newMeter)
-    this.#worked = new QuotaAccounts(newMeter)
-    this.#connected = new QuotaAccounts(newMeter)
+    const newAccount = () => new Account(options.windows)
+    this.#produced = new QuotaAccounts(newAccount)
+    this.#fetched = new QuotaAccounts(newAccount)
+    this.#worked = new QuotaAccounts(newAccount)
+    this.#connected = new QuotaAccounts(() => new RateMeter(options.windows))
     this.#mutated = new QuotaAccounts(() => new TokenBucket(mutations.count * mutations.ms))
     const accounts: { [key: string]: { clear(): void } } = {
       [QuotaKey.PRODUCER_BYTE_RATE]: this.#produced,
@@ -112,7 +134,9 @@ export class Throttle {
     if (bytes === 0 || !this.#limits.has(QuotaKey.CONSUMER_BYTE_RATE)) return 0
     const found = this.#find(QuotaKey.CONSUMER_BYTE_RATE, caller)
     if (!found) return 0
-    const delayMs = this.#fetched.of(found.account).take(bytes, found.limit, this.#now)
+    const account = this.#fetched.of(found.account)
+    const delayMs = account.take(bytes, found.limit, this.#now)
+    if (isService(caller)) account.extendWait(delayMs, found.limit, this.#now)
     return this.#mute(caller, 'fetch', delayMs)
   }
 
@@ -125,25 +149,46 @@ export class Throttle {
   worked(caller: Caller, busyMs: number): number {
     const found = this.#find(QuotaKey.REQUEST_PERCENTAGE, caller)
     if (!found) return 0
-    const meter = this.#worked.of(found.account)
-    meter.record(busyMs, this.#now)
-    const delayMs = meter.delayMs(found.limit * 10, this.#now) // 1 % of a second is 10 ms
+    const account = this.#worked.of(found.account)
+    account.record(busyMs, this.#now)
+    const neededMs = account.delayMs(found.limit * 10, this.#now) // 1 % of a second is 10 ms
     // As in Kafka, the throttle time is at most the length of one window. Request times are measured too
     // roughly to justify a longer one.
-    return this.#mute(caller, 'request', Math.min(delayMs, this.#options.windows.ms))
+    const delayMs = Math.min(neededMs, this.#options.windows.ms)
+    if (isService(caller)) account.extendWait(delayMs, found.limit, this.#now)
+    return this.#mute(caller, 'request', delayMs)
+  }
+
+  /**
+   * Returns the time in milliseconds for which a request of a service's client must wait, because such a
+   * client has exceeded a quota that counts this request. Sockets cause no such wait: a user's busy producer
+   * would otherwise lock that user out of all services.
+   */
+  serviceWaitMs(caller: Caller, apiKey: number): number {
+    const waitMs = (key: ClientQuotaKey, accounts: QuotaAccounts<Account>) => {
+      const found = this.#find(key, caller)
+      return (found && accounts.find(found.account)?.waitMs(found.limit, this.#now)) ?? 0
+    }
+    return Math.max(
+      waitMs(QuotaKey.REQUEST_PERCENTAGE, this.#worked),
+      apiKey === Produce.key ? waitMs(QuotaKey.PRODUCER_BYTE_RATE, this.#produced) : 0,
+      apiKey === Fetch.key ? waitMs(QuotaKey.CONSUMER_BYTE_RATE, this.#fetched) : 0,
+    )
   }
 
   /**
    * Returns a counter for the partitions that a request creates or deletes. If the client is above its quota
-   * and `isStrict` is true, the request is refused. If `isStrict` is false, the broker serves the request,
-   * and then throttles the client.
+   * and `knowsRefusal` is true, the request is refused. Otherwise the broker serves the request, and then
+   * throttles the client. A service's client is always refused, because the controller cannot make a
+   * forwarded request wait.
    */
-  mutations(caller: Caller, isStrict: boolean): MutationCharge {
+  mutations(caller: Caller, knowsRefusal: boolean): MutationCharge {
     const found = this.#limits.has(QuotaKey.CONTROLLER_MUTATION_RATE)
       ? this.#find(QuotaKey.CONTROLLER_MUTATION_RATE, caller)
       : undefined
     if (!found) return NO_CHARGE
     const { limit } = found
+    const isStrict = knowsRefusal || isService(caller)
     const bucket = this.#mutated.of(found.account)
     let delayMs = 0
     return {
@@ -181,14 +226,16 @@ export class Throttle {
   #recordProduced(caller: Caller, bytes: number): number {
     const found = this.#find(QuotaKey.PRODUCER_BYTE_RATE, caller)
     if (!found) return 0
-    const meter = this.#produced.of(found.account)
-    meter.record(bytes, this.#now)
-    return meter.delayMs(found.limit, this.#now)
+    const account = this.#produced.of(found.account)
+    account.record(bytes, this.#now)
+    const delayMs = account.delayMs(found.limit, this.#now)
+    if (isService(caller)) account.extendWait(delayMs, found.limit, this.#now)
+    return delayMs
   }
 
-  #mute({ session }: Caller, kind: ThrottleKind, delayMs: number): number {
+  #mute(caller: Caller, kind: ThrottleKind, delayMs: number): number {
     const ms = this.#count(kind, Math.min(delayMs, THROTTLE_MS_MAX))
-    if (ms > 0) session.mute(ms)
+    if (ms > 0 && (kind === 'disk' || !isService(caller))) caller.session.mute(ms)
     return ms
   }
 
@@ -198,6 +245,10 @@ export class Throttle {
     this.counters[kind].ms += ms
     return ms
   }
+}
+
+function isService({ session }: Caller): boolean {
+  return session.listenerName === SERVICE_LISTENER
 }
 
 /** Counts the partitions that one request creates or deletes. */

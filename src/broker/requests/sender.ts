@@ -22,12 +22,6 @@ export const INTERNAL_PRINCIPAL: Sender = {
   isInternal: true,
 }
 
-/**
- * The listener name of the clients with which services act for their users. No real listener can have it,
- * because of the parentheses.
- */
-export const SERVICE_LISTENER = '(services)'
-
 /** Returns the fields with which a request tells another broker who has sent it. */
 export function encodeSender({ user, clientHost, clientPort, listenerName, isInternal }: Sender): PeerClient {
   assert(isInternal === (listenerName === ''), 'a client without a listener would get all rights')

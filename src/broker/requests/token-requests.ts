@@ -1,7 +1,7 @@
 /** Has the rules that all requests about delegation tokens share. */
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ANONYMOUS, type BrokerContext, type Session } from '../context.ts'
-import { SERVICE_LISTENER } from './sender.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 /** The only type of principals. */

@@ -21,6 +21,7 @@ import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
+import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -220,6 +221,162 @@ describe.each([
       await expect(clientOn(cluster, nodeId)).rejects.toThrow('the broker has stopped')
     }))
 })
+
+describe.each([
+  ['that leads', 2],
+  ['that does not lead', 1],
+])('with a new client for each request, on the broker %s', (_, nodeId) => {
+  const LARGE = 'x'.repeat(200_000)
+  const TIMED_OUT = 'ETIMEDOUT'
+
+  async function limit(cluster: SimulatedCluster, key: string, value: number | undefined): Promise<void> {
+    await alterQuotas(cluster.client, [{ type: 'user', name: 'alice' }], new Map([[key, value]]))
+    await cluster.pause(500)
+  }
+
+  /** Acts with a client of its own, and returns `done` or the name of the error. */
+  async function visit(
+    cluster: SimulatedCluster,
+    act: (client: KafkaClient) => Promise<unknown>,
+    user = 'alice',
+  ) {
+    const client = await clientOn(cluster, nodeId, { ...ALICE, user })
+    try {
+      await act(client)
+      return 'done'
+    } catch (error) {
+      return (error as { code?: string }).code ?? String(error)
+    } finally {
+      await client.close()
+    }
+  }
+
+  const post = (cluster: SimulatedCluster, user?: string) =>
+    visit(cluster, one => produce(one, [LARGE]), user)
+
+  async function msOf({ client: { clock } }: SimulatedCluster, run: () => Promise<unknown>): Promise<number> {
+    const begin = clock.mono()
+    await run()
+    return clock.mono() - begin
+  }
+
+  test('a user produces at the rate of its quota', () =>
+    play(async cluster => {
+      await limit(cluster, 'producer_byte_rate', 100_000)
+      const ms = await msOf(cluster, async () => {
+        for (let count = 0; count < 4; count++) expect(await post(cluster)).toBe('done')
+      })
+      expect(ms).toBeGreaterThan(6_000)
+      expect(ms).toBeLessThan(7_000)
+    }))
+
+  test('a wait outlasts the windows of the quota, and holds up neither reads nor other users', () =>
+    play(async cluster => {
+      await limit(cluster, 'producer_byte_rate', 5_000)
+      const posts = await Promise.all([post(cluster), post(cluster), post(cluster)])
+      expect(posts.sort()).toEqual([TIMED_OUT, TIMED_OUT, 'done'])
+      await cluster.pause(5_000)
+      expect(await post(cluster)).toBe(TIMED_OUT)
+      const others = () => Promise.all([post(cluster, 'bob'), visit(cluster, one => read(one, 1))])
+      expect(await msOf(cluster, others)).toBeLessThan(500)
+      await cluster.pause(10_000)
+      expect(await post(cluster)).toBe('done')
+      expect(await requireOffsets(cluster.client, [{ topic: 't', partition: 0 }], Place.END)).toEqual([3])
+    }))
+
+  test('the requests that wait take none of the memory for requests', () =>
+    play(async cluster => {
+      await limit(cluster, 'producer_byte_rate', 1_000)
+      await post(cluster)
+      const posts = Promise.all([post(cluster), post(cluster)])
+      await cluster.pause(2_500)
+      expect(await metricOf(cluster.brokers.get(2)!, 'loggerhead_request_bytes_held')).toBe(0)
+      expect(await posts).toEqual([TIMED_OUT, TIMED_OUT])
+    }))
+
+  test.each([
+    ['removed', undefined],
+    ['raised', 1_000_000],
+  ])('a wait ends for old and new clients when the quota is %s', (_, value) =>
+    play(async cluster => {
+      await limit(cluster, 'producer_byte_rate', 1_000)
+      const first = await clientOn(cluster, nodeId)
+      await produce(first, [LARGE])
+      const waiting = Promise.all([post(cluster), produce(first, ['a'])])
+      expect(await Promise.race([waiting, cluster.pause(2_000)])).toBeUndefined()
+      await limit(cluster, 'producer_byte_rate', value)
+      expect(await msOf(cluster, () => waiting)).toBeLessThan(1_000)
+      expect(await waiting).toEqual(['done', undefined])
+    }),
+  )
+
+  test('a user who has fetched too much waits to fetch again, but may produce', () =>
+    play(async cluster => {
+      await limit(cluster, 'consumer_byte_rate', 1_000)
+      await post(cluster)
+      const get = () => visit(cluster, one => read(one, 1))
+      expect(await get()).toBe('done')
+      for (let count = 0; count < 3; count++) expect(await get()).toBe(TIMED_OUT)
+      expect(await post(cluster)).toBe('done')
+    }))
+
+  test('a user whose requests take too much time waits before each', () =>
+    play(async cluster => {
+      await limit(cluster, 'request_percentage', 0.1)
+      // No virtual time passes while a handler runs. So each Fetch puts the broker's clock forward.
+      const { clock } = cluster.hosts.get(2)!
+      const mono = clock.mono.bind(clock)
+      let busyMs = 0
+      clock.mono = () => mono() + busyMs
+      const startTimes: number[] = []
+      cluster.brokers.get(2)!.context.interceptor = {
+        serve({ api, request, context, handle }) {
+          if (context.session.user === 'alice') startTimes.push(mono())
+          if (api.key === Fetch.key) busyMs += 20
+          return handle(request)
+        },
+      }
+      const get = (user: string) => visit(cluster, one => fetch(one, 0), user)
+      await get('alice')
+      expect(await msOf(cluster, () => get('bob'))).toBeLessThan(100)
+      const [lastStart] = startTimes.splice(0).reverse()
+      expect(await get('alice')).toBe('done')
+      expect(startTimes[0]! - lastStart!).toBeGreaterThan(900)
+    }))
+
+  test('a user creates no partitions beyond its quota, whatever the version and the broker', () =>
+    play(async cluster => {
+      await limit(cluster, 'controller_mutation_rate', 0.01)
+      const errorCodes: number[] = []
+      for (const [index, id] of [1, ...NODES].entries())
+        await visit(cluster, async client => {
+          const topic = {
+            name: `t${index}`,
+            numPartitions: 1,
+            replicationFactor: 1,
+            assignments: [],
+            configs: [],
+          }
+          const request = { topics: [topic], timeoutMs: 5_000 }
+          const { topics } = await (await client.toBroker(id)).request(CreateTopics, request, { version: 5 })
+          errorCodes.push(topics[0]!.errorCode)
+        })
+      expect(errorCodes).toEqual([0, ...NODES.map(() => ErrorCode.THROTTLING_QUOTA_EXCEEDED)])
+    }))
+})
+
+test('a throttled socket does not hold up the clients that services have for its user', () =>
+  play(async cluster => {
+    const principal = { ...ALICE, user: 'ANONYMOUS' }
+    await alterQuotas(
+      cluster.client,
+      [{ type: 'user', name: principal.user }],
+      new Map([['producer_byte_rate', 1_000]]),
+    )
+    await cluster.pause(500)
+    await produce(cluster.client, ['x'.repeat(200_000)])
+    await expect(produce(await clientOn(cluster, 1, principal), ['a'])).resolves.toBeUndefined()
+  }))
 
 test('a client gets no delegation token, writes to no internal topic, and cannot act as a broker', () =>
   play(

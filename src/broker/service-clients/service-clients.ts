@@ -2,7 +2,8 @@
  * Creates the Kafka clients with which services act for their users; see `Broker.clientFor`.
  *
  * Such a client is the usual `KafkaClient` on a network of tunnels. The broker at the far end serves a tunnel
- * with the same code as a socket. So order, limits, quotas and access rules need no code here.
+ * with the same code as a socket. So order, limits and access rules need no code here. Quotas need a little,
+ * because a throttled user's next client must wait too.
  *
  * Invariants:
  * - A client finds brokers by their ids. Listeners and advertised addresses do not matter.
@@ -13,10 +14,12 @@ import { ConnectionError } from '../../client/connection-error.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts'
+import { Reader } from '../../protocol/reader.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Server } from '../connections/server.ts'
-import type { BrokerContext } from '../context.ts'
-import { SERVICE_LISTENER } from '../requests/sender.ts'
+import type { BrokerContext, Session } from '../context.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { addressOf, Tunnels } from './tunnels.ts'
 
 export interface ServiceClientOptions {
@@ -25,6 +28,9 @@ export interface ServiceClientOptions {
   /** The longest time for one response, and for all attempts of a request together. Default: 10 seconds. */
   readonly timeoutMs?: number
 }
+
+/** The interval at which a waiting request notices that its quota has changed. */
+const RECHECK_MS = 1_000
 
 export class ServiceClients {
   readonly tunnels: Tunnels
@@ -39,7 +45,8 @@ export class ServiceClients {
       peers: cluster.peers,
       clock,
       random: random.fork('tunnels'),
-      accept: (connection, user) => server.acceptService(connection, user),
+      accept: (connection, user) =>
+        server.acceptService(connection, user, (frame, session) => this.#waitMsOf(frame, session)),
     })
   }
 
@@ -77,5 +84,23 @@ export class ServiceClients {
   close(): void {
     this.#isClosed = true
     this.tunnels.close()
+  }
+
+  #waitMsOf(frame: Buffer, session: Session): number {
+    const header = headerOf(frame)
+    if (!header) return 0
+    const waitMs = this.#context.throttle.serviceWaitMs({ session, clientId: header.clientId }, header.apiKey)
+    return Math.min(Math.ceil(waitMs), RECHECK_MS)
+  }
+}
+
+/**
+ * Returns the header of a request, or undefined if it is malformed. The dispatcher refuses such a request.
+ */
+function headerOf(frame: Buffer): ReceivedHeader | undefined {
+  try {
+    return readRequestHeader(new Reader(frame), [])
+  } catch {
+    return undefined
   }
 }

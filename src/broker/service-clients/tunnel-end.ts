@@ -11,8 +11,9 @@
  * - Nothing is sent twice. If a call fails, the tunnel closes, and the client retries as after a lost socket.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Address, Connection, ConnectionEvents } from '../../base/network.ts'
+import type { Address, Connection } from '../../base/network.ts'
 import { Queue } from '../../base/queue.ts'
+import type { ServiceEvents } from '../connections/server.ts'
 
 /** The answer to a chunk. The numbers travel between brokers. */
 export const Receipt = { READ: 0, PAUSED: 1, CLOSED: 2 } as const
@@ -42,7 +43,7 @@ export class TunnelEnd implements Connection {
   pendingBytes = 0
   sendProgress = 0
   isClosed = false
-  events: ConnectionEvents = { data() {}, drain() {}, close() {} }
+  events: ServiceEvents = { data() {}, drain() {}, close() {} }
   readonly #options: TunnelEndOptions
   readonly #unsent = new Queue<Uint8Array>()
   /** The callbacks of `send`, each with the value of `sendProgress` at which it is due. */
@@ -151,6 +152,8 @@ export class TunnelEnd implements Connection {
   #read(): void {
     const chunk = this.#unread
     if (!chunk || this.#isPaused) return
+    this.events.peek?.(chunk)
+    if (this.#isPaused) return
     this.#unread = undefined
     this.events.data(chunk)
     this.#wake()

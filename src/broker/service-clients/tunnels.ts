@@ -10,13 +10,14 @@
  * - When a peer link is lost, both brokers close the tunnels that have used it.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Address, Connection, ConnectionEvents } from '../../base/network.ts'
+import type { Address, Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { TunnelMessage } from '../../cluster/links/peer-messages.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { PeerClient, PeerRequest, Peers } from '../../cluster/links/peers.ts'
 import { decode, encode } from '../../protocol/codec.ts'
+import type { ServiceEvents } from '../connections/server.ts'
 import { NO_BYTES, Receipt, TunnelEnd } from './tunnel-end.ts'
 
 export interface TunnelsOptions {
@@ -25,7 +26,7 @@ export interface TunnelsOptions {
   readonly clock: Clock
   readonly random: Random
   /** Begins to serve the requests of a user on a new connection. */
-  readonly accept: (connection: Connection, user: string) => ConnectionEvents
+  readonly accept: (connection: Connection, user: string) => ServiceEvents
 }
 
 /** A tunnel, as one of its two brokers knows it. */

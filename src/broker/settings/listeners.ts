@@ -10,6 +10,12 @@
 import { type Address, formatAddress } from '../../base/network.ts'
 import { SettingError } from './setting.ts'
 
+/**
+ * The listener name of the clients with which services act for their users. No real listener can have it,
+ * because of the parentheses.
+ */
+export const SERVICE_LISTENER = '(services)'
+
 /** How the clients of a listener log in, and whether others can read what they send. */
 export type SecurityProtocol = (typeof knownProtocols)[number]
 
