@@ -1,6 +1,6 @@
 /**
  * Sends every API in every version as a user without rights. The response must be an error or empty, nothing
- * may change, and the user must not learn any name.
+ * may change, and the user must not learn any name. The broker must count each refusal.
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../src/base/random.ts'
@@ -28,8 +28,8 @@ const REFUSALS: readonly number[] = [
   ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
   ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 ]
-/** The name of a topic that no request mentions. */
 const CORRELATION_ID = 1
+/** The name of a topic that no request mentions. */
 const HIDDEN = 'hidden-from-everyone'
 
 /** The versions from which clients may name a topic by its id, although earlier ones have a field for it. */
@@ -116,6 +116,12 @@ async function boundsOf(broker: EmbeddedBroker) {
   return { topics: broker.topics({ internal: true }), metadataEnd }
 }
 
+/** Returns how often the broker has refused something, with all types of resources together. */
+async function refusalsOf(broker: EmbeddedBroker): Promise<number> {
+  const series = (await broker.metrics()).matchAll(/^loggerhead_access_denied_total\S* (\d+)$/gm)
+  return [...series].reduce((sum, [, value]) => sum + Number(value), 0)
+}
+
 test('a user without rights gets no further than an error, changes nothing and learns no name', {
   tags: 'system',
 }, async () => {
@@ -141,6 +147,8 @@ test('a user without rights gets no further than an error, changes nothing and l
     for (let version = Math.max(versions[0], refusedBelow); version <= versions[1]; version++) {
       values.usesTopicIds = version >= (idsSince[api.name] ?? 0)
       const form = formOf(api, version, values, { correlationId: CORRELATION_ID })
+      // Reading the metrics takes longer than a request, so only the newest version is checked for this.
+      const refusals = version === versions[1] ? await refusalsOf(broker) : undefined
       const response = await ask(await connect(), form).catch(String)
       if (typeof response === 'string') {
         findings.push(`${api.name} v${version}: ${response}`)
@@ -150,6 +158,8 @@ test('a user without rights gets no further than an error, changes nothing and l
       if (text.includes(HIDDEN)) findings.push(`${api.name} v${version} tells a name: ${text}`)
       const codes = codesIn(response)
       if (!needsRights || (codes.length === 0 && isEmpty(response))) continue
+      if (refusals !== undefined && (await refusalsOf(broker)) === refusals)
+        findings.push(`${api.name} v${version} is not counted as a refusal`)
       if (codes.length === 0 || codes.some(code => !REFUSALS.includes(code)))
         findings.push(`${api.name} v${version} answers ${text}`)
     }

@@ -56,7 +56,8 @@ export interface GroupRequestContext {
 
 export interface Visibility {
   group(groupId: string): boolean
-  topic(name: string): boolean
+  /** `isNamed` tells whether the request names the topic. Only then does a no count as a refusal. */
+  topic(name: string, isNamed: boolean): boolean
 }
 
 /** Topic whose partitions are the logs of the group coordinators. */

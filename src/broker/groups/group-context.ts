@@ -2,13 +2,14 @@
 import type { GroupRequestContext } from '../../coordinator/group-coordinator.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowed, isAllowedOnTopic } from '../requests/access.ts'
+import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 
 export function groupContextOf(context: RequestContext): GroupRequestContext {
   const { version, clientId, session, broker } = context
   const visible = broker.authorizer && {
-    group: (groupId: string) => isAllowed(context, Operation.DESCRIBE, ResourceType.GROUP, groupId),
-    topic: (name: string) => isAllowedOnTopic(context, Operation.DESCRIBE, name),
+    group: (groupId: string) => isGranted(context, Operation.DESCRIBE, ResourceType.GROUP, groupId),
+    topic: (name: string, isNamed: boolean) =>
+      (isNamed ? isGrantedOnTopic : isAllowedOnTopic)(context, Operation.DESCRIBE, name),
   }
   return { version, clientId: clientId ?? '', clientHost: session.clientHost, visible }
 }

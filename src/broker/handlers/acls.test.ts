@@ -7,9 +7,16 @@ import {
   temporaryFolder,
 } from '../../../test/support/live-broker.ts'
 import type { RawClient } from '../../../test/support/raw-client.ts'
+import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { DescribeAcls } from '../../protocol/messages/describe-acls.ts'
+import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
+import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
+import { Metadata } from '../../protocol/messages/metadata.ts'
+import { OffsetCommit } from '../../protocol/messages/offset-commit.ts'
+import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
+import { TxnOffsetCommit } from '../../protocol/messages/txn-offset-commit.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
 
 const SECURITY_DISABLED = 54
@@ -70,6 +77,37 @@ test('a client without the right neither sees nor changes rules', async () => {
   const { client } = await startLiveBroker({ config: withRules })
   expect(await create(client, 'a')).toEqual([CLUSTER_AUTHORIZATION_FAILED])
   expect(await namesOf(client)).toBe(CLUSTER_AUTHORIZATION_FAILED)
+})
+
+test('a topic that a request names counts as one refusal, and a topic that a list lacks as none', async () => {
+  const { broker, client } = await startLiveBroker({
+    topics: ['t'],
+    config: { ...withRules, 'allow.everyone.if.no.acl.found': true, 'offsets.topic.num.partitions': 1 },
+  })
+  const groupId = 'g'
+  const topics = [
+    { name: 't', partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: null }] },
+  ]
+  await client.request(FindCoordinator, 3, { key: groupId })
+  await client.request(OffsetCommit, 7, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics })
+  await create(client, 't') // The first rule closes the topic to everyone else.
+  const refusals = async () => /access_denied_total{resource="TOPIC"} (\d+)/.exec(await broker.metrics())![1]
+
+  await client.request(Metadata, 12, { topics: null })
+  await client.request(DescribeTopicPartitions, 0, { topics: [] })
+  await client.request(OffsetFetch, 7, { groupId, topics: null })
+  expect(await refusals()).toBe('0')
+
+  await client.request(Metadata, 12, { topics: [{ name: 't' }] })
+  await client.request(DescribeTopicPartitions, 0, { topics: [{ name: 't' }] })
+  await client.request(OffsetFetch, 7, { groupId, topics: [{ name: 't', partitionIndexes: [0] }] })
+  const producer = { transactionalId: 'x', producerId: 1, producerEpoch: 0 }
+  await client.request(TxnOffsetCommit, 2, { ...producer, groupId, topics })
+  await client.request(AddPartitionsToTxn, 3, {
+    v3AndBelowTransactionalId: 'x',
+    v3AndBelowTopics: [{ name: 't', partitions: [0, 1] }],
+  })
+  expect(await refusals()).toBe('5')
 })
 
 test('refuses rules if the broker would not check them', async () => {

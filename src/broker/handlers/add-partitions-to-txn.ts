@@ -7,7 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowedOnTopic, requireClusterRight } from '../requests/access.ts'
+import { isGrantedOnTopic, requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -25,7 +25,9 @@ export const addPartitionsToTxn = handler(AddPartitionsToTxn, {
     }
     if (version >= 4) return broker.transactions.addPartitions(request, context)
     const topics = request.v3AndBelowTopics
-    const faultOf = (topic: string, index: number) => findFault(topic, index, context)
+    const denied = new Set(topics.map(({ name }) => name).filter(name => !mayWrite(name, context)))
+    const faultOf = (topic: string, index: number) =>
+      denied.has(topic) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : findFault(topic, index, context)
     const isFaulty = topics.some(({ name, partitions }) => partitions.some(index => faultOf(name, index)))
     if (!isFaulty) return broker.transactions.addPartitions(request, context)
     // As in Kafka, nothing is added if one of the partitions is refused.
@@ -38,12 +40,13 @@ interface Topic {
   readonly partitions: readonly number[]
 }
 
-/** Returns the error for a partition that the client may not write to, or that does not exist. */
-function findFault(topic: string, index: number, context: RequestContext): number {
-  const { internalTopics, cluster } = context.broker
-  if (internalTopics.isInternal(topic) || !isAllowedOnTopic(context, Operation.WRITE, topic))
-    return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-  const isKnown = cluster.metadata.findTopic(topic)?.partitions[index] !== undefined
+function mayWrite(topic: string, context: RequestContext): boolean {
+  return !context.broker.internalTopics.isInternal(topic) && isGrantedOnTopic(context, Operation.WRITE, topic)
+}
+
+/** Returns the error for a partition that does not exist. */
+function findFault(topic: string, index: number, { broker }: RequestContext): number {
+  const isKnown = broker.cluster.metadata.findTopic(topic)?.partitions[index] !== undefined
   return isKnown ? ErrorCode.NONE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 

@@ -8,7 +8,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowedOnCluster } from '../requests/access.ts'
+import { requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -34,7 +34,7 @@ export const alterReplicaLogDirs = handler(AlterReplicaLogDirs, {
 function move(topic: string, index: number, path: string, context: RequestContext): number {
   const { broker } = context
   try {
-    if (!isAllowedOnCluster(context, Operation.ALTER)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+    requireClusterRight(context, Operation.ALTER)
     const directory = broker.directories.find(({ root }) => root === path)
     if (!directory) throw new KafkaError('LOG_DIR_NOT_FOUND', `${path} is not in log.dirs`)
     if (broker.cluster.isCordoned(directory)) {

@@ -2,7 +2,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import { isAllowed } from '../requests/access.ts'
+import { isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal, USER_TYPE } from '../requests/token-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -21,7 +21,7 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     const people = { principalType, principalName, tokenRequesterPrincipalType, tokenRequesterPrincipalName }
     try {
       if (!isTokenRequestAllowed(session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
-      if (owner !== requester && !isAllowed(context, Operation.CREATE_TOKENS, ResourceType.USER, owner))
+      if (owner !== requester && !isGranted(context, Operation.CREATE_TOKENS, ResourceType.USER, owner))
         throw new KafkaError('DELEGATION_TOKEN_AUTHORIZATION_FAILED')
       if ([principalType, ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
         throw new KafkaError('INVALID_PRINCIPAL_TYPE')

@@ -13,7 +13,7 @@ import { Operation } from '../../security/acl.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { RequestContext } from '../context.ts'
 import { leadershipOf } from '../partition-leadership.ts'
-import { isAllowedOnTopic } from '../requests/access.ts'
+import { isAllowedOnTopic, isGrantedOnTopic } from '../requests/access.ts'
 import { topicOperations } from '../requests/authorized-operations.ts'
 import { handler } from '../requests/handler.ts'
 
@@ -29,7 +29,7 @@ export const describeTopicPartitions = handler(DescribeTopicPartitions, {
     const topics: Topic[] = []
     for (const name of names) {
       if (room === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } }
-      if (!maySee(name, context)) {
+      if (!isGrantedOnTopic(context, Operation.DESCRIBE, name)) {
         topics.push({ ...unknownTopic(name, context), errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
         continue
       }
@@ -60,7 +60,8 @@ type Topic = ResponseOf<typeof DescribeTopicPartitions>['topics'][number]
  */
 function namesFrom({ topics, cursor }: Request, context: RequestContext): string[] | undefined {
   const first = cursor?.topicName ?? ''
-  const all = () => [...context.broker.cluster.metadata.topics].filter(({ name }) => maySee(name, context))
+  const maySee = ({ name }: TopicImage) => isAllowedOnTopic(context, Operation.DESCRIBE, name)
+  const all = () => [...context.broker.cluster.metadata.topics].filter(maySee)
   const asked = topics.length > 0 ? topics : all()
   const names = new Set(asked.map(({ name }) => name).filter(name => name >= first))
   if (cursor && cursor.partitionIndex < 0) return undefined
@@ -75,10 +76,6 @@ function namesFrom({ topics, cursor }: Request, context: RequestContext): string
 function refuse({ topics }: Request) {
   const errorCode = ErrorCode.INVALID_REQUEST
   return { topics: topics.map(({ name }) => ({ errorCode, name, topicId: ZERO_UUID, partitions: [] })) }
-}
-
-function maySee(topic: string, context: RequestContext): boolean {
-  return isAllowedOnTopic(context, Operation.DESCRIBE, topic)
 }
 
 function unknownTopic(name: string, context: RequestContext): Topic {

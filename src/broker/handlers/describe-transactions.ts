@@ -1,15 +1,14 @@
 /** DescribeTransactions: returns the state of transactional ids that this broker coordinates. */
 import { DescribeTransactions } from '../../protocol/messages/describe-transactions.ts'
-import { Operation } from '../../security/acl.ts'
-import { isAllowedOnTopic } from '../requests/access.ts'
+import { Operation, ResourceType } from '../../security/acl.ts'
+import { isAllowedOnTopic, isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
-import { isTransactionVisible } from '../requests/transaction-access.ts'
 
 export const describeTransactions = handler(DescribeTransactions, {
   versions: [0, 0],
   async handle(request, context) {
     const { DESCRIBE } = Operation
-    const isVisible = (id: string) => isTransactionVisible(context, DESCRIBE, id)
+    const isVisible = (id: string) => isGranted(context, DESCRIBE, ResourceType.TRANSACTIONAL_ID, id)
     const { transactionStates } = await context.broker.transactions.describe(request, isVisible)
     return {
       transactionStates: transactionStates.map(state => ({

@@ -10,7 +10,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowedOnCluster, isAllowedSomewhere } from '../requests/access.ts'
+import { isAllowedSomewhere, isGrantedOnCluster } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -48,6 +48,6 @@ export const initProducerId = handler(InitProducerId, {
 function mayWriteSomewhere(context: RequestContext): boolean {
   const { IDEMPOTENT_WRITE, WRITE } = Operation
   return (
-    isAllowedOnCluster(context, IDEMPOTENT_WRITE) || isAllowedSomewhere(context, WRITE, ResourceType.TOPIC)
+    isAllowedSomewhere(context, WRITE, ResourceType.TOPIC) || isGrantedOnCluster(context, IDEMPOTENT_WRITE)
   )
 }

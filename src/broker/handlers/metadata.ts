@@ -22,7 +22,7 @@ import { Operation } from '../../security/acl.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { RequestContext } from '../context.ts'
 import { leadershipOf } from '../partition-leadership.ts'
-import { isAllowedOnTopic, mayCreateTopic } from '../requests/access.ts'
+import { isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED, topicOperations } from '../requests/authorized-operations.ts'
 import { brokerAddresses } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
@@ -46,13 +46,17 @@ export const metadata = handler(Metadata, {
   },
 })
 
+const { DESCRIBE } = Operation
+
 type Request = RequestOf<typeof Metadata>
 
 async function describeTopics(request: Request, context: RequestContext): Promise<MetadataTopic[]> {
   const { cluster } = context.broker
   const wantsAll = request.topics === null || (context.version === 0 && request.topics.length === 0)
   if (wantsAll) {
-    const visible = [...cluster.metadata.topics].filter(({ name }) => maySee(name, context))
+    const visible = [...cluster.metadata.topics].filter(({ name }) =>
+      isAllowedOnTopic(context, DESCRIBE, name),
+    )
     const topics = await Promise.all(visible.map(topic => cluster.whenUsable(topic)))
     return topics.filter(topic => topic !== undefined).map(topic => describe(topic, request, context))
   }
@@ -84,12 +88,13 @@ async function describeWanted(
   const { cluster } = context.broker
   if (wanted.name === null || wanted.topicId !== ZERO_UUID) {
     const known = cluster.metadata.findTopicById(wanted.topicId)
-    if (known && !maySee(known.name, context))
+    if (known && !isGrantedOnTopic(context, DESCRIBE, known.name))
       return unknownTopic({ name: null, topicId: wanted.topicId }, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     const topic = await cluster.whenUsable(known)
     return topic ? describe(topic, request, context) : unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_ID)
   }
-  if (!maySee(wanted.name, context)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+  if (!isGrantedOnTopic(context, DESCRIBE, wanted.name))
+    return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const topic = await cluster.whenUsable(cluster.metadata.findTopic(wanted.name))
   if (topic) return describe(topic, request, context)
   // A request may name tens of thousands of unknown topics, so no error is thrown for each of them.
@@ -101,10 +106,6 @@ async function describeWanted(
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
-}
-
-function maySee(topic: string, context: RequestContext): boolean {
-  return isAllowedOnTopic(context, Operation.DESCRIBE, topic)
 }
 
 function mayCreate({ allowAutoTopicCreation }: Request, { broker }: RequestContext): boolean {

@@ -6,7 +6,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowedOnTopic, isGranted } from '../requests/access.ts'
+import { isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -29,17 +29,15 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
     } catch (error) {
       return { topics: refused(topics, wireErrorOf(error, broker).errorCode) }
     }
-    const isReadable = ({ name }: TxnOffsetCommitTopic) => isAllowedOnTopic(context, Operation.READ, name)
-    const answer = await broker.groups.commitInTransaction(
-      { ...request, topics: topics.filter(isReadable) },
-      () => admit(request, context),
+    const readable = topics.filter(({ name }) => isGrantedOnTopic(context, Operation.READ, name))
+    const answer = await broker.groups.commitInTransaction({ ...request, topics: readable }, () =>
+      admit(request, context),
     )
     const found = new Map(answer.topics.map(topic => [topic.name, topic]))
     const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode
     return {
       topics: topics.map(topic => {
-        const result = isReadable(topic) ? found.get(topic.name) : undefined
-        const { partitions } = result ?? refused([topic], TOPIC_AUTHORIZATION_FAILED)[0]!
+        const { partitions } = found.get(topic.name) ?? refused([topic], TOPIC_AUTHORIZATION_FAILED)[0]!
         return {
           name: topic.name,
           partitions: partitions.map(one => ({ ...one, errorCode: codeFor(one, version) })),

@@ -7,7 +7,7 @@ import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import { isAllowedOnCluster } from '../requests/access.ts'
+import { isAllowedOnCluster, isGrantedOnCluster } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { refuseAll } from '../requests/refuse-all.ts'
 
@@ -18,7 +18,7 @@ export const writeTxnMarkers = handler(WriteTxnMarkers, {
   async handle(request, context) {
     const { broker } = context
     const isAllowed =
-      isAllowedOnCluster(context, Operation.ALTER) || isAllowedOnCluster(context, Operation.CLUSTER_ACTION)
+      isAllowedOnCluster(context, Operation.ALTER) || isGrantedOnCluster(context, Operation.CLUSTER_ACTION)
     const error = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, errorMessage: null }
     if (!isAllowed) return refuseAll(WriteTxnMarkers, request, context, error) as Response
     const written = request.markers.map(async marker => {

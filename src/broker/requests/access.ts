@@ -53,13 +53,21 @@ function isAdministrator(asking: Asking): boolean {
 }
 
 /**
- * Like `isAllowed`, but logs and counts a refusal. Used for what a client wants to do. What a client may not
- * see in a list is no refusal.
+ * Like `isAllowed`, but logs and counts a refusal. Used for every resource that a request names. What a
+ * client may not see in a list is no refusal.
  */
 export function isGranted(asking: Asking, operation: number, resourceType: number, name: string): boolean {
   if (isAllowed(asking, operation, resourceType, name)) return true
   asking.broker.authorizer?.noteRefusal(clientOf(asking), operation, resourceType, name)
   return false
+}
+
+export function isGrantedOnCluster(asking: Asking, operation: number): boolean {
+  return isGranted(asking, operation, ResourceType.CLUSTER, CLUSTER_NAME)
+}
+
+export function isGrantedOnTopic(asking: Asking, operation: number, topic: string): boolean {
+  return isGranted(asking, operation, ResourceType.TOPIC, topic)
 }
 
 export function isAllowedOnCluster(asking: Asking, operation: number): boolean {
@@ -78,14 +86,12 @@ export function isAllowedSomewhere(asking: Asking, operation: number, resourceTy
 
 /** Throws if the client may not do something with the cluster. */
 export function requireClusterRight(asking: Asking, operation: number): void {
-  if (!isGranted(asking, operation, ResourceType.CLUSTER, CLUSTER_NAME))
-    throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+  if (!isGrantedOnCluster(asking, operation)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
 }
 
 /** Throws if the client may not do something with a topic, even if there is no such topic. */
 export function requireTopicRight(asking: Asking, operation: number, topic: string): void {
-  if (!isGranted(asking, operation, ResourceType.TOPIC, topic))
-    throw new KafkaError('TOPIC_AUTHORIZATION_FAILED')
+  if (!isGrantedOnTopic(asking, operation, topic)) throw new KafkaError('TOPIC_AUTHORIZATION_FAILED')
 }
 
 /** Like `requireTopicRight`, but for the id of a topic. Does nothing if there is no such topic. */
@@ -103,7 +109,5 @@ export function requireTopicIdRight(
 export function mayCreateTopic(asking: Asking, topic: string): boolean {
   const { CREATE } = Operation
   const isOwn = isForAdministrators(asking, topic)
-  return (
-    (!isOwn && isAllowedOnCluster(asking, CREATE)) || isGranted(asking, CREATE, ResourceType.TOPIC, topic)
-  )
+  return (!isOwn && isAllowedOnCluster(asking, CREATE)) || isGrantedOnTopic(asking, CREATE, topic)
 }

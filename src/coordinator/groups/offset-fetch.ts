@@ -23,7 +23,7 @@ export async function fetchOffsets(
   { byId, needsStable }: { byId: boolean; needsStable: boolean },
   store: GroupStore,
   topics: TopicDirectory,
-  maySee: (topic: string) => boolean = () => true,
+  maySee: (topic: string, isNamed: boolean) => boolean = () => true,
 ): Promise<OffsetFetchGroupResult> {
   const { groupId } = request
   if (request.topics === null) {
@@ -39,7 +39,7 @@ export async function fetchOffsets(
   const found = request.topics.map(async ({ name, topicId, partitionIndexes }) => {
     const wanted = byId ? topics.findTopicName(topicId) : name
     const wantedId = byId ? topicId : topics.findTopic(name)?.topicId
-    if (wanted !== undefined && !maySee(wanted)) {
+    if (wanted !== undefined && !maySee(wanted, true)) {
       const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode
       return { name, topicId, partitions: refusedOffsets({ partitionIndexes }, TOPIC_AUTHORIZATION_FAILED) }
     }
@@ -60,12 +60,12 @@ async function fetchAll(
   byId: boolean,
   store: GroupStore,
   topics: TopicDirectory,
-  maySee: (topic: string) => boolean,
+  maySee: (topic: string, isNamed: boolean) => boolean,
   isUnstable: (topic: string, partitionIndex: number) => boolean,
 ): Promise<OffsetFetchTopicResult[]> {
   const results = new Map<string, OffsetFetchTopicResult & { partitions: ReturnType<typeof answer>[] }>()
   for await (const { topic, partitionIndex, committed } of store.offsets(groupId)) {
-    if (!maySee(topic)) continue
+    if (!maySee(topic, false)) continue
     const presentId = topics.findTopic(topic)?.topicId
     // If clients use topic ids, the response cannot contain a deleted topic, because its id is unknown.
     if (presentId === undefined ? byId : !isOfTopic(committed, presentId)) continue
