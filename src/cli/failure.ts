@@ -98,6 +98,7 @@ const lookUps: Partial<Record<ErrorName, string>> = {
   SASL_AUTHENTICATION_FAILED: 'check the name and the password',
   UNSUPPORTED_SASL_MECHANISM: 'choose the mechanism with -X sasl.mechanism=NAME',
   KAFKA_STORAGE_ERROR: "the broker's log and loggerhead check say why",
+  TOPIC_AUTHORIZATION_FAILED: 'this user lacks a right to the topic; see loggerhead acl create --help',
 }
 
 /**
@@ -115,7 +116,6 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
   COORDINATOR_NOT_AVAILABLE: 'the brokers are still starting, or too few are running',
   LEADER_NOT_AVAILABLE: 'too few brokers of this partition are running; see loggerhead cluster health',
   NOT_CONTROLLER: 'too few brokers are running; see loggerhead cluster health',
-  TOPIC_AUTHORIZATION_FAILED: 'this user lacks a right to the topic; see loggerhead acl create --help',
   GROUP_AUTHORIZATION_FAILED: 'this user lacks a right to the group; see loggerhead acl create --help',
   CLUSTER_AUTHORIZATION_FAILED: 'this user lacks a right to the cluster; see loggerhead acl create --help',
 }

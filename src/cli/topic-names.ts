@@ -2,7 +2,7 @@
 
 import { suggestion } from '../base/close-names.ts'
 import type { TopicView } from '../client/cluster-view.ts'
-import { errorOf } from '../client/error-response.ts'
+import { topicErrorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { InputError, UsageError } from './failure.ts'
 
@@ -31,7 +31,7 @@ export async function requireTopics(
   const topics = await client.refresh(unique)
   const missing = topics.find(({ errorCode }) => errorCode !== 0)
   if (!missing) return unique.map(name => topics.find(topic => topic.name === name)!)
-  const error = errorOf(missing.errorCode)!
+  const error = topicErrorOf(missing.name, missing.errorCode)!
   if (error.error === 'INVALID_TOPIC_EXCEPTION')
     throw new InputError(`${missing.name} is not a valid topic name: use letters, digits, '.', '_' and '-'`)
   if (error.error !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error

@@ -9,6 +9,16 @@ export function errorOf(code: number, message?: string | null): KafkaError | und
   return new KafkaError('UNKNOWN_SERVER_ERROR', message || `the broker returned error ${code}`)
 }
 
+/**
+ * Like `errorOf`, for a topic. Brokers do not say for which topic a right is missing, so this adds its name.
+ */
+export function topicErrorOf(topic: string, code: number, message?: string | null): KafkaError | undefined {
+  return errorOf(
+    code,
+    code === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? `access to ${topic} is denied` : message,
+  )
+}
+
 export function requireSuccess(code: number, message?: string | null): void {
   const error = errorOf(code, message)
   if (error) throw error

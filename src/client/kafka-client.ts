@@ -15,7 +15,7 @@ import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
 import { BrokerConnection, type ClientWorld, type RequestOptions } from './broker-connection.ts'
 import { ClusterView, type TopicView } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
+import { errorOf, requireSuccess, topicErrorOf } from './error-response.ts'
 import type { ClientLogin } from './login.ts'
 import { isTemporary, Pauses, retrying } from './retry.ts'
 
@@ -281,7 +281,7 @@ export class KafkaClient {
 }
 
 function topicError(topic: TopicView): KafkaError | undefined {
-  const error = errorOf(topic.errorCode)
+  const error = topicErrorOf(topic.name, topic.errorCode)
   if (error) return error
   const code = topic.partitions.find(({ errorCode, leader }) => errorCode !== 0 && leader < 0)?.errorCode
   return errorOf(code ?? 0)

@@ -15,7 +15,7 @@ import { Produce } from '../protocol/messages/produce.ts'
 import { buildBatch } from '../protocol/record.ts'
 import type { HeaderInput } from '../protocol/record-writer.ts'
 import { ConnectionError } from './connection-error.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
+import { requireSuccess, topicErrorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { partitionOfKey } from './murmur2.ts'
 import { keyOf } from './topic-partition.ts'
@@ -274,7 +274,7 @@ export class Producer {
     const answer = responses[0]?.partitionResponses[0]
     if (!answer) throw new KafkaError('UNKNOWN_SERVER_ERROR', 'the response lacks the partition')
     if (answer.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
-    const error = errorOf(answer.errorCode, reasonIn(answer))
+    const error = topicErrorOf(topic, answer.errorCode, reasonIn(answer))
     if (error) throw error
     return answer.baseOffset
   }

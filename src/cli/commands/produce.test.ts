@@ -28,6 +28,17 @@ test('produces each line as a record, and consumes it again', async () => {
   expect((await cli('consume t -o @:-1h')).lines).toEqual([])
 })
 
+test('names the topic to which the user has no right', async () => {
+  const { broker } = await startLiveBroker({
+    config: { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' },
+  })
+  const env = { LOGGERHEAD_BROKERS: `127.0.0.1:${broker.port}` }
+  for (const verb of ['produce', 'consume']) {
+    const result = await runCommand([verb, 'orders'], { env, input: 'one' })
+    expect(result.notes.join('\n')).toMatch(/access to orders is denied .*see loggerhead acl create/)
+  }
+})
+
 test('keeps keys, headers, timestamps, tombstones and binary values', async () => {
   const { cli } = await start()
   await cli('produce t -k key -H a:1 -H b=2 -H c -t 1772366400500 -z zstd', { input: 'x\n' })
