@@ -1,6 +1,6 @@
 /**
- * `loggerhead backup DIR`: copies the data of a broker, even while the broker runs. A broker can start on the
- * copy.
+ * `loggerhead backup DIR`: copies the data of a broker, even while the broker runs. A broker can start on a
+ * copy of the backup.
  */
 import type { Command } from 'commander'
 import { NodeClock } from '../../base/node/node-clock.ts'
@@ -22,7 +22,11 @@ Examples:
   loggerhead backup /backups/monday                               the data in ./data
   loggerhead backup /backups/monday --data /var/lib/loggerhead
   loggerhead backup /backups/monday --config server.properties    all log.dirs in this file
-  loggerhead start --data /backups/monday                         run a broker on the backup`
+  loggerhead backup /backups/monday --data cluster/1              a broker of start --nodes 3 --data cluster
+
+A broker writes to its data folder, so restore from a copy of the backup:
+  cp -a /backups/monday restored
+  loggerhead start --data restored`
 
 const FLAWS_SHOWN = 5
 
@@ -96,6 +100,7 @@ async function report(
     flaws,
   }
   const copied = `${partitionsText(full.length)}, ${bytesText(bytes)}`
+  const copies = directories.length === 1 ? 'COPY' : directories.map((_, i) => `COPY/${i + 1}`).join(',')
   await printResult(terminal, options, result, () =>
     brokers > 1
       ? [
@@ -106,7 +111,7 @@ async function report(
         ]
       : [
           `${copied}, with every record acknowledged before ${since}`,
-          `start a broker on it: ${terminal.command} start --data ${directories.join(',')}`,
+          `to restore, copy it, and start a broker on the copy: ${terminal.command} start --data ${copies}`,
         ],
   )
   for (const { name, damage, missing } of damaged)

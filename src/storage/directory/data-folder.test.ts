@@ -6,7 +6,13 @@ import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { writeCheckpoint } from './checkpoint.ts'
-import { DataFolderError, openDataFolders, storeCluster, writeIdentity } from './data-folder.ts'
+import {
+  DataFolderError,
+  openDataFolders,
+  requireIdentity,
+  storeCluster,
+  writeIdentity,
+} from './data-folder.ts'
 
 const META = '/data/meta.properties'
 
@@ -55,6 +61,12 @@ test('a new folder gets an identity, and keeps it', async () => {
   await first.lock.release()
   expect(first.identity).toMatchObject({ nodeId: 1, clusterId: expect.stringMatching(/^[\w-]{22}$/) })
   expect((await open(disk)).identity).toEqual(first.identity)
+})
+
+test('the folder of a whole cluster is refused with the name of the folder of a broker', async () => {
+  const disk = new MemoryDisk()
+  await openAll(disk, ['/cluster/1'])
+  await expect(requireIdentity(disk, '/cluster')).rejects.toThrow('name one of them, such as /cluster/1.')
 })
 
 test('a cluster id with padding is written as Kafka writes it, and can be read again', async () => {

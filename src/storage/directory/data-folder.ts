@@ -172,6 +172,10 @@ export async function requireIdentity(disk: Disk, root: string): Promise<FolderI
   const owner = await findOwner(disk, root)
   if (owner.kind === 'loggerhead') return owner.identity
   if (owner.kind === 'other') throw refusalOf(root, owner)
+  if (await disk.exists(`${root}/1/${META_FILE}`))
+    throw new DataFolderError(
+      `${root} has a data folder for each broker: name one of them, such as ${root}/1.`,
+    )
   throw new DataFolderError(`${root} is not a data folder: it has no ${META_FILE}.`)
 }
 
