@@ -122,7 +122,12 @@ const errors = {
 /** The names of the errors of the key-value store, such as `LEASE_NOT_FOUND`. */
 export type KvErrorName = keyof typeof errors
 
-/** An error of the key-value store, with the status code and the text that etcd has for it. */
+/**
+ * An error of the key-value store, with the status code and the text that etcd has for it.
+ *
+ * The package exports only the type, so `instanceof` does not work. Test `error.name === 'KvError'`, and then
+ * `error.error`, such as `'LEASE_NOT_FOUND'`.
+ */
 export class KvError extends Error {
   override name = 'KvError'
   readonly error: KvErrorName

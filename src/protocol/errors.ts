@@ -208,6 +208,9 @@ export function shortened(message: string): string {
  * An error that clients receive as an error code. They also receive the message, if the response has a field
  * for it.
  *
+ * The package exports only the type, so `instanceof` does not work. Test `error.name === 'KafkaError'`, and
+ * then `error.error`, such as `'TOPIC_ALREADY_EXISTS'`.
+ *
  * These errors have no stack trace. One request can cause tens of thousands of them, and creating the stack
  * traces would take as long as all other work for the request.
  */
