@@ -19,5 +19,5 @@ export function mustText({ must, unit }: Finding): string {
   if (!must) return '–'
   const [sign, bound] = must.atLeast === undefined ? ['≤', must.atMost!] : ['≥', must.atLeast]
   const number = bound < 1 && !Number.isInteger(bound * 10) ? `1/${Math.round(1 / bound)}` : String(bound)
-  return must.of === 'ratio' ? `${sign} ${number} ×` : `${sign} ${number} ${unit}`
+  return must.of === 'ratio' ? `${sign} ${number} ×` : `${sign} ${number} ${unit}`.trimEnd()
 }

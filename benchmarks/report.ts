@@ -26,7 +26,7 @@ function resultRows({ row, findings, failure }: Result): string[] {
   const lines = [`| **${row.title}** | | | | | |`]
   for (const finding of findings) {
     const { what, unit, ours, theirs, note } = finding
-    const name = `${what}, ${unit}${note ? ` (${note})` : ''}`.replace(/, $/, '')
+    const name = `${what}${unit ? `, ${unit}` : ''}${note ? ` (${note})` : ''}`
     const columns = [
       name,
       spread(ours),
