@@ -65,8 +65,11 @@ test('contains only the program and its documentation', () => {
     'README.md',
     'bin',
     'dist',
+    'docs',
     'package.json',
   ])
+  const docs = readdirSync(join(installed, 'node_modules', 'loggerhead', 'docs'))
+  expect(docs.sort()).toEqual(['README.md', 'guides', 'reference'])
   const files = readdirSync(join(installed, 'node_modules', 'loggerhead', 'dist'), {
     recursive: true,
   }) as string[]
