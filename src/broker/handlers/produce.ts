@@ -178,8 +178,8 @@ function append(
     const answer = partition.append(records, context.ref, acks)
     return isPromise(answer) ? answer.then(finish) : finish(answer)
   }
-  const limiter = admit(partition, records, transactionalId, context)
-  return limiter ? appendAfter(limiter, context, appendNow) : appendNow()
+  const verification = admit(partition, records, transactionalId, context)
+  return verification ? appendAfter(verification, context, appendNow) : appendNow()
 }
 
 /** The first version of Produce whose clients know TRANSACTION_ABORTABLE (KIP-890). */
@@ -199,14 +199,14 @@ function admit(
   requireTransactionRight(context, Operation.WRITE, transactionalId)
   const { version, broker } = context
   const addsPartition = version >= ADDS_PARTITION_SINCE
-  const limiter = broker.participants.admit(
+  const verification = broker.participants.admit(
     partition,
     transactionalId,
     producerOf(records, 0),
     addsPartition,
     baseSequenceOf(records, 0),
   )
-  return limiter?.catch(error => {
+  return verification?.catch(error => {
     const knowsAbortable = version >= ABORTABLE_SINCE
     throw admissionError(error, { addsPartition, knowsAbortable, whileAway: 'NOT_ENOUGH_REPLICAS' })
   })
@@ -214,13 +214,13 @@ function admit(
 
 /** Appends a batch later. Until then, the memory of the request must not be reused. */
 async function appendAfter(
-  limiter: Promise<void>,
+  verification: Promise<void>,
   { ref }: RequestContext,
   appendNow: () => Promise<void> | undefined,
 ): Promise<void> {
   ref?.retain()
   try {
-    await limiter
+    await verification
     await appendNow()
   } finally {
     ref?.release()

@@ -38,7 +38,7 @@ export interface StoreAccountsOptions {
 }
 
 /** The answer of the controller. Without an error, the change has taken effect. */
-const EncodedResponse = { error: string(1), detail: string(2) }
+const AccessResponse = { error: string(1), detail: string(2) }
 
 const TIMEOUT_MS = 10_000
 /** Time to wait until the cluster has a controller. */
@@ -156,7 +156,7 @@ export class StoreAccounts implements Accounts {
       if (!(failure instanceof KvError)) throw failure
       answer = { error: failure.error, detail: failure.detail ?? '' }
     }
-    return encodeMessage(EncodedResponse, answer)
+    return encodeMessage(AccessResponse, answer)
   }
 
   noteRefusal(user: string | undefined): void {
@@ -183,7 +183,7 @@ export class StoreAccounts implements Accounts {
   async #pass(encoded: Buffer): Promise<void> {
     const { peers } = this.#options.cluster
     const answer = await peers.callController(PeerMethod.CHANGE_KV_ACCESS, encoded, TIMEOUT_MS)
-    const { error, detail } = decodeMessage(EncodedResponse, answer)
+    const { error, detail } = decodeMessage(AccessResponse, answer)
     if (error !== '') throw new KvError(error as KvErrorName, detail || undefined)
   }
 }
