@@ -77,8 +77,8 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain(join('cli', 'main.js'))
   expect(files).toContain('index.d.ts')
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
-  // belong to commands, and a broker does not load them.
-  expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(80)
+  // belong to commands and services, and a start does not load them.
+  expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(90)
 })
 
 test('runs by the name of the package', () => {
@@ -220,17 +220,28 @@ test('compresses and decompresses with the libraries that it depends on', () => 
   expect(execFileSync(process.execPath, flags, { cwd: installed, encoding: 'utf8' })).toContain('all')
 })
 
-test('a start loads no file with a service, the Kafka client or an engine', () => {
+/** Returns the code of some files of the package, and of all that they import statically. */
+function codeLoadedWith(...names: string[]): string {
   const parts = join(installed, 'node_modules', 'loggerhead', 'dist', 'parts')
-  const loaded = new Set(['start.js', 'cluster-folder.js', 'broker.js'])
+  const loaded = new Set(names)
   let code = ''
   for (const name of loaded) {
     const text = readFileSync(join(parts, name), 'utf8')
     for (const [, imported] of text.matchAll(/^import .*"\.\/(.+)";$/gm)) loaded.add(imported!)
     code += text
   }
+  return code
+}
+
+test('a start loads no file with a service, the Kafka client or an engine', () => {
+  const code = codeLoadedWith('start.js', 'cluster-folder.js', 'broker.js')
   const classes = ['Dispatcher', 'StoreWeb', 'KvStore', 'KafkaClient', 'LsmEngine']
   expect(classes.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
+})
+
+test("an embedded broker loads no file with etcd's API", () => {
+  const hasEtcd = (name: string) => codeLoadedWith(name).includes('ETCD_VERSION')
+  expect(['embedded.js', 'kv.js'].map(hasEtcd)).toEqual([false, true])
 })
 
 test.each(['parts', 'commonjs'])(

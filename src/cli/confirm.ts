@@ -1,6 +1,5 @@
 /** Asks the user before a command does something that cannot be undone, or that takes long. */
-import { linesOf } from './kv/transaction-input.ts'
-import type { Terminal } from './terminal.ts'
+import { linesOf, type Terminal } from './terminal.ts'
 
 /**
  * Shows `notes` and a question, and returns whether the answer is yes. Any other answer means that nothing

@@ -100,3 +100,13 @@ export function processTerminal(): Terminal {
     },
   }
 }
+
+/** Yields the lines of an input. A last line without an end is no line. */
+export async function* linesOf(input: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  let rest = ''
+  for await (const chunk of input) {
+    const lines = (rest + chunk.toString('latin1')).split('\n')
+    rest = lines.pop()!
+    yield* lines
+  }
+}

@@ -12,11 +12,11 @@ import {
   withClusterOptions,
 } from '../connect/cluster-options.ts'
 import { UsageError } from '../failure.ts'
-import { linesOf } from '../kv/transaction-input.ts'
 import { printOutcomes } from '../output/outcomes.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
+import { linesOf } from '../terminal.ts'
 
 interface CreateOptions extends ClusterOptions {
   replace?: boolean

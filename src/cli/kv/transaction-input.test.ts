@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { CompareResult, CompareTarget } from '../../kv/messages.ts'
-import { linesOf, parseCompare, parseOperation, readPart, splitArguments } from './transaction-input.ts'
+import { linesOf } from '../terminal.ts'
+import { parseCompare, parseOperation, readPart, splitArguments } from './transaction-input.ts'
 
 async function* chunks(...texts: string[]) {
   for (const text of texts) yield Buffer.from(text)

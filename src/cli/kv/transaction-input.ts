@@ -30,16 +30,6 @@ function invalid(text: string): KvFailure {
   return new KvFailure(fromLatin1(text), ExitCode.INVALID_INPUT)
 }
 
-/** Yields the lines of an input. A last line without an end is no line. */
-export async function* linesOf(input: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  let rest = ''
-  for await (const chunk of input) {
-    const lines = (rest + chunk.toString('latin1')).split('\n')
-    rest = lines.pop()!
-    yield* lines
-  }
-}
-
 /** Reads one part of a transaction: the lines up to an empty one. */
 export async function readPart<T>(
   lines: AsyncIterator<string>,

@@ -1,11 +1,13 @@
 /** `loggerhead kv txn` */
+
 import { procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { transactionView } from '../../kv/key-value-views.ts'
 import { badArguments } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import { linesOf, parseCompare, parseOperation, readPart } from '../../kv/transaction-input.ts'
+import { parseCompare, parseOperation, readPart } from '../../kv/transaction-input.ts'
 import type { Terminal } from '../../terminal.ts'
+import { linesOf } from '../../terminal.ts'
 
 const example = `
 Standard input has three parts. An empty line ends each of them:

@@ -1,4 +1,5 @@
 /** `loggerhead kv watch` */
+
 import { ProgramError, runGivenProgram } from '../../../base/node/given-program.ts'
 import { EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { type DecodedWatchResponse, FollowedWatch, type WatchCreate } from '../../kv/followed-watch.ts'
@@ -7,9 +8,10 @@ import { prefixRange } from '../../kv/key-range.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
 import { integerOption } from '../../kv/operations.ts'
-import { linesOf, splitArguments } from '../../kv/transaction-input.ts'
+import { splitArguments } from '../../kv/transaction-input.ts'
 import { eventName, watchView } from '../../kv/watch-view.ts'
 import type { Terminal } from '../../terminal.ts'
+import { linesOf } from '../../terminal.ts'
 
 interface WatchOptions {
   interactive?: boolean
