@@ -26,6 +26,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^npm pack$|^npm install --save-dev /, 'takes long; test/package.test.ts installs the package this way'],
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],
   [/^git clone …/, 'has no public address yet'],
+  [/partition-counts|guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],
   [
     /^etcdctl |^lease=|^loggerhead (?:etcd|kv (?:watch|restore)) |wait=/,
     'compat-tests/etcd has such commands',

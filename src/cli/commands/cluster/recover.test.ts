@@ -111,7 +111,7 @@ test('cluster health says what to do without a controller', { tags: 'system' }, 
   for (const id of [2, 3]) await cluster.kill(id)
   await expect
     .poll(async () => (await cli('cluster health')).notes.join('\n'), { timeout: 10_000 })
-    .toMatch(/no controller.*Start the brokers.*"A lost majority" in docs\/operations.md/s)
+    .toMatch(/no controller.*Start the brokers.*"A lost majority" in docs\/guides\/operations.md/s)
 })
 
 test('cluster recover --data lets one broker continue a cluster whose others are lost', {
