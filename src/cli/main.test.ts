@@ -73,6 +73,8 @@ test('shows help with examples, for the program and for one command', () => {
     const text = lines.join('\n')
     for (const verb of ['start', 'config', 'dump', 'backup', 'check', 'repair', 'import', 'decode', 'encode'])
       expect(text).toContain(`  ${verb} `)
+    expect(text).toMatch(/^Run a broker:\n {2}start /m)
+    expect(text, 'no command is outside the groups').not.toContain('Commands:')
     expect(text).toContain('Examples:')
   }
   expect(run(['start', '--help']).lines.join('\n')).toContain('--set advertised.listeners=')

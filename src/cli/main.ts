@@ -12,31 +12,44 @@ import { whenReaderGoes } from './output/output.ts'
 import { withOwnCommand } from './own-command.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
 
+/** The headings of the help. */
+const headings = {
+  broker: 'Run a broker:',
+  records: 'Read and write:',
+  cluster: 'Manage a cluster:',
+  folders: 'Work on a data folder:',
+  protocol: "Study Kafka's protocol:",
+  tool: 'Set up this command:',
+} as const
+
 interface Verb {
-  register(program: Command, terminal: Terminal): void
+  /** The heading under which the help lists the command. */
+  readonly group: keyof typeof headings
+  load(): Promise<{ register(program: Command, terminal: Terminal): void }>
 }
 
-const verbs: Record<string, () => Promise<Verb>> = {
-  start: () => import('./commands/start.ts'),
-  etcd: () => import('./commands/etcd.ts'),
-  topic: () => import('./commands/topic.ts'),
-  produce: () => import('./commands/produce.ts'),
-  consume: () => import('./commands/consume.ts'),
-  group: () => import('./commands/group.ts'),
-  cluster: () => import('./commands/cluster.ts'),
-  config: () => import('./commands/config.ts'),
-  quota: () => import('./commands/quota.ts'),
-  user: () => import('./commands/user.ts'),
-  acl: () => import('./commands/acl.ts'),
-  kv: () => import('./commands/kv.ts'),
-  dump: () => import('./commands/dump.ts'),
-  backup: () => import('./commands/backup.ts'),
-  check: () => import('./commands/check.ts'),
-  repair: () => import('./commands/repair.ts'),
-  import: () => import('./commands/import.ts'),
-  decode: () => import('./commands/decode.ts'),
-  encode: () => import('./commands/encode.ts'),
-  completion: () => import('./commands/completion.ts'),
+/** All commands, in the order of the help. */
+const verbs: Record<string, Verb> = {
+  start: { group: 'broker', load: () => import('./commands/start.ts') },
+  etcd: { group: 'broker', load: () => import('./commands/etcd.ts') },
+  topic: { group: 'records', load: () => import('./commands/topic.ts') },
+  produce: { group: 'records', load: () => import('./commands/produce.ts') },
+  consume: { group: 'records', load: () => import('./commands/consume.ts') },
+  group: { group: 'records', load: () => import('./commands/group.ts') },
+  kv: { group: 'records', load: () => import('./commands/kv.ts') },
+  cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
+  config: { group: 'cluster', load: () => import('./commands/config.ts') },
+  quota: { group: 'cluster', load: () => import('./commands/quota.ts') },
+  user: { group: 'cluster', load: () => import('./commands/user.ts') },
+  acl: { group: 'cluster', load: () => import('./commands/acl.ts') },
+  backup: { group: 'folders', load: () => import('./commands/backup.ts') },
+  check: { group: 'folders', load: () => import('./commands/check.ts') },
+  repair: { group: 'folders', load: () => import('./commands/repair.ts') },
+  import: { group: 'folders', load: () => import('./commands/import.ts') },
+  dump: { group: 'folders', load: () => import('./commands/dump.ts') },
+  decode: { group: 'protocol', load: () => import('./commands/decode.ts') },
+  encode: { group: 'protocol', load: () => import('./commands/encode.ts') },
+  completion: { group: 'tool', load: () => import('./commands/completion.ts') },
 }
 
 const examples = `
@@ -82,10 +95,15 @@ async function programFor(args: readonly string[], terminal: Terminal): Promise<
     .version(versionLine(), '-V, --version', 'print the version')
     .addHelpText('after', examples)
     .showSuggestionAfterError(true)
-    .configureHelp({ optionDescription })
+    .configureHelp({ optionDescription, subcommandTerm })
     .configureOutput({ outputError: () => {}, writeOut: text => void terminal.write(text) })
     .exitOverride()
-  for (const name of verbsFor(args[0] ?? '')) (await verbs[name]!()).register(program, terminal)
+  for (const name of verbsFor(args[0] ?? '')) {
+    const { group, load } = verbs[name]!
+    const { register } = await load()
+    register(program.commandsGroup(headings[group]), terminal)
+  }
+  program.commandsGroup(headings.tool).helpCommand('help [command]', 'show the options of a command')
   if (args.length === 0) program.action(() => program.outputHelp())
   return program
 }
@@ -99,6 +117,11 @@ function optionDescription(option: Option): string {
     .optionDescription(option)
     .replace(' (default: [])', '')
     .replace(/(?<=\(default: )".*"(?=\)$)/, text => JSON.parse(text))
+}
+
+/** Lists the commands of the first help by their names alone, which leaves room for their descriptions. */
+function subcommandTerm(command: Command): string {
+  return command.parent?.parent ? new Help().subcommandTerm(command) : command.name()
 }
 
 /** Returns the subcommands to load. Help, completion and mistyped names need all of them. */
