@@ -201,7 +201,6 @@ test('a folder has at most 25 source files, unless it is a list or was larger be
     'src/base': 41,
     'src/base/node': 34,
     'src/broker/settings': 26,
-    'src/client': 31,
     'src/storage/directory': 32,
     'src/storage/log': 35,
     'src/storage/lsm': 27,

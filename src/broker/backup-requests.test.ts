@@ -19,7 +19,7 @@ import {
 import { JUMPED_MIN } from '../base/counter-jump.ts'
 import { replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
-import { ElectionType, electLeaders } from '../client/elections.ts'
+import { ElectionType, electLeaders } from '../client/admin/elections.ts'
 import { Producer } from '../client/producer.ts'
 import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'

@@ -6,6 +6,8 @@
  * reached, but it has not caught up with the leader for some time.
  */
 import { pause } from '../base/clock.ts'
+import { describeConfigs } from '../client/admin/configs.ts'
+import { sizesOn } from '../client/admin/log-dirs.ts'
 import {
   type ClusterNode,
   listNodes,
@@ -14,10 +16,8 @@ import {
   readQuorum,
 } from '../client/cluster-nodes.ts'
 import type { PartitionView, TopicView } from '../client/cluster-view.ts'
-import { describeConfigs } from '../client/configs.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
-import { sizesOn } from '../client/log-dirs.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { replicaWarnings } from './replica-warnings.ts'

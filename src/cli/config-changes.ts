@@ -1,6 +1,6 @@
 /** The options that change settings, shared by `topic alter` and `config set`. */
 import type { Command } from 'commander'
-import type { ConfigChange } from '../client/configs.ts'
+import type { ConfigChange } from '../client/admin/configs.ts'
 import { UsageError } from './failure.ts'
 import { collect, parsePair } from './repeated.ts'
 

@@ -7,9 +7,9 @@
  */
 import { rm } from 'node:fs/promises'
 import { sleep, until } from '../../compat-tests/support/process.ts'
+import { findMoving, reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import { requireSuccess } from '../../src/client/error-response.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { findMoving, reassignPartitions } from '../../src/client/reassignments.ts'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { type Cluster, type ClusterNode, host } from './cluster.ts'
 import { withClient } from './read-back.ts'

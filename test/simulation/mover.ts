@@ -4,8 +4,8 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
+import { findMoving, reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { findMoving, reassignPartitions } from '../../src/client/reassignments.ts'
 import { NODES } from './fault-plan.ts'
 
 export interface MoverOptions {

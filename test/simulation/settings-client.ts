@@ -5,7 +5,7 @@
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { Broker } from '../../src/broker/broker.ts'
-import { alterConfigs } from '../../src/client/configs.ts'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import type { ClusterClients } from './cluster-clients.ts'
 

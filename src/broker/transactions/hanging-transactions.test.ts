@@ -8,7 +8,7 @@ import {
   startProducer,
 } from '../../../test/support/transaction-scenes.ts'
 import type { TransactionalClient } from '../../../test/support/transactional-client.ts'
-import { ElectionType } from '../../client/elections.ts'
+import { ElectionType } from '../../client/admin/elections.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { recoverQuorum } from '../../cluster/membership/recover-quorum.ts'

@@ -6,8 +6,8 @@
  * continues it.
  */
 import { pause } from '../../base/clock.ts'
+import { findMoving, reassignPartitions } from '../../client/admin/reassignments.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { findMoving, reassignPartitions } from '../../client/reassignments.ts'
 import { isTemporary } from '../../client/retry.ts'
 import { keyOf, type TopicPartition } from '../../client/topic-partition.ts'
 import type { KafkaError } from '../../protocol/errors.ts'

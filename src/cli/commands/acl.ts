@@ -1,6 +1,6 @@
 /** `loggerhead acl …`: creates, lists and deletes access rules. */
 import type { Command } from 'commander'
-import { createAcls, deleteAcls, findAcls } from '../../client/acls.ts'
+import { createAcls, deleteAcls, findAcls } from '../../client/admin/acls.ts'
 import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
 import { withClient, withClusterOptions } from '../connect/cluster-options.ts'
 import { kafkaText, UsageError } from '../failure.ts'

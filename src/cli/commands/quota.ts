@@ -6,7 +6,7 @@ import {
   type EntityPart,
   findQuotas,
   type Quota,
-} from '../../client/quotas.ts'
+} from '../../client/admin/quotas.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
 import { UsageError } from '../failure.ts'
 import { printOutcomes } from '../output/outcomes.ts'

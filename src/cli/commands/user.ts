@@ -1,8 +1,8 @@
 /** `loggerhead user …`: creates, lists and deletes users who log in with a password. */
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
+import { deleteUser, listUsers, setPassword } from '../../client/admin/users.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { deleteUser, listUsers, setPassword } from '../../client/users.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ScramMechanism } from '../../security/credentials.ts'
 import {

@@ -4,11 +4,11 @@
  */
 
 import type { Command } from 'commander'
+import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { topicContents } from '../../../client/admin/log-dirs.ts'
+import { findMoving } from '../../../client/admin/reassignments.ts'
 import type { TopicView } from '../../../client/cluster-view.ts'
-import { ElectionType, electLeaders } from '../../../client/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { topicContents } from '../../../client/log-dirs.ts'
-import { findMoving } from '../../../client/reassignments.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { carryOut, copiesOf, type Move } from '../../balance/carry-out.ts'

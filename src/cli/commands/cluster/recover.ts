@@ -6,7 +6,7 @@
  */
 
 import type { Command } from 'commander'
-import { ElectionType, electLeaders } from '../../../client/elections.ts'
+import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'

@@ -1,6 +1,6 @@
 /** `loggerhead cluster upgrade`: raises the feature level, after all brokers have a newer version. */
 import type { Command } from 'commander'
-import { raiseFeature, readFeature } from '../../../client/features.ts'
+import { raiseFeature, readFeature } from '../../../client/admin/features.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { LEVEL_FEATURE, levelNotes } from '../../../cluster/metadata/feature-level.ts'
 import { isConfirmed } from '../../confirm.ts'

@@ -6,7 +6,7 @@ import {
   describeConfigs,
   type ResourceName,
   ResourceType,
-} from '../../../client/configs.ts'
+} from '../../../client/admin/configs.ts'
 import { type ChangeOptions, changesFrom, withChangeOptions } from '../../config-changes.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
 import { InputError, UsageError } from '../../failure.ts'

@@ -1,5 +1,5 @@
 /** `loggerhead topic alter`: changes the settings of topics. */
-import { alterConfigs } from '../../../client/configs.ts'
+import { alterConfigs } from '../../../client/admin/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { type ChangeOptions, changesFrom } from '../../config-changes.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'

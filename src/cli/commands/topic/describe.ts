@@ -1,8 +1,9 @@
 /** `loggerhead topic describe`: shows a summary, the settings and the partitions of topics. */
+
+import { type ConfigValue, describeConfigs } from '../../../client/admin/configs.ts'
+import { type KeyEstimate, type TopicContents, topicContents } from '../../../client/admin/log-dirs.ts'
 import type { PartitionView, TopicView } from '../../../client/cluster-view.ts'
-import { type ConfigValue, describeConfigs } from '../../../client/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { type KeyEstimate, type TopicContents, topicContents } from '../../../client/log-dirs.ts'
 import { findOffsets, Place } from '../../../client/offsets.ts'
 import { keyOf } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'

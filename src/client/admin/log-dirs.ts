@@ -1,10 +1,10 @@
 /** Asks brokers for the sizes of partitions, and for the keys in them. */
-import { HyperLogLog } from '../base/hyper-log-log.ts'
-import { DescribeLogDirs } from '../protocol/messages/describe-log-dirs.ts'
-import type { DecodedResponseOf } from '../protocol/schema.ts'
-import { requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
-import { byTopic, keyOf, type TopicPartition } from './topic-partition.ts'
+import { HyperLogLog } from '../../base/hyper-log-log.ts'
+import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
+import type { DecodedResponseOf } from '../../protocol/schema.ts'
+import { requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
+import { byTopic, keyOf, type TopicPartition } from '../topic-partition.ts'
 
 /** An estimate of how many different record keys a topic has. */
 export interface KeyEstimate {

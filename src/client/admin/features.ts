@@ -1,9 +1,9 @@
 /** Reads the levels of a feature from all brokers, and raises the level that the cluster uses. */
-import { ApiVersions } from '../protocol/messages/api-versions.ts'
-import { UpdateFeatures } from '../protocol/messages/update-features.ts'
-import { SOFTWARE } from './broker-connection.ts'
-import { requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
+import { ApiVersions } from '../../protocol/messages/api-versions.ts'
+import { UpdateFeatures } from '../../protocol/messages/update-features.ts'
+import { SOFTWARE } from '../broker-connection.ts'
+import { requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
 
 export interface FeatureView {
   /** The level that the cluster uses. 0 if the brokers do not have the feature. */

@@ -2,12 +2,12 @@
  * Reads and changes the settings of topics, brokers, groups and client metrics. Requests for a single
  * broker's settings go to that broker.
  */
-import { KafkaError } from '../protocol/errors.ts'
-import { DescribeConfigs } from '../protocol/messages/describe-configs.ts'
-import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
-import type { BrokerConnection } from './broker-connection.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { DescribeConfigs } from '../../protocol/messages/describe-configs.ts'
+import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
+import type { BrokerConnection } from '../broker-connection.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
 
 export const ResourceType = {
   topic: 2,

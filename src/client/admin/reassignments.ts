@@ -1,10 +1,10 @@
 /** Moves partitions to other brokers. */
-import type { KafkaError } from '../protocol/errors.ts'
-import { AlterPartitionReassignments } from '../protocol/messages/alter-partition-reassignments.ts'
-import { ListPartitionReassignments } from '../protocol/messages/list-partition-reassignments.ts'
-import { errorOf } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
-import type { TopicPartition } from './topic-partition.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
+import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
+import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
+import { errorOf } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
+import type { TopicPartition } from '../topic-partition.ts'
 
 /** The brokers that shall have a partition, the preferred leader first. Null cancels a move. */
 export interface Reassignment extends TopicPartition {

@@ -1,12 +1,12 @@
 /** Creates, lists and deletes users who log in with a password. */
-import type { Random } from '../base/random.ts'
-import type { KafkaError } from '../protocol/errors.ts'
-import { AlterUserScramCredentials } from '../protocol/messages/alter-user-scram-credentials.ts'
-import { DescribeUserScramCredentials } from '../protocol/messages/describe-user-scram-credentials.ts'
-import type { EncodableRequestOf } from '../protocol/schema.ts'
-import { ScramMechanism, saltPassword } from '../security/credentials.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
+import type { Random } from '../../base/random.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
+import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
+import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
+import type { EncodableRequestOf } from '../../protocol/schema.ts'
+import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
 
 /** A user, with the numbers of the mechanisms that the user can log in with. */
 export interface User {

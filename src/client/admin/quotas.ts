@@ -1,9 +1,9 @@
 /** Reads and changes the quotas of users, client ids and addresses. */
-import type { KafkaError } from '../protocol/errors.ts'
-import { AlterClientQuotas } from '../protocol/messages/alter-client-quotas.ts'
-import { DescribeClientQuotas } from '../protocol/messages/describe-client-quotas.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
+import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
+import { DescribeClientQuotas } from '../../protocol/messages/describe-client-quotas.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
 
 export interface EntityPart {
   /** The type of the entity: `user`, `client-id` or `ip`. */

@@ -1,13 +1,13 @@
 /** Lists and changes access rules. */
-import type { KafkaError } from '../protocol/errors.ts'
-import { CreateAcls } from '../protocol/messages/create-acls.ts'
-import { DeleteAcls } from '../protocol/messages/delete-acls.ts'
-import { DescribeAcls } from '../protocol/messages/describe-acls.ts'
-import type { Acl } from '../security/acl.ts'
-import type { AclFilter } from '../security/acl-filter.ts'
-import { aclKey } from '../security/acls.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
+import { CreateAcls } from '../../protocol/messages/create-acls.ts'
+import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
+import { DescribeAcls } from '../../protocol/messages/describe-acls.ts'
+import type { Acl } from '../../security/acl.ts'
+import type { AclFilter } from '../../security/acl-filter.ts'
+import { aclKey } from '../../security/acls.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
 
 /** Creates rules. Returns the error for each of them, or undefined. */
 export async function createAcls(

@@ -1,9 +1,9 @@
 /** Asks the cluster to elect leaders. */
-import type { KafkaError } from '../protocol/errors.ts'
-import { ElectLeaders } from '../protocol/messages/elect-leaders.ts'
-import { errorOf, requireSuccess } from './error-response.ts'
-import type { KafkaClient } from './kafka-client.ts'
-import { byTopic, type TopicPartition } from './topic-partition.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
+import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
+import { byTopic, type TopicPartition } from '../topic-partition.ts'
 
 /** Kafka's numbers for the kinds of elections. */
 export const ElectionType = {
