@@ -4,8 +4,10 @@
 // print which version is needed.
 const wanted = [22, 22]
 const found = process.versions.node.split('.').map(Number)
+const isOlder = found[0] < wanted[0] || (found[0] === wanted[0] && found[1] < wanted[1])
 
-if (found[0] < wanted[0] || (found[0] === wanted[0] && found[1] < wanted[1])) {
+// Bun and Deno report a version of Node too, but it does not say what they support.
+if (isOlder && !process.versions.bun && !process.versions.deno) {
   console.error(`loggerhead needs Node ${wanted.join('.')} or newer; this is ${process.version}`)
   process.exitCode = 1
 } else {

@@ -16,6 +16,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -65,21 +66,20 @@ const clusterCommands = ['topic', 'produce', 'consume', 'group', 'cluster', 'quo
   join(root, 'src', 'cli', 'commands', `${name}.ts`),
 )
 
-/** The entry points that programs can also load with `require`, with the names of their values. */
-const entries = {
-  index: ['createBroker', 'createCluster'],
-  store: ['openStore', 'text', 'bytes', 'json', 'number', 'tuple', 'StoreError'],
-  level: ['Level'],
-}
-const entryFiles = Object.fromEntries(Object.keys(entries).map(name => [name, `src/${name}.ts`]))
+const sourcesOf = names => Object.fromEntries(names.map(name => [name, `src/${name}.ts`]))
+const imported = entryPoints.map(({ name }) => name)
+const required = entryPoints.filter(({ hasCommonjs }) => hasCommonjs).map(({ name }) => name)
+
+/** Returns a function that puts a line before the imports of each entry point, and of no other file. */
+const firstInEntryPoints = line => chunk => (chunk.isEntry && imported.includes(chunk.name) ? line : '')
 
 /**
  * Returns the type declarations of an entry point for programs that use `require`. These declarations refer to
  * the types of the ES modules. A class is a value and a type.
  */
-function commonjsTypes(name) {
+function commonjsTypes({ name, exports }) {
   const [place, options] = [`'../${name}.js'`, `with: { 'resolution-mode': 'import' }`]
-  const lines = entries[name].flatMap(value => {
+  const lines = exports.flatMap(value => {
     const imported = `import(${place}, { ${options} }).${value}`
     const declared = `export declare const ${value}: typeof ${imported}`
     const parameters = value.endsWith('Level') ? '<K = string, V = string>' : ''
@@ -91,15 +91,21 @@ function commonjsTypes(name) {
 
 export async function bundle(folder) {
   const modules = {
-    input: { ...entryFiles, vitest: 'src/vitest.ts', 'cli/main': 'src/cli/main.ts' },
-    output: { dir: folder, format: 'esm', chunkFileNames: 'parts/[name].js' },
+    input: sourcesOf([...imported, ...programs, 'node-version']),
+    output: {
+      dir: folder,
+      format: 'esm',
+      chunkFileNames: 'parts/[name].js',
+      banner: firstInEntryPoints('import "./node-version.js";'),
+    },
   }
   const commonjs = {
-    input: entryFiles,
+    input: sourcesOf([...required, 'node-version']),
     output: {
       dir: join(folder, 'commonjs'),
       format: 'cjs',
       strict: true,
+      intro: firstInEntryPoints('require("./node-version.cjs");'),
       entryFileNames: '[name].cjs',
       // Puts all files into the folder `commonjs`, without subfolders. Each file looks for the worker program
       // in the parent of its own folder, and would not find it from a subfolder.
@@ -108,20 +114,24 @@ export async function bundle(folder) {
       dynamicImportInCjs: false,
     },
   }
-  await Promise.all([bundlePackage(modules), bundlePackage(commonjs), bundleWorker(folder)])
-  for (const name of Object.keys(entries))
-    writeFileSync(join(folder, 'commonjs', `${name}.d.cts`), commonjsTypes(name))
+  const [{ output }] = await Promise.all([
+    bundlePackage(commonjs),
+    bundlePackage(modules),
+    ...standalonePrograms.map(name => bundleAlone(name, folder)),
+  ])
+  for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
+    writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))
 }
 
-async function bundleWorker(folder) {
+async function bundleAlone(name, folder) {
   await build({
     ...options,
-    input: { worker: 'src/worker.ts' },
+    input: sourcesOf([name]),
     output: { dir: folder, format: 'esm', codeSplitting: false },
   })
 }
 
-async function bundlePackage({ input, output }) {
+function bundlePackage({ input, output }) {
   let ofStore
   let ofEngines
   let ofBroker
@@ -129,7 +139,7 @@ async function bundlePackage({ input, output }) {
   let ofMain
   let ofCluster
   let ofEmbedded
-  await build({
+  return build({
     ...options,
     input,
     output: {

@@ -20,7 +20,13 @@ import { stripVTControlCharacters } from 'node:util'
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
 /** The files outside of `src` that determine a build. */
-const recipe = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts/bundle.mjs']
+const recipe = [
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+  'scripts/bundle.mjs',
+  'scripts/entry-points.mjs',
+]
 
 /**
  * Returns the folder `dist` of a build of the current sources. The folder remains until this process ends.

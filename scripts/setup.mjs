@@ -1,6 +1,6 @@
 /**
- * Installs the locked dependencies. `npm start` and `npm test` run this script first, so a fresh clone needs
- * no other preparation.
+ * Installs the locked dependencies. Every npm script runs this first, so a fresh clone needs no other
+ * preparation.
  */
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -52,7 +52,6 @@ export type { ErrorName, KafkaError } from './protocol/errors.ts'
  * ```
  */
 export async function createBroker(options: BrokerOptions = {}): Promise<EmbeddedBroker> {
-  requireNode()
   const { startEmbeddedBroker } = await import('./embedded/embedded-broker.ts')
   return startEmbeddedBroker(options, await openWorld(options), await issueFor(options))
 }
@@ -71,7 +70,6 @@ export async function createBroker(options: BrokerOptions = {}): Promise<Embedde
  * ```
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
-  requireNode()
   const { startEmbeddedCluster } = await import('./embedded/embedded-cluster.ts')
   const { NodeClock } = await import('./base/node/node-clock.ts')
   const world = await openWorld(options)
@@ -81,13 +79,6 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Embed
     { ...world, clock: new NodeClock({ keepsAlive: true }) },
     await issueFor(options),
   )
-}
-
-/** Throws on older versions of Node. npm only prints a warning when the package is installed there. */
-function requireNode(): void {
-  const [major, minor] = process.versions.node.split('.').map(Number)
-  if (major! > 22 || (major === 22 && minor! >= 22)) return
-  throw new Error(`loggerhead needs Node 22.22 or newer; this is ${process.version}`)
 }
 
 /** Returns the surroundings of the brokers. Without a data folder, they have a disk in memory. */

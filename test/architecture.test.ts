@@ -9,6 +9,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { entryPoints, programs, standalonePrograms } from '../scripts/entry-points.mjs'
 import { listFiles, root, SourceFile } from './support/source-files.ts'
 
 const files = listFiles()
@@ -360,7 +361,7 @@ describe('the world outside is handed in:', () => {
         // The logger writes to standard output by default.
         /^src\/base\/pino-logger\.ts$/,
         // A program that uses the package may run on a version of Node that is too old.
-        /^src\/index\.ts$/,
+        /^src\/node-version\.ts$/,
         // These files load a module of Node on first use, with `process.getBuiltinModule`.
         /^src\/protocol\/compression\.ts$/,
         /^src\/storage\/log\/compaction\/cleaner-keys\.ts$/,
@@ -605,8 +606,8 @@ test('every source file is reached from the package or the command', () => {
     reached.add(path)
     for (const { path: next } of file.imports) if (next) visit(next)
   }
-  const entries = ['index.ts', 'vitest.ts', 'store.ts', 'level.ts', 'worker.ts', 'cli/main.ts']
-  for (const entry of entries) visit(`src/${entry}`)
+  const entries = [...entryPoints.map(({ name }) => name), ...programs, ...standalonePrograms, 'node-version']
+  for (const entry of entries) visit(`src/${entry}.ts`)
   const findings = [...waiting]
     .filter(path => reached.has(path))
     .map(path => `${path}:1: it is reached, so the list of unreached files must not name it`)
@@ -631,10 +632,8 @@ test('what is exported is used by another file', () => {
     // These files may export names that no other file uses. The entry points export names for users of the
     // package. The schemas cover all of Kafka's APIs, including those that the broker does not serve. The
     // types that are inferred from the schemas also need exported names.
-    if (
-      /^src\/(protocol\/(messages\/|internal\/|schema\.ts)|(index|vitest|store|level)\.ts$)/.test(file.path)
-    )
-      continue
+    if (entryPoints.some(({ name }) => file.path === `src/${name}.ts`)) continue
+    if (/^src\/protocol\/(messages\/|internal\/|schema\.ts)/.test(file.path)) continue
     for (const match of file.bare.matchAll(
       /^export (?:async )?(?:abstract )?(?:const|let|function\*?|class) (\w+)/gm,
     )) {

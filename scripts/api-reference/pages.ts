@@ -4,7 +4,8 @@
  * A page has what its entry point exports. It also has the types that these exports mention, if they have a
  * docstring. A type without one, such as a step of a computed type, is no concern of the reader.
  */
-import packageJson from '../../package.json' with { type: 'json' }
+import { posix } from 'node:path'
+import { entryPoints as listed } from '../entry-points.mjs'
 import { type Declaration, type Documented, type Export, Module } from './declarations.ts'
 
 export interface EntryPoint {
@@ -19,15 +20,11 @@ export interface EntryPoint {
 export function entryPoints(): EntryPoint[] {
   const order = (a: Export, b: Export) =>
     Number(a.isTypeOnly) - Number(b.isTypeOnly) || a.declaration.name.localeCompare(b.declaration.name, 'en')
-  return Object.keys(packageJson.exports)
-    .filter(subpath => !subpath.endsWith('.json'))
-    .map(subpath => ({
-      specifier: packageJson.name + subpath.slice(1),
-      page: `${subpath.slice(2) || packageJson.name}.md`,
-      exports: Module.at(`src/${subpath.slice(2) || 'index'}.ts`)
-        .exports()
-        .sort(order),
-    }))
+  return listed.map(({ name, specifier }) => ({
+    specifier,
+    page: `${posix.basename(specifier)}.md`,
+    exports: Module.at(`src/${name}.ts`).exports().sort(order),
+  }))
 }
 
 /** Returns the text of each page, by its path in the repository. */
