@@ -251,6 +251,9 @@ test('the package has no imports but its dependencies, and the face loads nothin
 })
 
 describe('the world outside is handed in:', () => {
+  /** The only file that takes timers and clocks from Node. All others would get the fakes of a test. */
+  const REAL_TIME = /^src\/base\/node\/time\/real-time\.ts$/
+
   /**
    * The modules of Node, each with patterns for the files that may import it. Only `src/base/node` may import
    * most of these modules. Comments explain the exceptions.
@@ -270,9 +273,10 @@ describe('the world outside is handed in:', () => {
     // the programs that its user names. Nothing else starts programs.
     { what: 'node:child_process', in: [/^src\/base\/node\/(?:child|given)-program\.ts$/] },
     { what: 'node:worker_threads', in: [/^src\/base\/node\//] },
-    { what: 'node:timers', in: [/^src\/base\/node\//] },
-    { what: 'node:timers/promises', in: [/^src\/base\/node\//] },
-    { what: 'node:perf_hooks', in: [/^src\/base\/node\//] },
+    { what: 'node:vm', in: [REAL_TIME] },
+    { what: 'node:timers', in: [REAL_TIME] },
+    { what: 'node:timers/promises', in: [REAL_TIME] },
+    { what: 'node:perf_hooks', in: [REAL_TIME, /^src\/base\/node\/node-host-process\.ts$/] },
     // Compaction uses this module only to hash keys. Hashes are deterministic, unlike the module's random
     // numbers, so simulations do not need to replace them.
     // The proof of a cluster's secret is an HMAC, which is deterministic too.
@@ -335,16 +339,16 @@ describe('the world outside is handed in:', () => {
   const globals: { what: string; pattern: RegExp; in: RegExp[] }[] = [
     {
       what: 'timers',
-      pattern: /\b(?:setTimeout|setInterval|setImmediate|clearTimeout|queueMicrotask|nextTick)\b/g,
-      in: [/^src\/base\/node\//],
+      // Sockets have a method `setTimeout`, which no test runner fakes.
+      pattern:
+        /(?<!\.)\b(?:set|clear)(?:Timeout|Interval|Immediate)\b|\b(?:queueMicrotask|nextTick|AbortSignal\.timeout)\b/g,
+      in: [REAL_TIME],
     },
     {
       what: 'time',
       // `new Date(x)` is allowed, because it does not read the clock.
-      pattern: /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\bperformance\b/g,
-      // The logger reads the real clock, because people read its timestamps. Simulations do not need to
-      // reproduce log lines.
-      in: [/^src\/base\/node\//, /^src\/base\/pino-logger\.ts$/],
+      pattern: /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\b(?:performance|hrtime)\b/g,
+      in: [REAL_TIME],
     },
     {
       what: 'randomness',
@@ -391,6 +395,8 @@ describe('the world outside is handed in:', () => {
         .filter(
           ({ path }) =>
             path?.startsWith('src/base/node/') &&
+            // The logger reads the real clock, because people read its timestamps.
+            file.path !== 'src/base/pino-logger.ts' &&
             !/^src\/(base\/node|cli)\/|^src\/(index|store|worker)\.ts$/.test(file.path),
         )
         .map(({ path, line }) => `${file.path}:${line}: imports ${path}`),

@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { type LogLevel, silentLogger } from './logger.ts'
+import { nodeClock } from './node/node-clock.ts'
 import { createLogger } from './pino-logger.ts'
 
 function captured(options: { level?: LogLevel; pretty?: boolean } = {}) {
@@ -56,7 +57,7 @@ test('writes an error with its stack trace', () => {
 })
 
 test('writes a limited warning once in ten seconds for each cause, and counts the skipped ones', () => {
-  const now = vi.spyOn(performance, 'now').mockReturnValue(1_000)
+  const now = vi.spyOn(nodeClock, 'mono').mockReturnValue(1_000)
   const { logger, lines } = captured()
   for (let i = 0; i < 5; i++) logger.limited('10.0.0.1', { event: 'refused' }, 'refused')
   logger.limited('10.0.0.2', { event: 'refused' }, 'refused')

@@ -6,6 +6,7 @@
  */
 import { type Logger as Pino, pino } from 'pino'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
+import { nodeClock } from './node/node-clock.ts'
 
 export interface LoggerOptions {
   level: LogLevel
@@ -22,6 +23,7 @@ export function createLogger({ level, pretty, write = writeToStdout }: LoggerOpt
   const options = {
     level,
     base: null,
+    timestamp: () => `,"time":${nodeClock.wall()}`,
     messageKey: 'text',
     formatters: { level: (label: string) => ({ level: label }) },
     serializers: { error: pino.stdSerializers.err },
@@ -62,7 +64,7 @@ class PinoLogger implements Logger {
   }
 
   limited(cause: string, fields: LogFields, text: string, level: 'info' | 'warn' | 'error' = 'warn'): void {
-    const now = performance.now()
+    const now = nodeClock.mono()
     const last = this.#causes.get(cause)
     if (last && now - last.at < LIMIT_MS) {
       last.skipped++

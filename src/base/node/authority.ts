@@ -1,4 +1,5 @@
 /** A certificate authority, which signs the certificates of brokers. All keys are for ECDSA with P-256. */
+
 import {
   createHash,
   createPrivateKey,
@@ -10,6 +11,7 @@ import {
 } from 'node:crypto'
 import { hostname } from 'node:os'
 import { type IssuedCertificate, makeCertificate, type NamedKey } from '../certificates/certificate.ts'
+import { nodeClock } from './node-clock.ts'
 
 const DAY_MS = 86_400_000
 const AUTHORITY_DAYS = 3650
@@ -64,7 +66,7 @@ export class Authority {
 }
 
 /** Returns a certificate for a broker that lives in this process, from an authority that signs no other. */
-export function newCertificate(hosts: readonly string[], now = Date.now()): IssuedCertificate {
+export function newCertificate(hosts: readonly string[], now = nodeClock.wall()): IssuedCertificate {
   return Authority.create(now).issue(allHosts(hosts), AUTHORITY_DAYS, now)
 }
 

@@ -22,8 +22,9 @@ import { stat } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
-import { setTimeout } from 'node:timers/promises'
+import { pause } from '../clock.ts'
 import { type DirectoryLock, hasCode, LockedError, type LockOptions, UnlockableError } from '../disk.ts'
+import { NodeClock, nodeClock } from './node-clock.ts'
 
 const SQLITE_BUSY = 5
 const SQLITE_READONLY = 8
@@ -47,7 +48,7 @@ const held = new Set<FolderLock>()
 export async function lockFolder(path: string, holder: string, options: LockOptions): Promise<DirectoryLock> {
   statSync(path)
   const isOrphaned = !existsSync(join(path, '.lock')) && readHolder(path) !== ''
-  if (isOrphaned) await setTimeout(HANDOVER_MS)
+  if (isOrphaned) await pause(new NodeClock({ keepsAlive: true }), HANDOVER_MS)
   const lock = new FolderLock(path, holder, options)
   held.add(lock)
   return lock
@@ -72,7 +73,7 @@ class FolderLock implements DirectoryLock {
   constructor(path: string, holder: string, options: LockOptions) {
     this.#path = path
     this.#file = join(path, '.lock')
-    this.#holder = `${holder}, process ${process.pid} on ${hostname()}, since ${new Date().toISOString()}\n`
+    this.#holder = `${holder}, process ${process.pid} on ${hostname()}, since ${new Date(nodeClock.wall()).toISOString()}\n`
     this.#options = options
     this.#folderId = fileIdOf(statSync(path, { bigint: true }))
     this.#databases = [takeLock(path, this.#file, options)]

@@ -16,6 +16,7 @@ import { CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { NodeClock } from './node-clock.ts'
+import { afterTick } from './time/real-time.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
   /** Maximum size of the whole bodies of all requests that are under way. */
@@ -184,7 +185,7 @@ function sinkOf(
       if (response.destroyed || response.writableEnded) return resolve()
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
-      if (response.write(chunk)) return process.nextTick(resolve)
+      if (response.write(chunk)) return afterTick(resolve)
       const stall = new StallWatch()
       const check = () => {
         stall.check(true, 0)

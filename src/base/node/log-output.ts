@@ -4,6 +4,7 @@
  * again, an additional line reports how many were skipped.
  */
 import * as fs from 'node:fs'
+import { nodeClock } from './node-clock.ts'
 
 export function standardOutput(): (line: string) => void {
   const { fd } = process.stdout
@@ -51,5 +52,5 @@ export class LogFile {
 
 function lostLine(count: number): string {
   const text = `${count} log lines could not be written here`
-  return `${JSON.stringify({ level: 'warn', time: Date.now(), event: 'log-lines-lost', count, text })}\n`
+  return `${JSON.stringify({ level: 'warn', time: nodeClock.wall(), event: 'log-lines-lost', count, text })}\n`
 }

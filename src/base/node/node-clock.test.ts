@@ -1,7 +1,15 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { NodeClock } from './node-clock.ts'
+import { realTime, type TimeSource } from './time/real-time.ts'
 
 const DAY_MS = 24 * 3_600_000
+
+/** Timers that the test advances. */
+const source: TimeSource = {
+  ...realTime,
+  start: (delayMs, run) => setTimeout(run, delayMs),
+  stop: timer => clearTimeout(timer as NodeJS.Timeout),
+}
 
 beforeEach(() => {
   vi.useFakeTimers()
@@ -12,7 +20,7 @@ afterEach(() => {
 
 test('a timer beyond the range of Node runs on time', () => {
   const run = vi.fn()
-  new NodeClock().after(60 * DAY_MS, run)
+  new NodeClock({ source }).after(60 * DAY_MS, run)
   vi.advanceTimersByTime(60 * DAY_MS - 1)
   expect(run).not.toHaveBeenCalled()
   vi.advanceTimersByTime(1)
@@ -23,7 +31,7 @@ test('a timer beyond the range of Node runs on time', () => {
 
 test('a cancelled timer never runs, even a long one', () => {
   const run = vi.fn()
-  const timer = new NodeClock().after(60 * DAY_MS, run)
+  const timer = new NodeClock({ source }).after(60 * DAY_MS, run)
   vi.advanceTimersByTime(59 * DAY_MS)
   timer.cancel()
   vi.advanceTimersByTime(10 * DAY_MS)
@@ -32,7 +40,7 @@ test('a cancelled timer never runs, even a long one', () => {
 })
 
 test('a timer is counted until it runs or is cancelled', () => {
-  const clock = new NodeClock()
+  const clock = new NodeClock({ source })
   const far = clock.after(60 * DAY_MS, () => {})
   const near = clock.after(10, () => {
     expect(clock.timers).toBe(1)

@@ -1,10 +1,11 @@
 /**
- * Implements `Clock` with the clocks and timers of Node.
+ * Implements `Clock` with the clocks and timers of Node. Fake timers of a test have no effect on it.
  *
  * By default, waiting timers do not keep the process alive. If a command does nothing but wait for its next
  * attempt, it must set `keepsAlive`. Otherwise the process would end.
  */
 import type { Clock, Timer } from '../clock.ts'
+import { realTime, type TimeSource } from './time/real-time.ts'
 
 /**
  * Longest delay that a timer of Node can have. If the delay were longer, Node would run the timer
@@ -14,18 +15,20 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class NodeClock implements Clock {
   readonly #keepsAlive: boolean
+  readonly #source: TimeSource
   #timers = 0
 
-  constructor({ keepsAlive = false }: { keepsAlive?: boolean } = {}) {
+  constructor({ keepsAlive = false, source = realTime } = {}) {
+    this.#source = source
     this.#keepsAlive = keepsAlive
   }
 
   mono(): number {
-    return performance.now()
+    return this.#source.mono()
   }
 
   wall(): number {
-    return Date.now()
+    return this.#source.wall()
   }
 
   get timers(): number {
@@ -33,7 +36,7 @@ export class NodeClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
-    let timer: NodeJS.Timeout
+    let timer: unknown
     let isSet = true
     const end = () => {
       if (!isSet) return
@@ -47,20 +50,22 @@ export class NodeClock implements Clock {
         end()
         run()
       }
-      timer = setTimeout(fire, stepMs)
-      if (!this.#keepsAlive) timer.unref()
+      timer = this.#source.start(stepMs, fire, this.#keepsAlive)
     }
     this.#timers++
     wait(delayMs)
     return {
       cancel: () => {
         end()
-        clearTimeout(timer)
+        this.#source.stop(timer)
       },
     }
   }
 
   soon(run: () => void): void {
-    setImmediate(run)
+    this.#source.soon(run)
   }
 }
+
+/** The clock for code that is not handed one. Its timers do not keep the process alive. */
+export const nodeClock = new NodeClock()

@@ -8,6 +8,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { HostProcess, ProcessUsage } from '../host-process.ts'
+import { processTimes } from './time/real-time.ts'
 
 const SAMPLE_MS = 20
 const NANOSECONDS = 1e9
@@ -28,21 +29,21 @@ export class NodeHostProcess implements HostProcess {
     }
     const memory = process.memoryUsage()
     const cpu = process.cpuUsage()
-    const loop = performance.eventLoopUtilization()
+    const times = processTimes()
     const io = readText('/proc/self/io')
     const delay = delayOf(loopDelay)
     loopDelay.reset()
     return {
       nodeVersion: process.version,
-      startedAtSeconds: performance.timeOrigin / 1_000,
+      startedAtSeconds: times.startedAtMs / 1_000,
       userSeconds: cpu.user / 1e6,
       systemSeconds: cpu.system / 1e6,
       residentBytes: memory.rss,
       heapUsedBytes: memory.heapUsed,
       heapTotalBytes: memory.heapTotal,
       externalBytes: memory.external,
-      loopActiveMs: loop.active,
-      loopIdleMs: loop.idle,
+      loopActiveMs: times.activeMs,
+      loopIdleMs: times.idleMs,
       loopDelay: delay,
       openFiles: countFiles('/proc/self/fd'),
       openFilesMax: this.openFilesMax,

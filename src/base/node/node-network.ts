@@ -12,7 +12,9 @@ import type { Address, Connection, ConnectionEvents, Listener, Network } from '.
 import type { TlsClient, TlsServer } from '../tls.ts'
 import { bindAddressOf, DIAL_OPTIONS } from './name-cache.ts'
 import { addressesOf } from './node-address.ts'
+import { NodeClock } from './node-clock.ts'
 import { onFirstByte } from './plain-or-tls.ts'
+import { areTicksFaked } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { dialWithTls, tlsErrorOf } from './tls-client.ts'
 import { adoptSecured, serveWithTls } from './tls-connection.ts'
@@ -25,6 +27,10 @@ const READ_BYTES = 256 << 10
  * time than passing each of them to the system call separately.
  */
 const JOIN_BYTES_MAX = 16 << 10
+const STUCK_MS = 1_000
+const FAKED_TICKS =
+  'process.nextTick is faked, and no socket of Node works without it; ' +
+  "leave it out of the fake timers, as in useFakeTimers({ toNotFake: ['nextTick'] })"
 
 export class NodeNetwork implements Network {
   #readBuffer: Buffer | undefined
@@ -53,9 +59,15 @@ export class NodeNetwork implements Network {
         })
       })
       server.once('error', reject)
+      // jest fakes only its own copy of `process`, which does no harm. So the fake alone is no reason to
+      // fail.
+      const stuck =
+        areTicksFaked() &&
+        new NodeClock({ keepsAlive: true }).after(STUCK_MS, () => reject(new Error(FAKED_TICKS)))
       server.listen({ host, port: address.port, backlog: BACKLOG }, () => {
         // After the server has started, an error affects only a single connection, and must not end the
         // process.
+        if (stuck) stuck.cancel()
         server.off('error', reject)
         server.on('error', failed)
         const bound = server.address()

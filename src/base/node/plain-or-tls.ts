@@ -5,6 +5,7 @@
  * is 0.
  */
 import type { Socket } from 'node:net'
+import { nodeClock } from './node-clock.ts'
 
 const HANDSHAKE = 22
 
@@ -13,13 +14,13 @@ const HANDSHAKE = 22
  * none arrive in time. Until then, the connection does not keep the process alive.
  */
 export function onFirstByte(accepted: Socket, timeoutMs: number, begin: (isTls: boolean) => void): void {
-  const timer = setTimeout(() => accepted.destroy(), timeoutMs).unref()
+  const timer = nodeClock.after(timeoutMs, () => accepted.destroy())
   accepted.unref()
   const ignore = () => {} // nothing to do: a `close` event follows
   accepted.on('error', ignore)
-  accepted.once('close', () => clearTimeout(timer))
+  accepted.once('close', () => timer.cancel())
   accepted.once('data', first => {
-    clearTimeout(timer)
+    timer.cancel()
     accepted.pause()
     accepted.unshift(first)
     accepted.off('error', ignore)

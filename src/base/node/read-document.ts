@@ -5,6 +5,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { DocumentLimits } from '../documents.ts'
 import { DIAL_OPTIONS } from './name-cache.ts'
+import { nodeClock } from './node-clock.ts'
 
 /** Reads a document. `authorities` are the certificates to trust in place of the usual ones, as PEM. */
 export async function readDocument(
@@ -12,8 +13,22 @@ export async function readDocument(
   limits: DocumentLimits,
   authorities?: string,
 ): Promise<string> {
+  const timeout = new AbortController()
+  const timer = nodeClock.after(limits.timeoutMs, () => timeout.abort())
+  try {
+    return await read(url, limits, timeout.signal, authorities)
+  } finally {
+    timer.cancel()
+  }
+}
+
+async function read(
+  url: string,
+  limits: DocumentLimits,
+  signal: AbortSignal,
+  authorities?: string,
+): Promise<string> {
   const { protocol } = new URL(url)
-  const signal = AbortSignal.timeout(limits.timeoutMs)
   if (protocol === 'file:') return textOf(await openFile(url, signal), limits)
   if (protocol !== 'https:') throw new Error('the address must begin with https:// or file://')
   const { get } = await import('node:https')

@@ -3,9 +3,11 @@
  * because most commands have no use for it.
  */
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2'
+import type { Timer } from '../clock.ts'
 import { frameMessage, MessageReader } from '../grpc/grpc-messages.ts'
 import { type TlsClient, TlsError } from '../tls.ts'
 import { DIAL_OPTIONS } from './name-cache.ts'
+import { nodeClock } from './node-clock.ts'
 import { tlsErrorOf, tlsOptionsOf } from './tls-client.ts'
 
 const UNKNOWN = 2
@@ -65,13 +67,13 @@ export interface RpcConversation {
 export class RpcClient {
   readonly endpoint: string
   readonly #session: ClientHttp2Session
-  readonly #pings: NodeJS.Timeout
+  #nextPing: Timer
 
   private constructor(endpoint: string, session: ClientHttp2Session) {
     this.endpoint = endpoint
     this.#session = session
-    this.#pings = setInterval(() => this.#ping(), SILENCE_MS).unref()
-    session.once('close', () => clearInterval(this.#pings))
+    this.#nextPing = nodeClock.after(SILENCE_MS, () => this.#ping())
+    session.once('close', () => this.#nextPing.cancel())
   }
 
   /**
@@ -99,7 +101,7 @@ export class RpcClient {
       session.once('connect', (_, socket) => socket.once('error', () => socket.destroy()))
       return session
     })
-    const timer = setTimeout(() => sessions.forEach(session => void session.destroy()), timeoutMs)
+    const timer = nodeClock.after(timeoutMs, () => sessions.forEach(session => void session.destroy()))
     const attempts = sessions.map(
       (session, at) =>
         new Promise<number>((resolve, reject) => {
@@ -109,7 +111,7 @@ export class RpcClient {
         }),
     )
     const chosen = await Promise.any(attempts).catch(() => -1)
-    clearTimeout(timer)
+    timer.cancel()
     for (const [at, session] of sessions.entries()) if (at !== chosen) session.destroy()
     if (chosen < 0) throw new RpcUnreachableError(endpoints, tlsError)
     sessions[chosen]!.setLocalWindowSize(WINDOW_BYTES)
@@ -145,8 +147,9 @@ export class RpcClient {
 
   #ping(): void {
     if (this.#session.destroyed) return
-    const end = setTimeout(() => this.#session.destroy(), PING_MS).unref()
-    this.#session.ping(() => clearTimeout(end))
+    this.#nextPing = nodeClock.after(SILENCE_MS, () => this.#ping())
+    const end = nodeClock.after(PING_MS, () => this.#session.destroy())
+    this.#session.ping(() => end.cancel())
   }
 }
 
@@ -172,8 +175,8 @@ class Call {
     this.#stream.on('response', note).on('trailers', note)
     this.#stream.on('error', () => {}) // the reader of the responses gets it
     if (timeoutMs !== undefined) {
-      const timer = setTimeout(() => this.cancel(), timeoutMs)
-      this.#stream.once('close', () => clearTimeout(timer))
+      const timer = nodeClock.after(timeoutMs, () => this.cancel())
+      this.#stream.once('close', () => timer.cancel())
     }
     this.responses = this.#readResponses()
   }

@@ -4,7 +4,9 @@
  * inside the thread is in `task-server.ts`.
  */
 import type { Worker } from 'node:worker_threads'
+import type { Timer } from '../clock.ts'
 import type { DiskTask, Guard } from '../disk.ts'
+import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 
 const IDLE_MS = 10_000
@@ -58,7 +60,7 @@ export class TaskThread {
   readonly #waiting = new Map<number, Waiting>()
   #worker: Worker | undefined
   #isLost = false
-  #idle: NodeJS.Timeout | undefined
+  #idle: Timer | undefined
   #nextId = 0
 
   constructor(program = programFor(import.meta.url)) {
@@ -76,7 +78,7 @@ export class TaskThread {
     signal: AbortSignal,
     guard?: Guard,
   ): Promise<Output> {
-    clearTimeout(this.#idle)
+    this.#idle?.cancel()
     const worker = this.#require()
     const id = this.#nextId++
     const send = (request: TaskRequest) => worker.postMessage(request)
@@ -147,11 +149,10 @@ export class TaskThread {
    */
   #rest(worker: Worker): void {
     worker.unref()
-    this.#idle = setTimeout(() => {
+    this.#idle = nodeClock.after(IDLE_MS, () => {
       this.#worker = undefined
       void worker.terminate()
-    }, IDLE_MS)
-    this.#idle.unref()
+    })
   }
 
   #end(worker: Worker, failure: Error | undefined): void {

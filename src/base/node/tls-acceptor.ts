@@ -8,6 +8,7 @@ import type { Socket } from 'node:net'
 import type * as Tls from 'node:tls'
 import type { TlsContext, TlsServer } from '../tls.ts'
 import { plainHost } from './node-address.ts'
+import { nodeClock } from './node-clock.ts'
 import { prepareAlert } from './tls-alert.ts'
 
 /** Without this text, OpenSSL refuses clients that show a certificate and resume a session. */
@@ -60,13 +61,13 @@ export class TlsAcceptor {
       this.#tls.failed?.(host, reason)
       socket.destroy()
     }
-    const timer = setTimeout(fail, handshakeMs, 'the handshake took too long')
+    const timer = nodeClock.after(handshakeMs, () => fail('the handshake took too long'))
     socket.on('error', error => {
       fail(reasonOf(error))
       socket.destroy() // Node leaves it open if the error comes after the handshake
     })
     socket.once('close', () => {
-      clearTimeout(timer)
+      timer.cancel()
       fail('the client has closed the connection during the handshake')
     })
     socket.once('secure', () => {
@@ -76,7 +77,7 @@ export class TlsAcceptor {
         if (alert) accepted.write(alert)
         return fail(problem.reason)
       }
-      clearTimeout(timer)
+      timer.cancel()
       this.#shaking.delete(socket)
       socket._releaseControl()
       onSecure(socket)

@@ -12,6 +12,7 @@ import type { Address, Connection, ConnectionEvents } from '../network.ts'
 import { Queue } from '../queue.ts'
 import { addressesOf } from './node-address.ts'
 import { readIntoShared } from './read-into.ts'
+import { afterTick } from './time/real-time.ts'
 import type { TlsAcceptor } from './tls-acceptor.ts'
 
 /** Number of bytes that are encrypted at once. OpenSSL makes records of at most 16 KiB from them. */
@@ -142,7 +143,7 @@ class TlsConnection implements Connection {
     this.#isPaused = false
     if (!this.#socket) this.begin()
     else if (this.#held.length === 0) this.#socket.resume()
-    else process.nextTick(() => this.#deliverHeld())
+    else afterTick(() => this.#deliverHeld())
   }
 
   end(): void {
