@@ -89,8 +89,9 @@ import type { ServiceClientOptions } from './service-clients/service-clients.ts'
 import { ConfigAlterations } from './settings/alter.ts'
 import { coordinatorSettingsOf } from './settings/group-settings.ts'
 import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './settings/in-force.ts'
-import type { Config } from './settings/load.ts'
+import { type Config, ConfigError } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
+import { findIdleUsers } from './settings/security/idle-settings.ts'
 import { ClientTelemetry } from './telemetry/client-telemetry.ts'
 import { TokenIssuer } from './token-issuer.ts'
 import { type AskController, TopicCreation } from './topic-creation.ts'
@@ -198,6 +199,9 @@ type OpenStateMachines = ReturnType<typeof openStateMachines>
 type OpenServer = Awaited<ReturnType<typeof listen>>
 
 export async function startBroker(options: StartOptions): Promise<Broker> {
+  // Only a start checks this: other commands may see the users in the environment, but not the listeners.
+  const idleUsers = findIdleUsers(options.config)
+  if (idleUsers) throw new ConfigError([idleUsers])
   const { promise: failed, resolve: reportFailure } = Promise.withResolvers<Error>()
   const certificates = await Certificates.open(options)
   const { config, clock, logger } = options

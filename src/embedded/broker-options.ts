@@ -1,10 +1,13 @@
 /** The options of `createBroker`, and the settings of the broker that result from them. */
 
+import { isObject } from '../base/arguments.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { suggestion } from '../base/close-names.ts'
 import type { LogLevel } from '../base/logger.ts'
 import { formatAddress } from '../base/network.ts'
+import type { SecurityProtocol } from '../broker/settings/listeners.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
+import { parseUsers } from '../broker/settings/security/user-list.ts'
 import { allSettings, closedPorts, type Services } from '../services/catalogue.ts'
 import { type BrokerSettings, settingTextsOf } from './settings.ts'
 import type { NewTopic } from './topics.ts'
@@ -19,6 +22,11 @@ export interface BrokerOptions {
   host?: string
   /** Whether clients connect with TLS. They must then trust the certificate in `authority`. */
   tls?: boolean
+  /**
+   * The password of each user, such as `{ app: 'secret' }`. Clients must then log in, with PLAIN,
+   * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd must log in, too.
+   */
+  users?: Readonly<Record<string, string>>
   /**
    * Development mode: writes are not synced to disk, and groups start without delay. By default, development
    * mode is on if the data is in memory, and off if it is on disk.
@@ -52,6 +60,7 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   port: true,
   host: true,
   tls: true,
+  users: true,
   dev: true,
   httpPort: true,
   kvPort: true,
@@ -80,14 +89,28 @@ function requireKnown(names: Iterable<string>, known: readonly string[], what: s
   }
 }
 
-/** Returns the settings with which the listener SSL uses a certificate. */
-export function certificateSettings(issued: IssuedCertificate | undefined): Record<string, string> {
-  if (!issued) return {}
-  return {
+/** Returns the protocol of the listener for clients, and the settings for its certificate and its users. */
+export function securityOf(
+  { users }: Pick<BrokerOptions, 'users'>,
+  issued: IssuedCertificate | undefined,
+): { protocol: SecurityProtocol; settings: Record<string, string> } {
+  const transport = issued ? 'SSL' : 'PLAINTEXT'
+  const certificate = issued && {
     'ssl.keystore.type': 'PEM',
     'ssl.keystore.key': issued.key,
     'ssl.keystore.certificate.chain': issued.certificate,
   }
+  if (users === undefined) return { protocol: transport, settings: { ...certificate } }
+  // The message does not show the value, because it has passwords.
+  if (!isObject(users) || !parseUsers(JSON.stringify(users)))
+    throw new TypeError(
+      "users must have a password for each name, as in { app: 'secret' }, and none may be empty",
+    )
+  const logins = {
+    'loggerhead.users': JSON.stringify(users),
+    'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512',
+  }
+  return { protocol: `SASL_${transport}`, settings: { ...certificate, ...logins } }
 }
 
 /** Returns the settings of a broker with these options. */
@@ -101,9 +124,10 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
     kvPort,
     dev = dataDir === undefined,
   } = options
+  const security = securityOf(options, issued)
   const overrides = {
-    listeners: `${issued ? 'SSL' : 'PLAINTEXT'}://${formatAddress({ host, port })}`,
-    ...certificateSettings(issued),
+    listeners: `${security.protocol}://${formatAddress({ host, port })}`,
+    ...security.settings,
     'log.dirs': dataDir ?? '/data',
     'loggerhead.dev': dev,
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),

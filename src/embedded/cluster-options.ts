@@ -3,7 +3,7 @@
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
-import { type BrokerOptions, certificateSettings, requireKnownOptions } from './broker-options.ts'
+import { type BrokerOptions, requireKnownOptions, securityOf } from './broker-options.ts'
 import { settingTextsOf } from './settings.ts'
 
 /** The options of `createCluster`. Those without a comment are the same as for `createBroker`. */
@@ -45,6 +45,7 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   dataDir: true,
   port: true,
   tls: true,
+  users: true,
   kvPort: true,
   dev: true,
   topics: true,
@@ -86,7 +87,7 @@ export function peerHostOf(nodeId: number): string {
 export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
   const { nodeId, nodeIds, ports, issued } = node
   const { dataDir, dev = dataDir === undefined } = options
-  const protocol = issued ? 'SSL' : 'PLAINTEXT'
+  const { protocol, settings: security } = securityOf(options, issued)
   const replicas = Math.min(3, nodeIds.length)
   const advertised = allPorts().flatMap(({ advertisedSetting }) => advertisedSetting ?? [])
   const settings = {
@@ -104,7 +105,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     // transaction would have to wait until 150 of them are created.
     'offsets.topic.num.partitions': 3,
     'transaction.state.log.num.partitions': 3,
-    ...certificateSettings(issued),
+    ...security,
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
     'node.id': nodeId,

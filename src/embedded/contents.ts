@@ -50,12 +50,12 @@ export interface Contents {
   deleteTopic(name: string): Promise<void>
 
   /**
-   * Returns the records that consumers can read now. `as` selects text (the default), buffers, or values
-   * parsed from JSON.
+   * Returns the records that a consumer with `read_committed` can read now. `as` selects text (the default),
+   * buffers, or values parsed from JSON.
    *
    * @example
    * ```ts
-   * await broker.produce('orders', [{ value: '{"total":5}' }])
+   * await broker.produce('orders', { value: { total: 5 } })
    * const [order] = await broker.records<{ total: number }>('orders', { as: 'json' })
    * order?.value.total // 5
    * ```
@@ -70,15 +70,18 @@ export interface Contents {
     options: ReadOptions & { as: 'json' },
   ): Promise<TopicRecord<Value>[]>
   /**
-   * Appends records, and returns the partition and offset of each. Creates a missing topic, unless
-   * `auto.create.topics.enable` is off. Throws a `KafkaError` if the broker refuses the records.
+   * Appends one record or several, and returns the partition and offset of each. Creates a missing topic,
+   * unless `auto.create.topics.enable` is off. Throws a `KafkaError` if the broker refuses the records.
    *
    * @example
    * ```ts
-   * await broker.produce('orders', [{ key: 'o-1', value: 'tea', headers: { source: 'shop' } }])
-   * // [{ partition: 0, offset: 0 }]
+   * await broker.produce('orders', { key: 'o-1', value: { item: 'tea' }, headers: { source: 'shop' } })
+   * // { partition: 0, offset: 0 }
+   * await broker.produce('orders', [{ value: 'milk' }, { value: 'bread' }])
+   * // [{ partition: 0, offset: 1 }, { partition: 0, offset: 2 }]
    * ```
    */
+  produce(topic: string, record: NewRecord): Promise<RecordMetadata>
   produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]>
 
   /** Returns all groups, sorted by id. */
@@ -126,8 +129,11 @@ export class LiveContents implements Contents {
     return readRecords(this.nodes, topic, options, asText)
   }
 
-  produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]> {
-    return appendRecords(this.nodes, topic, records)
+  produce(topic: string, record: NewRecord): Promise<RecordMetadata>
+  produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]>
+  async produce(topic: string, records: NewRecord | readonly NewRecord[]): Promise<unknown> {
+    const places = await appendRecords(this.nodes, topic, [records].flat())
+    return Array.isArray(records) ? places : places[0]
   }
 
   groups(): Promise<GroupView[]> {

@@ -11,7 +11,8 @@ import {
   temporaryFolder,
 } from '../../test/support/live-broker.ts'
 import type { RawClient } from '../../test/support/raw-client.ts'
-import { createBroker } from '../index.ts'
+import { rawTransactions } from '../../test/support/raw-transactions.ts'
+import { createBroker, type ReadOptions } from '../index.ts'
 import { encode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protocol.ts'
@@ -27,6 +28,8 @@ import { Metadata } from '../protocol/messages/metadata.ts'
 import { OffsetCommit } from '../protocol/messages/offset-commit.ts'
 import { SyncGroup } from '../protocol/messages/sync-group.ts'
 import { buildBatch } from '../protocol/record.ts'
+
+const FEW_PARTITIONS = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
 
 /**
  * Joins a group as its only member, and assigns all partitions of `orders` to this member. Returns the member
@@ -219,8 +222,46 @@ describe('records', () => {
     ])
     expect(await broker.records('t', { partition: 2 })).toMatchObject([{ timestamp: 1_700_000_000_000 }])
     await expect(broker.produce('t', [{ partition: 9 }])).rejects.toThrow('no partition 9 of topic t')
-    const total = { value: 5 as unknown as string }
-    await expect(broker.produce('t', [total])).rejects.toThrow('value is 5, but must be a string')
+  })
+
+  test('are written one at a time, with values as JSON', async () => {
+    const { broker } = await startLiveBroker({ topics: ['t'] })
+    const values = [{ total: 5 }, [1], 0, false, {}, 'text', Uint8Array.of(65), null]
+    for (const [offset, value] of values.entries())
+      expect(await broker.produce('t', { value })).toEqual({ partition: 0, offset })
+    const stored = (await broker.records('t')).map(({ value }) => value)
+    expect(stored).toEqual(['{"total":5}', '[1]', '0', 'false', '{}', 'text', 'A', null])
+  })
+
+  test('are refused if a part of them would be lost', async () => {
+    const { broker } = await startLiveBroker({ topics: ['t'] })
+    for (const value of [Number.NaN, new Map([[1, 2]]), new ArrayBuffer(1), Int16Array.of(1), () => {}])
+      await expect(broker.produce('t', { value })).rejects.toThrow('something that JSON can represent')
+    await expect(broker.produce('t', { total: 5 } as never)).rejects.toThrow('total is no option of a record')
+    await expect(broker.produce('t', 'tea' as never)).rejects.toThrow('a record is "tea", but must be')
+  })
+
+  test('of aborted and open transactions are shown only on request', async () => {
+    const { broker, client } = await startLiveBroker({ topics: ['t'], config: FEW_PARTITIONS })
+    const producer = await rawTransactions(client, 't')
+    await producer.send('aborted')
+    await producer.end(false)
+    await producer.send('committed')
+    await producer.end(true)
+    await producer.send('open')
+    await broker.produce('t', { value: 'later' })
+    const valuesWith = async (options: ReadOptions) =>
+      (await broker.records('t', options)).map(({ value }) => value)
+    expect(await valuesWith({})).toEqual(['committed'])
+    expect(await valuesWith({ isolation: 'read_uncommitted' })).toEqual([
+      'aborted',
+      'committed',
+      'open',
+      'later',
+    ])
+    await expect(valuesWith({ isolation: 'all' as never })).rejects.toThrow(
+      'read_committed or read_uncommitted',
+    )
   })
 
   test('create their topic if the broker allows it', async () => {
@@ -291,7 +332,11 @@ describe('groups', () => {
         },
       ],
       offsets: [],
-      lag: 0,
+      uncommitted: [
+        { topic: 'orders', partition: 0, lag: 3 },
+        { topic: 'orders', partition: 1, lag: 0 },
+      ],
+      lag: 3,
     })
     expect(await broker.groups()).toMatchObject([
       {
@@ -303,6 +348,29 @@ describe('groups', () => {
       { id: 'billing' },
     ])
     expect(await broker.group('unknown')).toBeUndefined()
+  })
+
+  test('have no lag for markers, aborted records and open transactions', async () => {
+    const { broker, client } = await startLiveBroker({ topics: ['orders'], config: FEW_PARTITIONS })
+    const producer = await rawTransactions(client, 'orders')
+    for (const isCommit of [true, false]) {
+      await producer.send('ended')
+      await producer.end(isCommit)
+    }
+    await producer.send('open')
+    await client.request(FindCoordinator, 3, { key: 'g' })
+    await commit(client, 'g', 0)
+    expect((await broker.group('g'))!.lag).toBe(1)
+    await commit(client, 'g', 1)
+    expect((await broker.group('g'))!.lag).toBe(0)
+  })
+
+  test('have the exact lag in a long partition', async () => {
+    const { broker, client } = await startLiveBroker({ topics: ['orders'], config: FEW_PARTITIONS })
+    for (let i = 0; i < 4; i++) await broker.produce('orders', Array(800).fill({ value: 'x'.repeat(100) }))
+    await client.request(FindCoordinator, 3, { key: 'g' })
+    await commit(client, 'g', 7)
+    expect((await broker.group('g'))!.lag).toBe(3_193)
   })
 
   test('form without delay in development mode', async () => {

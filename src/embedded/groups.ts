@@ -1,6 +1,7 @@
 /** Reads the consumer groups of the brokers in this process. */
 import type { BrokerContext } from '../broker/context.ts'
 import { requireSuccess } from '../client/error-response.ts'
+import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { coordinatorPartition, GROUP_TOPIC } from '../coordinator/group-coordinator.ts'
 import { decode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -8,6 +9,7 @@ import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protoc
 import type { DescribedGroup } from '../protocol/messages/describe-groups.ts'
 import { DecodeError } from '../protocol/reader.ts'
 import type { Nodes } from './nodes.ts'
+import { countUnread } from './visible-records.ts'
 
 /** A consumer group at the time of the call. */
 export interface GroupView {
@@ -21,7 +23,9 @@ export interface GroupView {
   readonly members: readonly GroupMemberView[]
   /** The committed offsets, sorted by topic and partition. */
   readonly offsets: readonly GroupOffset[]
-  /** The number of records that the group has not read yet. Only partitions with a committed offset count. */
+  /** The partitions that are assigned to members, but have no committed offset. All their records are lag. */
+  readonly uncommitted: readonly Pick<GroupOffset, 'topic' | 'partition' | 'lag'>[]
+  /** The sum of the lags in `offsets` and `uncommitted`. */
   readonly lag: number
 }
 
@@ -46,6 +50,7 @@ export interface GroupOffset {
   /** The offset of the next record to read. */
   readonly offset: number
   readonly metadata: string
+  /** The number of records from `offset` on that a consumer with `read_committed` can read now. */
   readonly lag: number
 }
 
@@ -80,48 +85,64 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
     const group = groups[0]!
     if (group.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return undefined
     requireSuccess(group.errorCode)
-    return { group, offsets: await offsetsOf(nodes, context, id) }
+    return { group, offsets: await offsetsOf(context, id) }
   })
   if (!found) return undefined
-  const { group, offsets } = found
+  const { group } = found
+  const members = group.members.map(member => ({
+    id: member.memberId,
+    clientId: member.clientId,
+    clientHost: member.clientHost.replace(/^\//, ''),
+    instanceId: member.groupInstanceId ?? undefined,
+    assignment: assignmentOf(group, member.memberAssignment),
+  }))
+  const committed = new Set(found.offsets.map(keyOf))
+  const assigned = members.flatMap(({ assignment }) => assignment)
+  const offsets = await withLags(nodes, found.offsets)
+  const uncommitted = await withLags(
+    nodes,
+    assigned.filter(place => !committed.has(keyOf(place))),
+  )
   return {
     id,
     state: group.groupState,
     protocolType: group.protocolType,
     assignor: group.protocolData,
-    members: group.members.map(member => ({
-      id: member.memberId,
-      clientId: member.clientId,
-      clientHost: member.clientHost.replace(/^\//, ''),
-      instanceId: member.groupInstanceId ?? undefined,
-      assignment: assignmentOf(group, member.memberAssignment),
-    })),
+    members,
     offsets,
-    lag: offsets.reduce((sum, { lag }) => sum + lag, 0),
+    uncommitted,
+    lag: [...offsets, ...uncommitted].reduce((sum, { lag }) => sum + lag, 0),
   }
 }
 
-async function offsetsOf(nodes: Nodes, { groups }: BrokerContext, groupId: string): Promise<GroupOffset[]> {
+async function offsetsOf({ groups }: BrokerContext, groupId: string): Promise<Omit<GroupOffset, 'lag'>[]> {
   const all = { groupId, memberId: null, memberEpoch: -1, topics: null }
   const request = { groupId: '', topics: [], groups: [all], requireStable: false }
   const answer = await groups.fetchOffsets(request, { version: FETCH_VERSION })
   const found = answer.groups![0]!
   requireSuccess(found.errorCode ?? ErrorCode.NONE)
-  const { metadata: known } = nodes.newest.cluster
   return found.topics.flatMap(({ name = '', partitions }) =>
-    partitions.flatMap(({ partitionIndex, committedOffset, metadata }) => {
-      const topic = known.findTopic(name)
-      const partition = topic && nodes.findPartition(topic, partitionIndex)
-      if (!partition) return [] // the topic was deleted, and its offsets will soon be deleted too
-      return {
-        topic: name,
-        partition: partitionIndex,
-        offset: committedOffset,
-        metadata: metadata ?? '',
-        lag: partition.lagOf(committedOffset),
-      }
-    }),
+    partitions.map(({ partitionIndex, committedOffset, metadata }) => ({
+      topic: name,
+      partition: partitionIndex,
+      offset: committedOffset,
+      metadata: metadata ?? '',
+    })),
   )
+}
+
+/** Adds the lag to each place. Leaves out those of deleted topics, whose offsets will soon be deleted too. */
+async function withLags<Place extends TopicPartition & { offset?: number }>(
+  nodes: Nodes,
+  places: readonly Place[],
+): Promise<(Place & { lag: number })[]> {
+  const counted = []
+  for (const place of places) {
+    const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
+    const partition = topic && nodes.findPartition(topic, place.partition)
+    if (partition) counted.push({ ...place, lag: await countUnread(partition, place.offset ?? 0) })
+  }
+  return counted
 }
 
 /** Decodes an assignment. Its bytes come from clients, so an unreadable assignment is shown as empty. */

@@ -1,16 +1,20 @@
 /** Reads and writes the records of the brokers in this process, without a client. */
-import { type Bytes, bytesOf } from '../base/arguments.ts'
+import { type Bytes, bytesOf, isObject, list, refuse, requireOptions } from '../base/arguments.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
-import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
-import { type BatchOptions, type BatchRecord, buildBatch, iterateRecords } from '../protocol/record.ts'
-import { batchPositions, isControl } from '../protocol/record-batch.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
+import { type BatchOptions, type BatchRecord, buildBatch } from '../protocol/record.ts'
 import type { Nodes } from './nodes.ts'
+import { ISOLATIONS, type Isolation, visibleRecords } from './visible-records.ts'
 
 /** A record to append. */
 export interface NewRecord {
   /** The key. Records without a key go to all partitions in turn. */
   key?: Bytes | null
-  value?: Bytes | null
+  /**
+   * The value. Text and bytes are stored as they are, and null is a tombstone. Objects, arrays, numbers and
+   * booleans are stored as JSON.
+   */
+  value?: Bytes | object | number | boolean | null
   headers?: Readonly<Record<string, Bytes | readonly Bytes[]>>
   /** The timestamp in milliseconds since 1970. The default is the current time. */
   timestamp?: number
@@ -39,9 +43,14 @@ export interface ReadOptions {
   partition?: number
   /** The first offset to read in each partition. */
   from?: number
+  /**
+   * With `read_committed`, the default, the records of aborted transactions are left out, and a partition
+   * ends where its first open transaction begins. With `read_uncommitted`, all records are returned.
+   */
+  isolation?: 'read_committed' | 'read_uncommitted'
 }
 
-const READ_BYTES = 1 << 20
+const RECORD_FIELDS = ['key', 'value', 'headers', 'timestamp', 'partition'] as const
 
 type Decode<Text, Value> = { text: (bytes: Buffer) => Text; value: (bytes: Buffer | null) => Value }
 
@@ -50,7 +59,7 @@ export const asText: Decode<string, string | null> = {
   value: bytes => bytes?.toString() ?? null,
 }
 
-/** Copies the bytes, because the log reuses its buffers. */
+/** Copies the bytes, so that a record does not keep its whole batch in memory. */
 export const asBuffers: Decode<Buffer, Buffer | null> = {
   text: bytes => Buffer.from(bytes),
   value: bytes => bytes && Buffer.from(bytes),
@@ -65,14 +74,15 @@ export const asJson: Decode<string, unknown> = {
 export async function readRecords<Text, Value>(
   nodes: Nodes,
   topic: string,
-  { partition, from = 0 }: ReadOptions,
+  { partition, from = 0, isolation = 'read_committed' }: ReadOptions,
   decode: Decode<Text, Value>,
 ): Promise<TopicRecord<Value, Text>[]> {
+  if (!ISOLATIONS.includes(isolation)) refuse('isolation', isolation, list(ISOLATIONS))
   const image = await nodes.requireTopic(topic)
   const wanted = partition === undefined ? image.partitions.keys() : [partition]
   const lists = await Promise.all(
     Array.from(wanted, index =>
-      nodes.onLeader(image, index, led => readPartition(led.partition, from, decode)),
+      nodes.onLeader(image, index, led => readPartition(led.partition, from, isolation, decode)),
     ),
   )
   return lists.flat()
@@ -87,6 +97,10 @@ export async function appendRecords(
   topic: string,
   records: readonly NewRecord[],
 ): Promise<RecordMetadata[]> {
+  for (const record of records) {
+    if (!isObject(record)) refuse('a record', record, "an object such as { value: 'tea' }")
+    requireOptions(record, RECORD_FIELDS, 'a record')
+  }
   await createOnUse(nodes, topic)
   const image = await nodes.requireTopic(topic)
   const count = image.partitions.length
@@ -135,7 +149,7 @@ function batchOf(records: readonly NewRecord[], nowMs: number, producer: BatchOp
   return buildBatch(
     records.map(({ key, value, headers = {}, timestamp = nowMs }) => ({
       key: key == null ? null : bytesOf(key, 'key'),
-      value: value == null ? null : bytesOf(value, 'value'),
+      value: encodeValue(value),
       timestamp,
       headers: Object.entries(headers).flatMap(([name, values]) =>
         (Array.isArray(values) ? (values as readonly Bytes[]) : [values as Bytes]).map(each => ({
@@ -148,30 +162,28 @@ function batchOf(records: readonly NewRecord[], nowMs: number, producer: BatchOp
   )
 }
 
+function encodeValue(value: NewRecord['value']): Buffer | null {
+  if (value == null) return null
+  const expected = 'a string, a Uint8Array, or something that JSON can represent'
+  if (typeof value === 'string' || ArrayBuffer.isView(value))
+    return bytesOf(value as Bytes, 'value', expected)
+  const json = typeof value === 'bigint' ? undefined : JSON.stringify(value)
+  // JSON would turn a Map, an ArrayBuffer or a promise into `{}`, and NaN into `null`.
+  const isLost =
+    json === undefined || json === 'null' || (json === '{}' && Symbol.toStringTag in Object(value))
+  return isLost ? refuse('value', value, expected) : Buffer.from(json)
+}
+
 async function readPartition<Text, Value>(
   partition: Partition,
   from: number,
+  isolation: Isolation,
   decode: Decode<Text, Value>,
 ): Promise<TopicRecord<Value, Text>[]> {
-  const records: TopicRecord<Value, Text>[] = []
-  const end = partition.highWatermark
-  let offset = Math.max(from, partition.logStartOffset)
-  while (offset < end) {
-    const slice = await partition.read(offset, READ_BYTES, IsolationLevel.READ_UNCOMMITTED, true)
-    for (const part of slice.parts) {
-      for (const at of batchPositions(part)) {
-        if (isControl(part, at)) continue
-        for (const record of iterateRecords(part, at)) {
-          if (record.offset >= offset && record.offset < end)
-            records.push(decoded(partition.index, record, decode))
-        }
-      }
-    }
-    for (const ref of slice.refs) ref.release()
-    if (slice.nextOffset <= offset) break
-    offset = slice.nextOffset
-  }
-  return records
+  const found: TopicRecord<Value, Text>[] = []
+  for await (const { records } of visibleRecords(partition, from, isolation))
+    for (const record of records) found.push(decoded(partition.index, record, decode))
+  return found
 }
 
 function decoded<Text, Value>(partition: number, record: BatchRecord, { text, value }: Decode<Text, Value>) {

@@ -108,7 +108,7 @@ const errors = {
   LOGIN_FAILED: [Status.INVALID_ARGUMENT, 'etcdserver: authentication failed, invalid user ID or password'],
   LOGIN_REQUIRED: [
     Status.FAILED_PRECONDITION,
-    'clients of the key-value store must log in as long as authorizer.class.name is set',
+    'clients of the key-value store must log in as long as authorizer.class.name is set, or all listeners have SASL',
   ],
   ACCESS_NOT_CHANGED: [Status.FAILED_PRECONDITION, 'users and roles cannot be changed now'],
   UNKNOWN_METHOD: [Status.UNIMPLEMENTED, 'unknown method'],

@@ -16,6 +16,7 @@ export class MemoryAccounts implements Accounts {
   readonly passwords: PasswordLogins
   readonly tokens: LoginTokens
   needsLogin = false
+  sharesKeys = false
   protectsUsers = false
   hasUserSessions = true
   readonly superUsers = new Set<string>()

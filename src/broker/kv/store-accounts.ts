@@ -49,6 +49,7 @@ export class StoreAccounts implements Accounts {
   readonly #options: StoreAccountsOptions
   readonly tokens: LoginTokens
   readonly needsLogin: boolean
+  readonly sharesKeys: boolean
   readonly protectsUsers: boolean
   readonly #superUsers: ReadonlySet<string>
 
@@ -61,8 +62,11 @@ export class StoreAccounts implements Accounts {
       clock,
       config.value('loggerhead.kv.token.lifetime.ms'),
     )
-    this.needsLogin = hasRules && !config.value('allow.everyone.if.no.acl.found')
-    this.protectsUsers = hasRules || config.listeners.some(({ protocol }) => protocol.startsWith('SASL'))
+    const withLogins = config.listeners.filter(({ protocol }) => protocol.startsWith('SASL'))
+    this.sharesKeys = !hasRules || config.value('allow.everyone.if.no.acl.found')
+    // A client that no listener would admit must not get in here.
+    this.needsLogin = !this.sharesKeys || withLogins.length === config.listeners.length
+    this.protectsUsers = hasRules || withLogins.length > 0
     this.#superUsers = hasRules ? superUsersOf(config) : new Set()
   }
 

@@ -6,9 +6,14 @@ import { createCluster } from '../../index.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
 
+const config = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+
 test('creates the users of the settings at the first start, and never again', async () => {
   const disk = new MemoryDisk()
-  const start = () => startLiveBroker({ config: { 'loggerhead.users': 'alice:a:1, bob:b' } }, disk)
+  const start = () => startLiveBroker({ config: { ...config, 'loggerhead.users': 'alice:a:1, bob:b' } }, disk)
   const { broker, client } = await start()
   const deletions = [1, 2].map(mechanism => ({ name: 'bob', mechanism }))
   const { results } = await client.request(DescribeUserScramCredentials, 0, { users: null })
@@ -25,7 +30,7 @@ test('creates the users of the settings at the first start, and never again', as
 })
 
 test('a cluster has them on every broker, whichever creates them', async () => {
-  const cluster = await createCluster({ config: { 'loggerhead.users': 'alice:secret' } })
+  const cluster = await createCluster({ config: { ...config, 'loggerhead.users': 'alice:secret' } })
   onTestFinished(() => cluster.close())
   for (const address of cluster.brokers) {
     const client = await RawClient.connect(Number(address.split(':').at(-1)))

@@ -12,15 +12,16 @@ import type { BrokerContext } from '../context.ts'
 import { askController } from '../requests/forward.ts'
 import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+import { parseUsers } from '../settings/security/user-list.ts'
 
 export async function createFirstUsers(broker: BrokerContext): Promise<void> {
   const { config, cluster, random, logger } = broker
   const users = config.value('loggerhead.users')
   if (!users || cluster.metadata.credentials.hasBeenUsed) return
-  const pairs = users.split(',').map(pair => pair.split(/:(.*)/s).map(part => part.trim()))
+  const pairs = parseUsers(users)!
   try {
     for (const mechanism of Object.values(ScramMechanism)) {
-      const salted = pairs.map(async ([name = '', password = '']) => {
+      const salted = pairs.map(async ([name, password]) => {
         return { name, mechanism, ...(await saltPassword(mechanism, password, random)) }
       })
       await alter(broker, { deletions: [], upsertions: await Promise.all(salted) })

@@ -33,6 +33,7 @@ import {
   registeredAddress,
   requireSecretForLogin,
 } from './quorum.ts'
+import { idleSecurityWarnings } from './security/idle-settings.ts'
 import { LONG_MAX, type Setting, SettingError } from './setting.ts'
 
 export interface ConfigFile {
@@ -165,7 +166,11 @@ export class Config implements SettingsReader {
     if (problems.length > 0) throw new ConfigError(problems)
     this.listeners = listeners
     this.quorum = quorum
-    const warnings = [...loginWarnings(listeners, this), ...clusterWarnings(this)]
+    const warnings = [
+      ...loginWarnings(listeners, this),
+      ...idleSecurityWarnings(this),
+      ...clusterWarnings(this),
+    ]
     this.notices = [
       ...ignoredNotices(this),
       ...warnings.map(text => ({ level: 'warn', text }) as const),

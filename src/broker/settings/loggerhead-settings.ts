@@ -1,4 +1,6 @@
 /** Defines the settings that only Loggerhead has. Their names begin with `loggerhead.`. */
+
+import { usersSetting } from './security/user-list.ts'
 import { boolean, double, int, list, long, password, string } from './setting.ts'
 
 export const loggerheadSettings = {
@@ -292,11 +294,5 @@ export const loggerheadSettings = {
   'loggerhead.unsynced.acks': boolean(false, {
     doc: 'Allows log.flush.interval.* to acknowledge records before they are on disk. A cluster never does.',
   }),
-  'loggerhead.users': password({
-    pattern: {
-      test: /^[^:,]+:[^,]+(,[^:,]+:[^,]+)*$/,
-      allowed: 'a list of NAME:PASSWORD, separated by commas',
-    },
-    doc: 'Users to create when the cluster starts for the first time, as NAME:PASSWORD, separated by commas.',
-  }),
+  'loggerhead.users': usersSetting,
 } as const

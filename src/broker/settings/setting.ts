@@ -183,10 +183,8 @@ export function javaClass(fallback: string | null, rules: Rules = {}): Setting<s
 }
 
 /** Defines a secret. Its value is never reported, logged or printed. */
-export function password(rules: Rules & Pick<TextRules, 'pattern'> = {}): Setting<string | null> {
-  const { test, allowed = 'text' } = rules.pattern ?? {}
-  const parse = (text: string) => (!test || test.test(text) ? { value: text, text } : undefined)
-  return setting('PASSWORD', null, rules, allowed, parse)
+export function password(rules: Rules = {}): Setting<string | null> {
+  return setting('PASSWORD', null, rules, 'text', text => ({ value: text, text }))
 }
 
 function setting<T>(

@@ -12,6 +12,8 @@ export interface Accounts {
   readonly userNames: readonly string[]
   /** Whether the broker's settings demand a login, although nobody has enabled it in the store. */
   readonly needsLogin: boolean
+  /** Whether every user may use all keys, until somebody enables authentication in the store. */
+  readonly sharesKeys: boolean
   /** Whether all brokers of the cluster can give each user sessions of its own. */
   readonly hasUserSessions: boolean
   /** Whether the broker's settings protect users and roles, although keys may be open to everyone. */

@@ -137,6 +137,7 @@ class UserRights implements ClientRights {
   #require(kind: 'read' | 'write', key: Buffer, rangeEnd: Buffer): void {
     if (this.isRoot) return
     this.requireLogin()
+    if (this.#accounts.sharesKeys && !this.#accounts.access.isEnabled) return
     if (!this.#keyRights.allows(this.user!, kind, key, rangeEnd)) this.#deny()
   }
 

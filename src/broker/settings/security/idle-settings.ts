@@ -1,0 +1,114 @@
+/**
+ * Finds security settings that have no effect without another one. An operator with such a setting believes
+ * that the broker is protected.
+ *
+ * Kafka's own settings only get a warning, because many compose files for Apache Kafka have spare ones.
+ */
+import type { SettingsReader, SettingsTable } from '../broker-settings.ts'
+import { findMeantSetting, namesFor } from '../listener-settings.ts'
+import type { ListenerConfig } from '../listeners.ts'
+import type { QuorumConfig } from '../quorum.ts'
+
+/** The settings of a node, as `Config` has them. */
+interface NodeSettings extends SettingsReader {
+  readonly given: ReadonlyMap<
+    string,
+    { readonly name: string; readonly text: string; readonly origin: string }
+  >
+  readonly table: SettingsTable
+  readonly listeners: readonly ListenerConfig[]
+  readonly quorum: QuorumConfig | null
+}
+
+const USE_SASL = 'give a listener the protocol SASL_PLAINTEXT or SASL_SSL'
+
+/** Returns a message if the settings have users, but nothing asks for a login. The broker must not start. */
+export function findIdleUsers(settings: NodeSettings): string | undefined {
+  if (!settings.value('loggerhead.users') || settings.listeners.some(hasSasl)) return undefined
+  // Access rules make the ports for metrics and keys ask for passwords.
+  if (hasRules(settings) && !settings.value('allow.everyone.if.no.acl.found')) return undefined
+  const { origin } = settings.given.get('loggerhead.users')!
+  const example = `listeners=SASL_PLAINTEXT://localhost:9092${origin.startsWith('create') ? ', or use the option users' : ''}`
+  return `loggerhead.users (${origin}): no listener asks for a login, so everyone could connect without one; ${USE_SASL}, as in ${example}`
+}
+
+/** Returns a warning for each kind of protection that the settings prepare, but do not turn on. */
+export function idleSecurityWarnings(settings: NodeSettings): string[] {
+  const all = [...settings.listeners, ...(settings.quorum ? [settings.quorum.listener] : [])]
+  const warn = (isIdle: boolean, isMeant: (name: string) => boolean, text: string): string[] => {
+    const names = isIdle ? changedSettings(settings, isMeant) : []
+    return names.length === 0 ? [] : [`${names.join(', ')}: without effect, because ${text}`]
+  }
+  const meant = (pattern: RegExp) => (name: string) =>
+    pattern.test(findMeantSetting(name, settings.table)?.name ?? '')
+  return [
+    ...warn(
+      !all.some(hasSasl),
+      meant(/^sasl\.(enabled\.mechanisms|jaas\.config|oauthbearer\.jwks\.endpoint\.url)$/),
+      `no listener asks for a login; ${USE_SASL}`,
+    ),
+    ...warn(
+      !all.some(hasTls) && !hasHttps(settings),
+      meant(/^ssl\.(keystore\.(location|key)|truststore\.(location|certificates)|client\.auth)$/),
+      'no listener has TLS; give a listener the protocol SSL or SASL_SSL',
+    ),
+    ...warn(
+      ignoresClientAuth(settings),
+      name => name === 'ssl.client.auth',
+      'a listener with SASL_SSL asks for certificates only with listener.name.NAME.ssl.client.auth',
+    ),
+    ...warn(
+      !hasRules(settings),
+      name => name === 'super.users' || name === 'allow.everyone.if.no.acl.found',
+      'every client may do everything until authorizer.class.name is set',
+    ),
+    ...warn(
+      true,
+      name => meant(/^(ssl|sasl)\./)(name) && isForUnknownListener(name, settings),
+      'listeners has no such name',
+    ),
+  ]
+}
+
+/** Returns the names and sources of some settings, except those that only repeat the default. */
+function changedSettings({ given, table }: NodeSettings, isMeant: (name: string) => boolean): string[] {
+  return [...given.values()]
+    .filter(({ name, text }) => isMeant(name) && text !== findMeantSetting(name, table)?.setting.default)
+    .map(({ name, origin }) => `${name} (${origin})`)
+}
+
+/** Returns whether `ssl.client.auth` is meant for listeners with SASL_SSL, which ignore it as in Kafka. */
+function ignoresClientAuth({ listeners, given }: NodeSettings): boolean {
+  const encrypted = listeners.filter(hasTls)
+  const hasOwn = ({ name }: ListenerConfig) => given.has(namesFor(name, 'ssl.client.auth')[0]!)
+  return encrypted.length > 0 && encrypted.every(listener => hasSasl(listener) && !hasOwn(listener))
+}
+
+/**
+ * Returns whether a setting has the prefix of a listener that is neither Kafka's nor the port of a service.
+ */
+function isForUnknownListener(name: string, settings: NodeSettings): boolean {
+  if (!name.startsWith('listener.name.')) return false
+  const port = name.split('.')[2]
+  if (port === 'http' || settings.table.has(`loggerhead.${port}.listeners`)) return false
+  return !settings.value('listeners').some(text => name.startsWith(namesFor(text.split(':')[0]!, '')[0]!))
+}
+
+/** Returns whether the port for metrics or that of a service has TLS. */
+function hasHttps(settings: NodeSettings): boolean {
+  const given = [...settings.given.values()]
+  const isSecure = given.some(({ name, text }) => name.endsWith('.listeners') && text.includes('https://'))
+  return isSecure || settings.value('loggerhead.http.tls')
+}
+
+function hasRules(settings: NodeSettings): boolean {
+  return settings.value('authorizer.class.name') !== ''
+}
+
+function hasSasl({ protocol }: ListenerConfig): boolean {
+  return protocol.startsWith('SASL')
+}
+
+function hasTls({ protocol }: ListenerConfig): boolean {
+  return protocol.endsWith('SSL')
+}

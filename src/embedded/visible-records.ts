@@ -1,0 +1,51 @@
+/**
+ * Reads the records of a partition as a consumer gets them, and counts those that a group has yet to read.
+ */
+import { type CommittedSlice, readCommitted } from '../broker/fetching/read-committed.ts'
+import { type FetchedRecords, readFetched } from '../client/fetched-records.ts'
+import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
+
+/** The values of a consumer's `isolation.level`. */
+export const ISOLATIONS = ['read_committed', 'read_uncommitted'] as const
+export type Isolation = (typeof ISOLATIONS)[number]
+
+const READ_BYTES = 64 << 10
+/** Tests poll the lag, so a large one must not cost a pass over the log. */
+const COUNTED_MAX = 1_000
+
+/** Yields the records from an offset on, in parts. Records that arrive meanwhile may be left out. */
+export async function* visibleRecords(
+  partition: Partition,
+  from: number,
+  isolation: Isolation,
+): AsyncGenerator<FetchedRecords> {
+  const isCommitted = isolation === 'read_committed'
+  const end = isCommitted ? partition.lastStableOffset : partition.highWatermark
+  for (let next = from; ; ) {
+    const offset = Math.max(next, partition.logStartOffset)
+    if (offset >= end) return
+    const slice: CommittedSlice = await (isCommitted
+      ? readCommitted(partition, offset, READ_BYTES, true)
+      : partition.read(offset, READ_BYTES, IsolationLevel.READ_UNCOMMITTED, true))
+    const bytes = Buffer.concat(slice.parts) // a copy, because the log reuses its buffers
+    for (const ref of slice.refs) ref.release()
+    if (slice.nextOffset <= offset) return
+    const part = readFetched(bytes, offset, slice.aborted)
+    yield part
+    next = bytes.length > 0 ? part.nextOffset : slice.nextOffset
+  }
+}
+
+/**
+ * Returns the number of committed records from an offset on. The distance to the end would not do: it also
+ * counts markers, aborted records and the gaps of compaction, and most clients never commit past these.
+ * After the first thousand records, that distance stands in for the rest.
+ */
+export async function countUnread(partition: Partition, from: number): Promise<number> {
+  let count = 0
+  for await (const { records, nextOffset } of visibleRecords(partition, from, 'read_committed')) {
+    count += records.length
+    if (count >= COUNTED_MAX) return count + Math.max(0, partition.lastStableOffset - nextOffset)
+  }
+  return count
+}
