@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { commit } from './test/support/commit.ts'
@@ -38,7 +38,12 @@ export default defineConfig({
   test: {
     tags: [{ name: 'system', description: 'starts programs, or takes more than a second' }],
     setupFiles: ['test/support/vitest-setup.ts'],
-    env: { LOGGERHEAD_COMMIT: commit },
+    // The commands that tests start must not find the developer's profiles, which lead to real clusters.
+    env: {
+      LOGGERHEAD_COMMIT: commit,
+      LOGGERHEAD_PROFILE: '',
+      XDG_CONFIG_HOME: join(tmpdir(), `loggerhead-config-${process.pid}`),
+    },
     // These limits only end tests that hang.
     testTimeout: byEffort({ quick: 90_000, ci: 600_000, long: 7_200_000 }),
     hookTimeout: 90_000,

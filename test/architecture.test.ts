@@ -308,8 +308,9 @@ describe('the world outside is handed in:', () => {
     },
     { what: 'node:http2', in: [/^src\/base\/node\/rpc-client\.ts$/] },
     { what: 'node:path', in: [/^src\/base\/node\//, /^src\/cli\//] },
-    // The command reads lines from its standard input.
-    { what: 'node:readline', in: [/^src\/cli\//] },
+    // The command reads lines from its standard input, and passwords from its terminal.
+    { what: 'node:readline', in: [/^src\/cli\//, /^src\/base\/node\/terminal\//] },
+    { what: 'node:tty', in: [/^src\/base\/node\/terminal\//] },
   ]
 
   test.each(borders)('$what', ({ what, in: allowed }) => {

@@ -57,6 +57,7 @@ const env: NodeJS.ProcessEnv = {
     dirname(process.execPath),
     ...process.env.PATH!.split(delimiter).filter(path => !path.includes('node_modules')),
   ].join(delimiter),
+  XDG_CONFIG_HOME: folder,
   npm_config_prefix: folder,
   npm_config_update_notifier: 'false',
   KAFKA_LISTENERS: 'PLAINTEXT://localhost:0',

@@ -57,7 +57,7 @@ export function explain(error: unknown): Failure {
 const securityAdvice: Readonly<Record<string, string>> = {
   'tls-required':
     'encrypt the connection with --tls-ca FILE, which names the authority to trust, or with --tls',
-  'login-required': 'name a user with --user and LOGGERHEAD_PASSWORD, or a file with --command-config',
+  'login-required': 'name a user with --user, a profile with --profile, or a file with --command-config',
   'no-tls': 'does this port have TLS? Otherwise leave out --tls and --tls-ca, or choose another port',
   'unknown-authority': 'name the file with the certificate of its authority with --tls-ca',
   'wrong-name': 'connect to one of these names with --brokers, or correct advertised.listeners of the broker',
@@ -76,7 +76,7 @@ function connectionAdvice({ address, code, message }: ConnectionError): string {
   if (advice !== undefined) return `${message}: ${advice}`
   switch (code) {
     case 'ECONNREFUSED':
-      return `no broker at ${broker} (connection refused): is one running? Start one with loggerhead start, or ${other}`
+      return `no broker at ${broker} (connection refused): is one running? Start one with loggerhead start, wait for one with --timeout, or ${other}`
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
       return `the host name ${address.host} cannot be resolved. If the broker has named this host, correct its advertised.listeners; otherwise ${other}`

@@ -49,6 +49,7 @@ const verbs: Record<string, Verb> = {
   dump: { group: 'folders', load: () => import('./commands/dump.ts') },
   decode: { group: 'protocol', load: () => import('./commands/decode.ts') },
   encode: { group: 'protocol', load: () => import('./commands/encode.ts') },
+  profile: { group: 'tool', load: () => import('./commands/profile.ts') },
   completion: { group: 'tool', load: () => import('./commands/completion.ts') },
 }
 

@@ -38,6 +38,11 @@ export interface Terminal {
    */
   progress(line: string): void
   /**
+   * Asks for a password without showing it, also if standard input is a pipe. Returns undefined if the
+   * command does not run on a terminal. Ctrl-C ends the process.
+   */
+  askSecret(question: string): Promise<string | undefined>
+  /**
    * Calls `run` after Ctrl-C or SIGTERM. A second signal ends the process immediately. Returns a function
    * that removes the callback.
    */
@@ -85,6 +90,7 @@ export function processTerminal(): Terminal {
       stderr.write(line)
       hasProgress = true
     },
+    askSecret,
     onInterrupt(run) {
       let isEnding = false
       const interrupted = () => {
@@ -99,6 +105,15 @@ export function processTerminal(): Terminal {
       process.exitCode = code
     },
   }
+}
+
+async function askSecret(question: string): Promise<string | undefined> {
+  // A program that runs this command with pipes may have a terminal, but its user expects no question.
+  if (!process.stderr.isTTY && !process.stdin.isTTY) return undefined
+  const { promptForSecret } = await import('../base/node/terminal/secret-prompt.ts')
+  const answer = await promptForSecret(question)
+  if (answer === 'interrupted') process.exit(INTERRUPTED)
+  return answer === 'no-terminal' ? undefined : answer.line
 }
 
 /** Yields the lines of an input. A last line without an end is no line. */

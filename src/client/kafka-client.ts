@@ -2,8 +2,8 @@
  * A client for a Kafka cluster. It finds the brokers, and keeps one connection to each broker that it uses.
  *
  * The client first connects to one of the bootstrap addresses, then to the addresses that the brokers
- * advertise. If no bootstrap address can be reached, the client reports the error immediately. After a first
- * successful connection, it retries until `timeoutMs` has passed.
+ * advertise. If no bootstrap address can be reached, the client reports the error immediately, unless it
+ * `waitsForStart`. After a first successful connection, it retries until `timeoutMs` has passed.
  */
 import type { Clock } from '../base/clock.ts'
 import { type Address, formatAddress } from '../base/network.ts'
@@ -28,6 +28,8 @@ export interface ClientOptions {
    * together.
    */
   timeoutMs?: number
+  /** Whether the client also retries if its very first connection is refused, as by a broker that starts. */
+  waitsForStart?: boolean
   /** The certificates for connections with TLS. Without them, connections are not encrypted. */
   tls?: TlsClient | undefined
   login?: ClientLogin | undefined
@@ -241,7 +243,7 @@ export class KafkaClient {
 
   /** Opens a connection. `isDoubtful` says that the broker may require a login, so the client asks. */
   async #open(address: Address, isDoubtful: boolean): Promise<BrokerConnection> {
-    const { world, clientId = 'loggerhead', tls, login } = this.#options
+    const { world, clientId = 'loggerhead', tls, login, waitsForStart = false } = this.#options
     const { timeoutMs } = this
     try {
       const connection = await BrokerConnection.open(address, { world, clientId, timeoutMs, tls, login })
@@ -252,7 +254,9 @@ export class KafkaClient {
       if (!(error instanceof ConnectionError)) throw error
       const reason = error.message.slice(formatAddress(address).length + 2)
       const code = error.code === undefined ? {} : { code: error.code }
-      const isTemporary = this.#hasConnected && !lastingProblems.has(error.code ?? '')
+      const isTemporary = this.#hasConnected
+        ? !lastingProblems.has(error.code ?? '')
+        : waitsForStart && error.code === 'ECONNREFUSED'
       throw new ConnectionError(address, reason, { ...code, isTemporary })
     }
   }

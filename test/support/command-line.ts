@@ -13,6 +13,8 @@ export interface CommandResult {
 export interface CommandOptions {
   input?: string | Buffer | AsyncIterable<Buffer>
   env?: Record<string, string>
+  /** The answers to the questions for passwords. The questions are then among the notes. */
+  secrets?: readonly string[]
   /**
    * Called after every write to standard output, with the whole output so far. `interrupt` simulates Ctrl-C.
    */
@@ -27,6 +29,7 @@ export async function runCommand(
   const { input = '', env = {}, wrote } = options
   const written: Buffer[] = []
   const notes: string[] = []
+  const secrets = [...(options.secrets ?? [])]
   let code = 0
   let interrupt = () => {}
   const terminal: Terminal = {
@@ -34,7 +37,7 @@ export async function runCommand(
     command: 'loggerhead',
     input: typeof input === 'string' || Buffer.isBuffer(input) ? oneChunk(Buffer.from(input)) : input,
     closeInput() {},
-    isTyped: false,
+    isTyped: options.secrets !== undefined && options.input === undefined,
     showsResults: false,
     write(result) {
       written.push(Buffer.from(result))
@@ -44,6 +47,10 @@ export async function runCommand(
     note: line => void notes.push(line),
     writeError: line => void notes.push(line),
     progress() {},
+    async askSecret(question) {
+      if (options.secrets) notes.push(question)
+      return secrets.shift()
+    },
     onInterrupt(callback) {
       interrupt = callback
       return () => {

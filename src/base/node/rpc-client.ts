@@ -36,17 +36,25 @@ export class RpcError extends Error {
   }
 }
 
+/**
+ * `refused`: nothing listens on the port. `not-understood`: a server has ended a connection without TLS
+ * instead of answering, as a server with TLS or with another protocol does.
+ */
+type DialProblem = 'refused' | 'not-understood'
+
 /** Thrown if none of the servers has answered in time. */
 export class RpcUnreachableError extends Error {
   override name = 'RpcUnreachableError'
   readonly endpoints: readonly string[]
   /** The reason why the first server with such a problem does not talk TLS with this client. */
   readonly tlsError: TlsError | undefined
+  readonly problem: DialProblem | undefined
 
-  constructor(endpoints: readonly string[], tlsError?: TlsError) {
+  constructor(endpoints: readonly string[], tlsError?: TlsError, problem?: DialProblem) {
     super(`no answer from ${endpoints.join(', ')}${tlsError ? `: ${tlsError.message}` : ''}`)
     this.endpoints = endpoints
     this.tlsError = tlsError
+    this.problem = problem
   }
 }
 
@@ -83,6 +91,8 @@ export class RpcClient {
   static async connect(endpoints: readonly string[], timeoutMs: number, tls?: TlsClient): Promise<RpcClient> {
     const { connect } = await import('node:http2')
     let tlsError: TlsError | undefined
+    let problem: DialProblem | undefined
+    let isLate = false
     const sessions = endpoints.map(endpoint => {
       const [, scheme, address] = /^(?:(\w+):\/\/)?(.*)$/.exec(endpoint)!
       const isSecure = scheme === undefined ? tls !== undefined : scheme === 'https'
@@ -96,12 +106,20 @@ export class RpcClient {
       session.on('error', (error: Error) => {
         const reason = secure ? tlsErrorOf(error) : error
         if (reason instanceof TlsError) tlsError ??= reason
+        if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') problem ??= 'refused'
       })
+      const noteEnd = () => {
+        if (!isLate) problem = 'not-understood'
+      }
+      if (!secure) session.once('connect', () => session.prependOnceListener('close', noteEnd))
       // A server refuses the client's certificate after the handshake. Node would leave the socket open then.
       session.once('connect', (_, socket) => socket.once('error', () => socket.destroy()))
       return session
     })
-    const timer = nodeClock.after(timeoutMs, () => sessions.forEach(session => void session.destroy()))
+    const timer = nodeClock.after(timeoutMs, () => {
+      isLate = true
+      for (const session of sessions) session.destroy()
+    })
     const attempts = sessions.map(
       (session, at) =>
         new Promise<number>((resolve, reject) => {
@@ -113,7 +131,7 @@ export class RpcClient {
     const chosen = await Promise.any(attempts).catch(() => -1)
     timer.cancel()
     for (const [at, session] of sessions.entries()) if (at !== chosen) session.destroy()
-    if (chosen < 0) throw new RpcUnreachableError(endpoints, tlsError)
+    if (chosen < 0) throw new RpcUnreachableError(endpoints, tlsError, problem)
     sessions[chosen]!.setLocalWindowSize(WINDOW_BYTES)
     return new RpcClient(endpoints[chosen]!, sessions[chosen]!)
   }

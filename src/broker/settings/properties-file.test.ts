@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseProperties } from './properties-file.ts'
+import { formatProperty, parseProperties } from './properties-file.ts'
 
 const pairs = (source: string) => parseProperties(source).map(({ name, text }) => [name, text])
 
@@ -52,3 +52,13 @@ test('reads files that begin with a byte order mark or end in carriage returns',
 test('reports the line of a wrong escape', () => {
   expect(() => parseProperties('a=1\nb=\\u12')).toThrow('line 2: \\u needs four hexadecimal digits')
 })
+
+test.each([' lead', 'a\\', 'a\nb=c\r', '\t=:#!', 'C:\\users', 'é€ ', ''])(
+  'reads %j as it was written',
+  text => {
+    expect(pairs(`${formatProperty(`#${text}`, text)}\nnext=1`)).toEqual([
+      [`#${text}`, text],
+      ['next', '1'],
+    ])
+  },
+)

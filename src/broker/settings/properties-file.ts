@@ -27,6 +27,12 @@ export function parseProperties(source: string): Property[] {
   })
 }
 
+/** Returns the line from which `parseProperties` reads this name and this text. */
+export function formatProperty(name: string, text: string): string {
+  const escaped = (part: string) => part.replace(/[\\\t\n\r\f]/g, char => JSON.stringify(char).slice(1, -1))
+  return `${escaped(name).replace(/[=: #!]/g, '\\$&')}=${escaped(text).replace(/^ /, '\\ ')}`
+}
+
 /**
  * Returns the lines that are neither blank nor comments. Each line is joined with the lines that continue it.
  */

@@ -8,7 +8,12 @@ import { readQuorum } from '../../client/cluster-nodes.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type ClusterHealth, type LaggingReplica, readHealth, seeNodes } from '../cluster-health.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
+import {
+  type ClusterOptions,
+  clientLender,
+  withClient,
+  withClusterOptions,
+} from '../connect/cluster-options.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
 import { bytesText, type Cell, namesText, pairLines, tableLines } from '../output/table.ts'
@@ -156,10 +161,11 @@ function problems(names: readonly (string | number)[]): Cell {
 
 /** Repeats the check until the cluster is healthy or the timeout is over, and returns the last result. */
 async function waitForHealth(terminal: Terminal, options: HealthOptions): Promise<ClusterHealth> {
+  const lendClient = await clientLender(options, terminal)
   const clock = new NodeClock({ keepsAlive: true })
   const deadline = clock.mono() + parseCount(options.timeout ?? '10', '--timeout') * 1000
   for (;;) {
-    const outcome = await withClient(options, terminal, readHealth).catch((error: unknown) => {
+    const outcome = await lendClient(readHealth).catch((error: unknown) => {
       if (error instanceof ConnectionError) return error
       throw error
     })

@@ -41,3 +41,11 @@ test('discovery is refused, and so is a server without TLS if that is demanded',
     expect.stringContaining('it does not speak TLS'),
   ])
 })
+
+test('asks for the password of a login, and twice for that of a new user', async () => {
+  const args = ['kv', 'user', 'add', 'ann', '--user', 'root', '--endpoints', broker.kvAddress!]
+  expect(await runCommand(args, { secrets: ['new', 'new', 'old'] })).toMatchObject({
+    lines: ['User ann created'],
+    notes: ['new password for ann: ', 'the same password again: ', 'password for root: '],
+  })
+})

@@ -123,12 +123,22 @@ test('reports an unreachable broker in one line', async () => {
   expect(code).toBe(1)
   expect(notes).toEqual([
     `no broker at 127.0.0.1:${broker.port} (connection refused): is one running? Start one with loggerhead start,` +
-      ' or set another address with --brokers or LOGGERHEAD_BROKERS',
+      ' wait for one with --timeout, or set another address with --brokers or LOGGERHEAD_BROKERS',
   ])
   expect(await cli('topic', 'list', '-b', 'a:b')).toMatchObject({
     code: 2,
     notes: ['--brokers a:b: must be host:port, or several separated by commas'],
   })
+})
+
+test('waits for a broker that starts, if the user has chosen how long', async () => {
+  const { broker, cli } = await start()
+  const { port } = broker
+  await broker.close()
+  const listing = cli('topic', 'list', '--timeout', '60')
+  expect((await cli('topic', 'list')).notes).toEqual([expect.stringContaining('connection refused')])
+  await startLiveBroker({ port })
+  expect(await listing).toMatchObject({ code: 0, notes: [] })
 })
 
 test('prints the settings of topics and brokers', async () => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 
-test('creates, lists and deletes users, who can log in in the meantime', async () => {
+async function startWithLogins() {
   const { broker } = await startLiveBroker({
     config: {
       'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
@@ -11,6 +11,11 @@ test('creates, lists and deletes users, who can log in in the meantime', async (
       'connection.failed.authentication.delay.ms': 0,
     },
   })
+  return broker
+}
+
+test('creates, lists and deletes users, who can log in in the meantime', async () => {
+  const broker = await startWithLogins()
   const as = (user: string, password: string, ...args: string[]) =>
     runCommand(
       [...args, '--user', user, '-X', `sasl.mechanism=${user === 'admin' ? 'PLAIN' : 'SCRAM-SHA-512'}`],
@@ -38,4 +43,21 @@ test('creates, lists and deletes users, who can log in in the meantime', async (
     expect.stringMatching(/^bob .*no such user/),
   ])
   expect((await as('alice', 'secret', 'topic', 'list')).code).toBe(1)
+})
+
+test('a new password is typed twice, or is the first line of the input in UTF-8', async () => {
+  const { port } = await startWithLogins()
+  const env = { LOGGERHEAD_BROKERS: `127.0.0.1:${port}` }
+  const create = ['user', 'create', 'ann', '--user', 'admin', '-X', 'sasl.mechanism=PLAIN']
+  expect(await runCommand(create, { env, secrets: ['root', 'one', 'other'] })).toMatchObject({
+    code: 2,
+    notes: [
+      'password for admin: ',
+      'new password for ann: ',
+      'the same password again: ',
+      expect.stringContaining('differ'),
+    ],
+  })
+  expect((await runCommand(create, { env, secrets: ['root'], input: 'grün' })).code).toBe(0)
+  expect((await runCommand(['topic', 'list', '--user', 'ann'], { env, secrets: ['grün'] })).code).toBe(0)
 })

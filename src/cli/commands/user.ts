@@ -11,12 +11,12 @@ import {
   withClient,
   withClusterOptions,
 } from '../connect/cluster-options.ts'
+import { readNewPassword } from '../connect/passwords.ts'
 import { UsageError } from '../failure.ts'
 import { printOutcomes } from '../output/outcomes.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
-import { linesOf } from '../terminal.ts'
 
 interface CreateOptions extends ClusterOptions {
   replace?: boolean
@@ -24,7 +24,7 @@ interface CreateOptions extends ClusterOptions {
 
 const examples = `
 Examples:
-  loggerhead user create alice < password.txt
+  loggerhead user create alice
   loggerhead user create alice --replace < password.txt
   loggerhead user list
   loggerhead user delete alice`
@@ -38,7 +38,7 @@ export function register(program: Command, terminal: Terminal): void {
     terminal,
     user
       .command('create')
-      .description('create a user; the password is the first line of standard input')
+      .description('create a user; you type the password, or write it to standard input')
       .argument('<name>', 'the name of the user')
       .option('--replace', 'set a new password if the user exists'),
     createUser,
@@ -65,18 +65,11 @@ async function createUser(
   const isKnown = (await listUsers(client)).some(user => user.name === name)
   if (isKnown && !options.replace)
     throw new UsageError(`the user ${name} exists already: --replace sets a new password`)
-  const error = await setPassword(client, name, await readPassword(terminal, name), new NodeRandom())
+  const password = await readNewPassword(terminal, name)
+  if (password === '')
+    throw new UsageError('the password must not be empty: type it, or write it to standard input')
+  const error = await setPassword(client, name, password, new NodeRandom())
   await printOutcomes(terminal, options, [{ name, error }], { kind: 'user', done: 'OK' })
-}
-
-async function readPassword(terminal: Terminal, name: string): Promise<string> {
-  if (terminal.isTyped) terminal.progress(`password for ${name}: `)
-  for await (const line of linesOf(terminal.input)) {
-    terminal.closeInput()
-    if (line !== '') return line
-    break
-  }
-  throw new UsageError('the password must not be empty: it is the first line of standard input')
 }
 
 async function showUsers(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {

@@ -2,14 +2,18 @@
 import type { Clock } from '../../base/clock.ts'
 import type { BearerLogin, ClientLogin, PasswordLogin } from '../../client/login.ts'
 import { UsageError } from '../failure.ts'
-import { type ClientSettings, readFileOf } from './client-settings.ts'
+import { type ClientSettings, readFileOf, TOKEN_URL } from './client-settings.ts'
+import type { Prompt } from './passwords.ts'
 
 const MECHANISM = 'SCRAM-SHA-256'
-const TOKEN_URL = 'sasl.oauthbearer.token.endpoint.url'
 const TOKEN_MS = 3_600_000
 
 /** Returns undefined if the client does not log in. */
-export function loginFrom(settings: ClientSettings, clock: Clock): ClientLogin | undefined {
+export async function loginFrom(
+  settings: ClientSettings,
+  clock: Clock,
+  prompt: Prompt,
+): Promise<ClientLogin | undefined> {
   if (!settings.usesLogin) return undefined
   const mechanism = settings.text('sasl.mechanism')?.toUpperCase() ?? usualMechanism(settings)
   switch (mechanism) {
@@ -18,7 +22,7 @@ export function loginFrom(settings: ClientSettings, clock: Clock): ClientLogin |
     case 'PLAIN':
     case 'SCRAM-SHA-256':
     case 'SCRAM-SHA-512':
-      return { mechanism, ...passwordFrom(settings) }
+      return { mechanism, ...(await passwordFrom(settings, prompt)) }
     default: {
       const { text, origin } = settings.get('sasl.mechanism')!
       const allowed = 'PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER'
@@ -33,13 +37,16 @@ function usualMechanism(settings: ClientSettings): string {
   return module === 'OAuthBearerLoginModule' || settings.get('sasl.token') ? 'OAUTHBEARER' : MECHANISM
 }
 
-function passwordFrom(settings: ClientSettings): Omit<PasswordLogin, 'mechanism'> {
+async function passwordFrom(
+  settings: ClientSettings,
+  prompt: Prompt,
+): Promise<Omit<PasswordLogin, 'mechanism'>> {
   const user = settings.text('sasl.username')
-  const password = settings.text('sasl.password')
   if (user === undefined)
     throw new UsageError('the login has no user: name one with --user, LOGGERHEAD_USER or sasl.username')
-  if (password === undefined) {
-    const places = 'set LOGGERHEAD_PASSWORD, or sasl.password in the file of --command-config'
+  const password = settings.text('sasl.password') ?? (await prompt.askSecret(`password for ${user}: `))
+  if (!password) {
+    const places = 'type it on a terminal, set LOGGERHEAD_PASSWORD, or save it in a profile'
     throw new UsageError(`the password of ${user} is missing: ${places}`)
   }
   return { user, password, isToken: settings.text('sasl.tokenauth')?.toLowerCase() === 'true' }

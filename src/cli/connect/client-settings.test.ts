@@ -7,7 +7,7 @@ import { runCommand } from '../../../test/support/command-line.ts'
 import { temporaryFolder } from '../../../test/support/live-broker.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { loginFrom } from './client-login.ts'
-import { ClientSettings, type SecurityOptions } from './client-settings.ts'
+import { ClientSettings, type ConnectOptions } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
 
 const clock = new NodeClock()
@@ -19,9 +19,10 @@ async function fileWith(text: string, name = 'client.properties'): Promise<strin
   return path
 }
 
-async function read(options: SecurityOptions, env: Record<string, string> = {}) {
+async function read(options: ConnectOptions, env: Record<string, string> = {}, typed?: string) {
+  const prompt = { askSecret: async () => typed }
   const settings = await ClientSettings.load(options, env)
-  return { login: loginFrom(settings, clock), tls: await tlsFrom(settings) }
+  return { login: await loginFrom(settings, clock, prompt), tls: await tlsFrom(settings, prompt) }
 }
 
 test('without options, connections are plain', async () => {
@@ -89,6 +90,36 @@ test('a user from the command line does not get the password of another one in t
   const { login, tls } = await read({ commandConfig, user: 'bob' }, { LOGGERHEAD_PASSWORD: 'his' })
   expect(login).toEqual({ mechanism: 'SCRAM-SHA-256', user: 'bob', password: 'his', isToken: false })
   expect(tls).toBeDefined()
+})
+
+test('a missing password is asked for', async () => {
+  expect((await read({ user: 'bob' }, {}, 'typed')).login).toMatchObject({ user: 'bob', password: 'typed' })
+  expect((await read({ user: 'bob' }, { LOGGERHEAD_PASSWORD: 'set' }, 'typed')).login).toMatchObject({
+    password: 'set',
+  })
+})
+
+test.each([
+  ['ssl.certificate.location', 'server-encrypted.pem'],
+  ['ssl.keystore.location', 'server.p12'],
+  ['ssl.keystore.location', 'server.jks'],
+  ['ssl.truststore.location', 'authority.p12'],
+])('the password of %s=%s is asked for', async (name, file) => {
+  const options = { property: [`${name}=${certificatePath(file)}`] }
+  const { certificate, authorities } = (await read(options, {}, 'secret')).tls!.context()
+  expect(certificate ?? authorities).toContain('BEGIN CERTIFICATE')
+  await expect(read(options, {}, 'wrong')).rejects.toThrow('password')
+})
+
+test('the file of an option names the brokers, even if a variable names others', async () => {
+  const commandConfig = await fileWith('bootstrap.servers=file:1')
+  const brokers = async (options: ConnectOptions, env = {}) =>
+    (await ClientSettings.load(options, { LOGGERHEAD_BROKERS: 'variable:1', ...env })).text(
+      'bootstrap.servers',
+    )
+  expect(await brokers({ commandConfig })).toBe('file:1')
+  expect(await brokers({ commandConfig, brokers: 'option:1' })).toBe('option:1')
+  expect(await brokers({}, { LOGGERHEAD_COMMAND_CONFIG: commandConfig })).toBe('variable:1')
 })
 
 test('a token comes from the environment, or from a file that is read for each login', async () => {

@@ -2,10 +2,12 @@
  * Collects the settings with which a command connects to brokers. They have the names of Kafka's own clients,
  * or those of librdkafka, which kcat uses. They come from these sources, and later ones take precedence:
  *
- * 1. the file of `--command-config` or LOGGERHEAD_COMMAND_CONFIG, which has the format of client.properties
+ * 1. a file in the format of client.properties: a profile, `--command-config` or LOGGERHEAD_COMMAND_CONFIG
  * 2. `-X name=value`
- * 3. options such as `--user` and `--tls-ca`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
+ * 3. options such as `--brokers` and `--user`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
  *    LOGGERHEAD_TOKEN
+ *
+ * LOGGERHEAD_BROKERS counts more than the file of a variable, and less than the file of an option.
  */
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
@@ -13,8 +15,10 @@ import { PropertiesError, parseProperties } from '../../broker/settings/properti
 import { UsageError } from '../failure.ts'
 import { parseJaas } from './jaas.ts'
 
-/** The values of the options for encryption and logins. */
-export interface SecurityOptions {
+/** The values of the options that say which cluster a command connects to, and how. */
+export interface ConnectOptions {
+  brokers?: string
+  profile?: string
   commandConfig?: string
   property?: readonly string[]
   user?: string
@@ -30,6 +34,7 @@ export interface ClientSetting {
   readonly origin: string
 }
 
+type Variables = Readonly<Record<string, string | undefined>>
 type Entry = readonly [name: string, text: string | undefined, origin: string]
 
 /** Other names of the same settings. Most are those of librdkafka. */
@@ -41,6 +46,8 @@ const otherNames: Readonly<Record<string, string>> = {
   'ssl.certificate.pem': 'ssl.keystore.certificate.chain',
   'ssl.key.pem': 'ssl.keystore.key',
 }
+
+export const TOKEN_URL = 'sasl.oauthbearer.token.endpoint.url'
 
 const CREDENTIALS = ['sasl.username', 'sasl.password', 'sasl.tokenauth', 'sasl.token', 'sasl.unsecured.user']
 const TRUST = ['ssl.truststore.location', 'ssl.truststore.certificates', 'ssl.truststore.password']
@@ -68,20 +75,46 @@ export class ClientSettings {
   /** Demands of the options, which count more than `security.protocol`. */
   readonly #wanted: { readonly tls: boolean; readonly login: boolean }
 
-  private constructor({ tls, tlsCa, tlsCert, user }: SecurityOptions, hasVariable: boolean) {
+  private constructor({ tls, tlsCa, tlsCert, user }: ConnectOptions, hasVariable: boolean) {
     const hasTls = tls === true || tlsCa !== undefined || tlsCert !== undefined
     this.#wanted = { tls: hasTls, login: user !== undefined || hasVariable }
   }
 
-  static async load(options: SecurityOptions, env: Readonly<Record<string, string | undefined>>) {
+  static load(options: ConnectOptions, env: Variables): Promise<ClientSettings> {
+    const { commandConfig } = options
+    const file = commandConfig === undefined ? undefined : { text: commandConfig, origin: '--command-config' }
+    return ClientSettings.#load(file, options, env)
+  }
+
+  /**
+   * Loads the file of a profile. The variables may belong to another cluster, so they supply only a password
+   * or a token that the profile needs and lacks.
+   */
+  static async loadProfile(path: string, options: ConnectOptions, env: Variables): Promise<ClientSettings> {
+    const settings = await ClientSettings.#load({ text: path, origin: '--profile' }, options, {})
+    const needsToken =
+      /^OAUTHBEARER$/i.test(settings.text('sasl.mechanism') ?? '') && !settings.get(TOKEN_URL)
+    const [name, origin] = needsToken
+      ? ['sasl.token', 'LOGGERHEAD_TOKEN']
+      : ['sasl.password', 'LOGGERHEAD_PASSWORD']
+    const text = env[origin]
+    if (text && !settings.get(name)) settings.#settings.set(name, { text, origin })
+    return settings
+  }
+
+  static async #load(file: ClientSetting | undefined, options: ConnectOptions, env: Variables) {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
-    const { commandConfig, property = [], user, tlsCa, tlsCert, tlsKey } = options
-    if (commandConfig !== undefined) settings.#add(await readSettings(commandConfig, '--command-config'))
-    else if (env.LOGGERHEAD_COMMAND_CONFIG)
-      settings.#add(await readSettings(env.LOGGERHEAD_COMMAND_CONFIG, 'LOGGERHEAD_COMMAND_CONFIG'))
+    const { brokers, property = [], user, tlsCa, tlsCert, tlsKey } = options
+    if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
+      settings.#add(
+        await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
+      )
+    settings.#add([['bootstrap.servers', env.LOGGERHEAD_BROKERS || undefined, 'LOGGERHEAD_BROKERS']])
+    if (file) settings.#add(await readSettings(file))
     settings.#add(property.map(entryOf))
     settings.#checkProtocol()
     settings.#add([
+      ['bootstrap.servers', brokers, '--brokers'],
       user === undefined
         ? ['sasl.username', env.LOGGERHEAD_USER || undefined, 'LOGGERHEAD_USER']
         : ['sasl.username', user, '--user'],
@@ -100,6 +133,15 @@ export class ClientSettings {
 
   text(name: string): string | undefined {
     return this.#settings.get(name)?.text
+  }
+
+  entries(): Iterable<[name: string, setting: ClientSetting]> {
+    return this.#settings.entries()
+  }
+
+  /** The value of `security.protocol` that has the same effect as these settings and the options. */
+  get protocol(): string {
+    return `${this.usesLogin ? 'SASL_' : ''}${this.usesTls ? 'SSL' : 'PLAINTEXT'}`
   }
 
   get usesTls(): boolean {
@@ -135,8 +177,9 @@ export class ClientSettings {
   }
 }
 
-async function readSettings(path: string, option: string): Promise<Entry[]> {
-  const text = String(await readFileOf({ text: path, origin: option }))
+async function readSettings(file: ClientSetting): Promise<Entry[]> {
+  const path = file.text
+  const text = String(await readFileOf(file))
   try {
     return parseProperties(text).map(({ name, text, line }) => [name, text, `${path}:${line}`])
   } catch (error) {
@@ -152,6 +195,12 @@ export async function readFileOf({ text: path, origin }: ClientSetting): Promise
   } catch (error) {
     throw new UsageError(`${origin}: ${path} cannot be read (${(error as NodeJS.ErrnoException).code})`)
   }
+}
+
+/** Tells whether the value of an option `-X` has the addresses of brokers. */
+export function namesBrokers(pair: string): boolean {
+  const [name] = entryOf(pair)
+  return (otherNames[name] ?? name) === 'bootstrap.servers'
 }
 
 function entryOf(pair: string): Entry {

@@ -9,15 +9,16 @@ import {
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { UsageError } from '../failure.ts'
 import { type ClientSetting, type ClientSettings, readFileOf } from './client-settings.ts'
+import { type Prompt, unlocked } from './passwords.ts'
 
 const VERSIONS: readonly TlsVersion[] = ['TLSv1.2', 'TLSv1.3']
 
 /** Returns undefined if connections are not encrypted. */
-export async function tlsFrom(settings: ClientSettings): Promise<TlsClient | undefined> {
+export async function tlsFrom(settings: ClientSettings, prompt: Prompt): Promise<TlsClient | undefined> {
   if (!settings.usesTls) return undefined
   const context = {
-    ...(await certificateFrom(settings)),
-    authorities: await authoritiesFrom(settings),
+    ...(await certificateFrom(settings, prompt)),
+    authorities: await authoritiesFrom(settings, prompt),
     versions: versionsFrom(settings.get('ssl.enabled.protocols')),
     ciphers: settings.text('ssl.cipher.suites')?.replaceAll(/\s*,\s*/g, ':'),
   }
@@ -35,15 +36,15 @@ interface Store {
   readonly origin: string
 }
 
-async function authoritiesFrom(settings: ClientSettings): Promise<string | undefined> {
+async function authoritiesFrom(settings: ClientSettings, prompt: Prompt): Promise<string | undefined> {
   const store =
     inlineStore(settings, 'ssl.truststore.certificates') ??
     (await fileStore(settings, 'ssl.truststore.location'))
   const password = settings.text('ssl.truststore.password') ?? null
-  return store && understood(store, () => readAuthorities(store.bytes, password))
+  return store && understood(store, prompt, typed => readAuthorities(store.bytes, typed ?? password))
 }
 
-async function certificateFrom(settings: ClientSettings): Promise<Partial<Identity>> {
+async function certificateFrom(settings: ClientSettings, prompt: Prompt): Promise<Partial<Identity>> {
   const keyPassword = settings.text('ssl.key.password') ?? null
   const certificate =
     inlineStore(settings, 'ssl.keystore.certificate.chain') ??
@@ -53,13 +54,19 @@ async function certificateFrom(settings: ClientSettings): Promise<Partial<Identi
       inlineStore(settings, 'ssl.keystore.key') ??
       (await fileStore(settings, 'ssl.key.location')) ??
       certificate
-    return understood(certificate, () =>
-      parseIdentity(String(key.bytes), String(certificate.bytes), keyPassword),
+    return understood(certificate, prompt, typed =>
+      parseIdentity(String(key.bytes), String(certificate.bytes), typed ?? keyPassword),
     )
   }
   const store = await fileStore(settings, 'ssl.keystore.location')
   const password = settings.text('ssl.keystore.password') ?? null
-  return store ? understood(store, () => readIdentity(store.bytes, password, keyPassword)) : {}
+  if (!store) return {}
+  // The password of the key is enough to read a store of any format.
+  return understood(store, prompt, typed =>
+    typed === undefined
+      ? readIdentity(store.bytes, password, keyPassword)
+      : readIdentity(store.bytes, null, typed),
+  )
 }
 
 function inlineStore(settings: ClientSettings, name: string): Store | undefined {
@@ -74,9 +81,9 @@ async function fileStore(settings: ClientSettings, name: string): Promise<Store 
 }
 
 /** Returns the result of `read`. If it does not understand its input, says where that comes from. */
-function understood<T>({ origin }: Store, read: () => T): T {
+async function understood<T>({ origin }: Store, prompt: Prompt, read: (typed?: string) => T): Promise<T> {
   try {
-    return read()
+    return await unlocked(prompt, origin, read)
   } catch (error) {
     if (error instanceof KeyStoreError) throw new UsageError(`${origin}: ${error.message}`)
     throw error

@@ -1,9 +1,8 @@
 /**
  * The options of every command that talks to a cluster, and the client that is created from them.
  *
- * The broker addresses come from `--brokers`. If this option is missing, they come from the environment
- * variable LOGGERHEAD_BROKERS. If this variable is not set either, they come from the file of
- * `--command-config`, or the address is `localhost:9092`.
+ * `profiles/chosen-profile` and `client-settings` decide which cluster that is. If nothing names one, it is
+ * `localhost:9092`.
  */
 import { type Command, Option } from 'commander'
 import type { Address } from '../../base/network.ts'
@@ -14,15 +13,15 @@ import { parseAddress } from '../../client/address.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { UsageError } from '../failure.ts'
 import { parseCount } from '../numbers.ts'
+import { settingsFor } from '../profiles/chosen-profile.ts'
 import { collect } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 import { loginFrom } from './client-login.ts'
-import { ClientSettings, type SecurityOptions } from './client-settings.ts'
+import type { ClientSetting, ConnectOptions } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
 
 /** The values of the cluster options, as typed. */
-export interface ClusterOptions extends SecurityOptions {
-  brokers?: string
+export interface ClusterOptions extends ConnectOptions {
   timeout?: string
   json?: boolean
 }
@@ -30,7 +29,7 @@ export interface ClusterOptions extends SecurityOptions {
 const BROKERS = 'localhost:9092'
 
 const securityOptions: readonly (readonly [flags: string, description: string])[] = [
-  ['--user <name>', 'log in; the password comes from LOGGERHEAD_PASSWORD'],
+  ['--user <name>', 'log in; you type the password, or set LOGGERHEAD_PASSWORD'],
   ['--tls', 'encrypt connections, and trust the authorities of the operating system'],
   ['--tls-ca <file>', 'encrypt connections, and trust the authorities in this file'],
   ['--tls-cert <file>', 'show this certificate to the broker'],
@@ -44,8 +43,13 @@ export function withClusterOptions(command: Command): Command {
       '-b, --brokers <list>',
       `host:port, separated by commas (default: LOGGERHEAD_BROKERS or ${BROKERS})`,
     )
-    .option('--timeout <seconds>', 'how long to wait for responses and to retry', '10')
+    .option('--profile <profile>', 'use the address and the login of this profile')
+    .option('--timeout <seconds>', 'how long to wait for responses (default: 10), and for a broker to start')
     .option('--json', 'print JSON')
+  return withSecurityOptions(command)
+}
+
+export function withSecurityOptions(command: Command): Command {
   const property = new Option('-X, --property <name=value>', 'one setting of such a file; may be repeated')
   const options = securityOptions.map(([flags, description]) => new Option(flags, description))
   for (const option of [...options, property.argParser(collect).default([])])
@@ -59,19 +63,28 @@ export async function withClient<T>(
   terminal: Terminal,
   use: (client: KafkaClient) => Promise<T>,
 ): Promise<T> {
+  return (await clientLender(options, terminal))(use)
+}
+
+/** Returns a function that works as `withClient`. However often it is called, the user is asked only once. */
+export async function clientLender(options: ClusterOptions, terminal: Terminal) {
   const clock = new NodeClock({ keepsAlive: true })
-  const settings = await ClientSettings.load(options, terminal.env)
-  const client = new KafkaClient({
-    bootstrap: addressesFrom(options, terminal, settings),
+  const settings = await settingsFor(options, terminal)
+  const clientOptions = {
+    bootstrap: addressesIn(settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' }),
     world: { clock, network: new NodeNetwork(), random: new NodeRandom() },
-    tls: await tlsFrom(settings),
-    login: loginFrom(settings, clock),
     timeoutMs: parseCount(options.timeout ?? '10', '--timeout') * 1000,
-  })
-  try {
-    return await use(client)
-  } finally {
-    await client.close()
+    waitsForStart: options.timeout !== undefined,
+    tls: await tlsFrom(settings, terminal),
+    login: await loginFrom(settings, clock, terminal),
+  }
+  return async <T>(use: (client: KafkaClient) => Promise<T>): Promise<T> => {
+    const client = new KafkaClient(clientOptions)
+    try {
+      return await use(client)
+    } finally {
+      await client.close()
+    }
   }
 }
 
@@ -89,13 +102,8 @@ export function clusterAction<Argument, Options extends ClusterOptions>(
   )
 }
 
-function addressesFrom({ brokers }: ClusterOptions, { env }: Terminal, settings: ClientSettings): Address[] {
-  const { text, origin } =
-    brokers !== undefined
-      ? { text: brokers, origin: '--brokers' }
-      : env.LOGGERHEAD_BROKERS
-        ? { text: env.LOGGERHEAD_BROKERS, origin: 'LOGGERHEAD_BROKERS' }
-        : (settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' })
+/** Parses the setting `bootstrap.servers`. */
+export function addressesIn({ text, origin }: ClientSetting): Address[] {
   return text.split(',').map(part => {
     const address = parseAddress(part)
     if (!address) throw new UsageError(`${origin} ${text}: must be host:port, or several separated by commas`)

@@ -13,7 +13,10 @@ const securityOptions: readonly (readonly [flags: string, description: string])[
   ['--key <file>', 'the private key of the certificate'],
   ['--insecure-skip-tls-verify', 'accept any certificate; for tests only'],
   ['--user <name[:password]>', 'log in as this user'],
-  ['--password <password>', 'the password; better set ETCDCTL_PASSWORD, which others cannot see'],
+  [
+    '--password <password>',
+    'the password; others can see it here, so better type it, or set ETCDCTL_PASSWORD',
+  ],
   ['--auth-jwt-token <token>', 'log in with this token'],
 ]
 

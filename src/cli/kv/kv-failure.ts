@@ -64,9 +64,11 @@ const tlsAdvice: Readonly<Record<TlsProblem, string>> = {
 /** Returns the text for an error of any kind. */
 export function reasonOf(error: unknown): string {
   if (error instanceof RpcUnreachableError) {
-    const { message, tlsError } = error
+    const { message, tlsError, problem } = error
     if (tlsError) return `${message}: ${tlsAdvice[tlsError.problem]}`
-    return `${error.message}: start a broker with loggerhead start, name another one with --endpoints, or wait longer with --dial-timeout`
+    if (problem === 'not-understood')
+      return `${message}, which closed the connection: does this port require TLS? Then write https:// in --endpoints, and name its authority with --cacert. Otherwise it is not the port of a key-value store`
+    return `${message}: start a broker with loggerhead start, name another one with --endpoints, or wait longer with --dial-timeout`
   }
   if (error instanceof RpcError) {
     if (error.code === DEADLINE_EXCEEDED) return 'context deadline exceeded'

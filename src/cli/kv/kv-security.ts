@@ -4,6 +4,7 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { TlsClient } from '../../base/tls.ts'
 import { parseIdentity, readAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
+import { type Prompt, unlocked } from '../connect/passwords.ts'
 import type { EtcdLogin } from './etcd-client.ts'
 import { badArguments, KvFailure } from './kv-failure.ts'
 
@@ -38,35 +39,44 @@ export function withVariables(
 }
 
 /** Returns undefined if the client does not log in. */
-export function loginOf({ user, password, authJwtToken: token }: SecurityOptions): EtcdLogin | undefined {
+export async function loginOf(
+  { user, password, authJwtToken: token }: SecurityOptions,
+  prompt: Prompt,
+): Promise<EtcdLogin | undefined> {
   if (token) return { token }
   if (!user) return undefined
   if (password !== undefined) return { name: user, password }
   const split = user.indexOf(':')
-  if (split < 0) throw badArguments(`the password of ${user} is missing: set ETCDCTL_PASSWORD`)
-  return { name: user.slice(0, split), password: user.slice(split + 1) }
+  if (split >= 0) return { name: user.slice(0, split), password: user.slice(split + 1) }
+  const typed = await prompt.askSecret(`password for ${user}: `)
+  if (!typed) throw badArguments(`the password of ${user} is missing: set ETCDCTL_PASSWORD`)
+  return { name: user, password: typed }
 }
 
 /** Returns undefined if the options say nothing about TLS. An endpoint with `https` has it nevertheless. */
-export async function tlsOf(options: SecurityOptions): Promise<TlsClient | undefined> {
+export async function tlsOf(options: SecurityOptions, prompt: Prompt): Promise<TlsClient | undefined> {
   const { cacert, cert, key, insecureSkipTlsVerify = false, insecureTransport = true } = options
   if (!cacert && !cert && !key && !insecureSkipTlsVerify && insecureTransport) return undefined
   if (!cert !== !key) throw badArguments('--cert and --key belong together')
+  const keyText = key && String(await readFile(key))
   const context = {
     ...(cert &&
-      key &&
-      (await readWith(cert, async pem => parseIdentity(String(await readFile(key)), String(pem), null)))),
-    authorities: cacert ? await readWith(cacert, pem => readAuthorities(pem, null)) : undefined,
+      (await readWith(cert, prompt, (pem, password) => parseIdentity(keyText!, String(pem), password)))),
+    authorities: cacert ? await readWith(cacert, prompt, readAuthorities) : undefined,
     versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' },
   } as const
   return { context: () => context, checksName: true, acceptsAnyCertificate: insecureSkipTlsVerify }
 }
 
 /** Reads a file, and names it if `read` does not understand it. */
-async function readWith<T>(path: string, read: (pem: Buffer) => T | Promise<T>): Promise<T> {
+async function readWith<T>(
+  path: string,
+  prompt: Prompt,
+  read: (pem: Buffer, password: string | null) => T,
+): Promise<T> {
   const pem = await readFile(path)
   try {
-    return await read(pem)
+    return await unlocked(prompt, path, typed => read(pem, typed ?? null))
   } catch (error) {
     if (error instanceof KeyStoreError) throw new KvFailure(`${path}: ${error.message}`)
     throw error

@@ -1,6 +1,11 @@
-import { expect, test } from 'vitest'
-import { certificatePath } from '../../../test/support/certificates.ts'
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import { createServer } from 'node:tls'
+import { expect, onTestFinished, test } from 'vitest'
+import { freePort } from '../../../compat-tests/support/process.ts'
+import { certificatePath, certificateText } from '../../../test/support/certificates.ts'
 import { runCommand } from '../../../test/support/command-line.ts'
+import { startLiveBroker } from '../../../test/support/live-broker.ts'
 
 test.each([
   [['--user', 'root'], 128, 'the password of root is missing: set ETCDCTL_PASSWORD'],
@@ -20,4 +25,23 @@ test.each([
   const result = await runCommand(['kv', 'get', 'a', '--endpoints', 'localhost:1', ...args])
   expect(result.code).toBe(code)
   expect(result.notes.join('\n')).toContain(text)
+})
+
+test('says that a port may require TLS, if it closes a connection without it', async () => {
+  const pem = certificateText('server.pem')
+  const server = createServer({ key: pem, cert: pem }).listen(0, '127.0.0.1')
+  onTestFinished(() => void server.close())
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const { notes } = await runCommand(['kv', 'get', 'a', '--endpoints', `127.0.0.1:${port}`])
+  expect(notes).toEqual([expect.stringContaining('does this port require TLS? Then write https://')])
+})
+
+test('waits for a server that starts, if the user has chosen how long', async () => {
+  const kvPort = await freePort()
+  const args = ['kv', 'get', 'a', '--endpoints', `127.0.0.1:${kvPort}`, '--command-timeout', '60s']
+  const getting = runCommand([...args, '--dial-timeout', '60s'])
+  expect((await runCommand(args)).notes).toEqual([expect.stringContaining('start a broker with')])
+  await startLiveBroker({ kvPort })
+  expect(await getting).toMatchObject({ code: 0, notes: [] })
 })

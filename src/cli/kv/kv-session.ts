@@ -6,10 +6,11 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
-import { RpcError } from '../../base/node/rpc-client.ts'
+import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
+import { Pauses } from '../../client/retry.ts'
 import { withOwnCommand } from '../own-command.ts'
 import type { Terminal } from '../terminal.ts'
-import { EtcdClient, type EtcdLogin } from './etcd-client.ts'
+import { EtcdClient, type EtcdClientOptions } from './etcd-client.ts'
 import { parseDurationMs, quote } from './go-text.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from './kv-failure.ts'
 import { loginOf, type SecurityOptions, tlsOf, withVariables } from './kv-security.ts'
@@ -24,6 +25,8 @@ export interface ConnectionOptions extends SecurityOptions {
   readonly discoverySrv?: string
 }
 
+type Credentials = Pick<EtcdClientOptions, 'login' | 'tls'>
+
 const LOGIN_REFUSED = 'etcdserver: authentication failed'
 
 export class KvSession {
@@ -36,8 +39,10 @@ export class KvSession {
   readonly isHex: boolean
   readonly commandTimeoutMs: number
   readonly #dialTimeoutMs: number
+  readonly #waitsForStart: boolean
   readonly #security: SecurityOptions
-  readonly #login: EtcdLogin | undefined
+  /** The login and the certificates. They are read once, because the user may have to type passwords. */
+  #credentials: Promise<Credentials> | undefined
   readonly #clients: EtcdClient[] = []
   #isClosed = false
 
@@ -49,10 +54,11 @@ export class KvSession {
     const endpoints = options.endpoints ?? env.ETCDCTL_ENDPOINTS ?? '127.0.0.1:2379'
     this.endpoints = endpoints.split(',').map(endpoint => endpoint.trim())
     this.#security = withVariables(options, env)
-    this.#login = loginOf(this.#security)
     this.format = formatOf(options.writeOut ?? env.ETCDCTL_WRITE_OUT ?? 'simple')
     this.isHex = options.hex ?? env.ETCDCTL_HEX === 'true'
-    this.#dialTimeoutMs = durationOf('dial-timeout', options.dialTimeout ?? env.ETCDCTL_DIAL_TIMEOUT ?? '2s')
+    const dialTimeout = options.dialTimeout ?? env.ETCDCTL_DIAL_TIMEOUT
+    this.#dialTimeoutMs = durationOf('dial-timeout', dialTimeout ?? '2s')
+    this.#waitsForStart = dialTimeout !== undefined
     this.commandTimeoutMs = durationOf(
       'command-timeout',
       options.commandTimeout ?? env.ETCDCTL_COMMAND_TIMEOUT ?? '5s',
@@ -79,19 +85,40 @@ export class KvSession {
 
   /** Connects to the endpoint that answers first. */
   async connect(endpoints = this.endpoints): Promise<EtcdClient> {
+    this.#credentials ??= this.#readCredentials()
     const options = {
       dialTimeoutMs: this.#dialTimeoutMs,
       callTimeoutMs: this.commandTimeoutMs,
-      tls: await tlsOf(this.#security),
-      login: this.#login,
+      ...(await this.#credentials),
     }
-    const client = await EtcdClient.connect(endpoints, options).catch((error: unknown) => {
+    const client = await this.#dial(endpoints, options).catch((error: unknown) => {
       const isRefused = error instanceof RpcError && error.message.startsWith(LOGIN_REFUSED)
       throw isRefused ? new KvFailure(error.message, ExitCode.BAD_CONNECTION) : error
     })
     this.#clients.push(client)
     if (this.#isClosed) client.close()
     return client
+  }
+
+  /** Connects. If the user has chosen how long to wait, the server may also begin to listen in that time. */
+  async #dial(endpoints: readonly string[], options: EtcdClientOptions): Promise<EtcdClient> {
+    const pauses = new Pauses(
+      new NodeClock({ keepsAlive: true }),
+      this.#waitsForStart ? this.#dialTimeoutMs : 0,
+    )
+    for (;;) {
+      try {
+        return await EtcdClient.connect(endpoints, options)
+      } catch (error) {
+        const isRefused = error instanceof RpcUnreachableError && error.problem === 'refused'
+        if (!isRefused || this.#isClosed || !(await pauses.next())) throw error
+      }
+    }
+  }
+
+  async #readCredentials(): Promise<Credentials> {
+    const login = await loginOf(this.#security, this.terminal)
+    return { login, tls: await tlsOf(this.#security, this.terminal) }
   }
 
   get isClosed(): boolean {

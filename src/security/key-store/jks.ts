@@ -12,7 +12,7 @@
  */
 import type * as Crypto from 'node:crypto'
 import { objectIdOf, partsOf, readDer } from '../../base/certificates/der-reader.ts'
-import { KeyStoreError } from './key-store-error.ts'
+import { KeyStoreError, KeyStorePasswordError } from './key-store-error.ts'
 import type { KeyStoreContent } from './pkcs12.ts'
 
 interface Entry {
@@ -48,7 +48,7 @@ export function readJksKey(
     if (key) return { key, certificates: chain.map(certificateOf) }
   }
   const remedy = keyPassword === null ? 'set ssl.key.password' : 'correct ssl.key.password'
-  throw new KeyStoreError(`its private key has another password: ${remedy}`)
+  throw new KeyStorePasswordError(`its private key has another password: ${remedy}`)
 }
 
 /**

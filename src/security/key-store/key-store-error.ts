@@ -2,3 +2,6 @@
 export class KeyStoreError extends Error {
   override name = 'KeyStoreError'
 }
+
+/** Says that a key store could be used with the right password. */
+export class KeyStorePasswordError extends KeyStoreError {}

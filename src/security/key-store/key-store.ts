@@ -7,7 +7,7 @@
 import type * as Crypto from 'node:crypto'
 import { DerError } from '../../base/certificates/der-reader.ts'
 import { isJks, readJksCertificates, readJksKey } from './jks.ts'
-import { KeyStoreError } from './key-store-error.ts'
+import { KeyStoreError, KeyStorePasswordError } from './key-store-error.ts'
 import { type KeyStoreContent, readPkcs12 } from './pkcs12.ts'
 
 /** A private key with its certificates, which prove a name. The texts are in the PEM format. */
@@ -86,7 +86,7 @@ function readPem(text: string, passphrase: string | null): KeyStoreContent {
   } catch {
     if (!key.includes('ENCRYPTED')) throw new KeyStoreError('its private key is damaged')
     const problem = passphrase === null ? 'needs a password: set ssl.key.password' : 'has another password'
-    throw new KeyStoreError(`its private key ${problem}`)
+    throw new KeyStorePasswordError(`its private key ${problem}`)
   }
 }
 

@@ -7,7 +7,7 @@
  */
 import type * as Crypto from 'node:crypto'
 import { type DerValue, objectIdOf, partsOf, readDer } from '../../base/certificates/der-reader.ts'
-import { KeyStoreError } from './key-store-error.ts'
+import { KeyStoreError, KeyStorePasswordError } from './key-store-error.ts'
 
 export interface KeyStoreContent {
   readonly key: Crypto.KeyObject | undefined
@@ -75,7 +75,7 @@ function keyOf(bytes: Buffer, passphrase: string): Crypto.KeyObject {
   try {
     return crypto().createPrivateKey({ key: bytes, format: 'der', type: 'pkcs8', passphrase })
   } catch {
-    throw new KeyStoreError('its key cannot be read with this password')
+    throw new KeyStorePasswordError('its key cannot be read with this password')
   }
 }
 
@@ -90,7 +90,7 @@ function openPart(part: DerValue, password: string): Buffer {
   try {
     return Buffer.concat([decipher.update(encrypted!.content), decipher.final()])
   } catch {
-    throw new KeyStoreError('the password is wrong')
+    throw new KeyStorePasswordError('the password is wrong')
   }
 }
 
@@ -136,7 +136,7 @@ function requirePassword(mac: DerValue, content: Buffer, password: string): void
     bytes: expected.content.length,
   })
   if (!crypto().createHmac(hash, key).update(content).digest().equals(expected.content))
-    throw new KeyStoreError('the password is wrong')
+    throw new KeyStorePasswordError('the password is wrong')
 }
 
 function countOf({ content }: DerValue): number {

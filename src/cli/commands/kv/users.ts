@@ -1,5 +1,6 @@
 /** `loggerhead kv user …` */
 import { Option } from 'commander'
+import { readNewPassword } from '../../connect/passwords.ts'
 import { change, requireArguments } from '../../kv/access-change.ts'
 import { authProcedures } from '../../kv/auth-procedures.ts'
 import { namesView, roleView } from '../../kv/auth-views.ts'
@@ -17,13 +18,13 @@ export function addUserCommands(kv: EtcdctlCommand, terminal: Terminal): void {
   const noPassword = new Option('--no-password', 'for a user who logs in with a certificate')
   noPassword.negate = false
   user
-    .addVerb('add', '<name[:password]>', 'add a user; a missing password is read from standard input')
+    .addVerb('add', '<name[:password]>', 'add a user; a missing password is typed, or on standard input')
     .addOption(noPassword)
     .option('--new-user-password <password>', 'the password of the user')
     .option('--interactive', 'has no effect')
     .action(withSession(terminal, addUser))
   user
-    .addVerb('passwd', '<name>', 'change the password of a user, which is read from standard input')
+    .addVerb('passwd', '<name>', 'change the password of a user, which is typed, or on standard input')
     .option('--interactive', 'has no effect')
     .action(withSession(terminal, changePassword))
   user.addVerb('delete', '<name>', 'delete a user').action(withSession(terminal, deleteUser))
@@ -44,13 +45,8 @@ function nameFrom(args: readonly string[], verb: string): string {
   return requireArguments<Name>(args, 1, `user ${verb} command requires user name as its argument`)[0]
 }
 
-/** Returns the first line of standard input. */
-async function readPassword({ input, closeInput, isTyped }: Terminal, advice: string): Promise<string> {
-  if (isTyped) throw badArguments(`the password is missing: ${advice}`)
-  const chunks: Buffer[] = []
-  for await (const chunk of input) chunks.push(chunk)
-  closeInput()
-  const [password] = String(Buffer.concat(chunks)).split(/\r?\n/, 1)
+async function readPassword({ terminal }: KvSession, name: string): Promise<string> {
+  const password = await readNewPassword(terminal, name)
   if (!password) throw badArguments('empty password')
   return password
 }
@@ -62,9 +58,7 @@ async function addUser(
 ): Promise<void> {
   const [name = '', ...rest] = nameFrom(args, 'add').split(':')
   const given = newUserPassword ?? (rest.length > 0 ? rest.join(':') : undefined)
-  const read = () =>
-    readPassword(session.terminal, 'add the user as name:password, or write it to standard input')
-  const password = noPassword ? '' : (given ?? (await read()))
+  const password = noPassword ? '' : (given ?? (await readPassword(session, name)))
   await change(session, `User ${name} created`, client =>
     client.call(authProcedures.addUser, { name, password, options: { noPassword } }),
   )
@@ -72,7 +66,7 @@ async function addUser(
 
 async function changePassword(session: KvSession, args: readonly string[]): Promise<void> {
   const name = nameFrom(args, 'passwd')
-  const password = await readPassword(session.terminal, 'write it to standard input')
+  const password = await readPassword(session, name)
   await change(session, 'Password updated', client =>
     client.call(authProcedures.changePassword, { name, password }),
   )

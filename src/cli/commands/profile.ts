@@ -1,0 +1,174 @@
+/** `loggerhead profile …`: saves the address and the login of a cluster under a name. */
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import { formatProperty } from '../../broker/settings/properties-file.ts'
+import { ClientSettings, type ConnectOptions, readFileOf } from '../connect/client-settings.ts'
+import { addressesIn, withSecurityOptions } from '../connect/cluster-options.ts'
+import { readNewPassword } from '../connect/passwords.ts'
+import { UsageError } from '../failure.ts'
+import { printResult } from '../output/results.ts'
+import { pairLines, tableLines } from '../output/table.ts'
+import { withOwnCommand } from '../own-command.ts'
+import { chooseProfile, PROTECTED, protectedError } from '../profiles/chosen-profile.ts'
+import { ProfileFolder } from '../profiles/profile-folder.ts'
+import type { Terminal } from '../terminal.ts'
+
+interface CreateOptions extends ConnectOptions {
+  savePassword?: boolean
+  protected?: boolean
+  replace?: boolean
+}
+
+interface OutputOptions {
+  json?: boolean
+}
+
+/** The settings whose values may be printed. An imported file can have secrets under any other name. */
+const HARMLESS =
+  /^(?:bootstrap\.servers|security\.protocol|sasl\.(?:mechanism|username|login\.module)|loggerhead\.protected|ssl\..*\.(?:location|type|algorithm|protocols))$/
+
+const examples = `
+Examples:
+  loggerhead profile create staging -b kafka.staging.example:9092
+  loggerhead profile create prod -b kafka.example:9093 --tls --user alice --protected
+  loggerhead profile create cloud --command-config client.properties
+  loggerhead topic list --profile prod
+  loggerhead profile use staging            for all commands that name no cluster
+  export LOGGERHEAD_PROFILE=staging         the same, but only in this shell`
+
+export function register(program: Command, terminal: Terminal): void {
+  const profile = program
+    .command('profile')
+    .description('save the address and the login of a cluster under a name')
+    .addHelpText('after', examples)
+  withSecurityOptions(
+    profile
+      .command('create')
+      .description('save a profile; commands use it only after you have chosen it')
+      .argument('<name>', 'the name of the profile')
+      .option('-b, --brokers <list>', 'host:port, separated by commas')
+      .option('--save-password', "save the user's password too, which is typed or on standard input")
+      .option('--protected', 'let only --profile choose this profile, and no default')
+      .option('--replace', 'replace the profile if it exists'),
+  ).action((name: string, options: CreateOptions) => createProfile(terminal, name, options))
+  profile
+    .command('list')
+    .description('list the profiles, and mark the one that commands use')
+    .option('--json', 'print JSON')
+    .action((options: OutputOptions) => listProfiles(terminal, options))
+  profile
+    .command('show')
+    .description('show the settings of a profile, without secrets')
+    .argument('[profile]', 'the profile (default: the one that commands use)')
+    .option('--json', 'print JSON')
+    .action((name: string | undefined, options: OutputOptions) => showProfile(terminal, name, options))
+  profile
+    .command('use')
+    .description('choose the profile for commands that name no cluster')
+    .argument('[profile]', 'the profile')
+    .option('--none', 'use no profile, and so localhost:9092')
+    .action((name: string | undefined, { none = false }) => useProfile(terminal, name, none))
+  profile
+    .command('delete')
+    .description('delete a profile; its cluster does not change')
+    .argument('<profile>', 'the profile')
+    .action(async (name: string) => {
+      await new ProfileFolder(terminal.env).delete(name)
+      terminal.note(`deleted the profile ${name}`)
+    })
+}
+
+async function createProfile(terminal: Terminal, name: string, options: CreateOptions): Promise<void> {
+  const folder = new ProfileFolder(terminal.env)
+  const file = folder.fileOf(name)
+  // Names that differ only in case are the same file on macOS and Windows.
+  const taken = (await folder.names()).find(one => one.toLowerCase() === name.toLowerCase())
+  if (taken !== undefined && !options.replace)
+    throw new UsageError(`the profile ${taken} exists already: --replace replaces it`)
+  // The variables of this shell may belong to another cluster, so only the options count.
+  const settings = await ClientSettings.load(options, {})
+  const brokers = settings.get('bootstrap.servers')
+  if (!brokers) throw new UsageError('a profile needs the address of its cluster: name it with --brokers')
+  addressesIn(brokers)
+  const saved = new Map([['bootstrap.servers', brokers.text]])
+  for (const [setting, value] of settings.entries()) {
+    const isFile = /^ssl\..*\.location$/.test(setting)
+    if (isFile) await readFileOf(value)
+    saved.set(setting, isFile ? resolve(value.text) : value.text)
+  }
+  saved.set('security.protocol', settings.protocol)
+  if (options.savePassword) saved.set('sasl.password', await passwordToSave(terminal, settings))
+  if (options.protected) saved.set(PROTECTED, 'true')
+  await folder.save(name, [...saved].map(pair => `${formatProperty(...pair)}\n`).join(''))
+  const next = options.protected ? '' : `, or make it the default with loggerhead profile use ${name}`
+  terminal.note(`saved ${file}`)
+  terminal.note(withOwnCommand(`add --profile ${name} to a command${next}`, terminal.command))
+}
+
+async function passwordToSave(terminal: Terminal, settings: ClientSettings): Promise<string> {
+  const user = settings.text('sasl.username')
+  if (user === undefined) throw new UsageError('--save-password needs --user')
+  const password = await readNewPassword(terminal, user)
+  if (password === '') throw new UsageError('the password must not be empty')
+  return password
+}
+
+async function readProfile(folder: ProfileFolder, name: string): Promise<ClientSettings> {
+  return ClientSettings.loadProfile(await folder.require(name), {}, {})
+}
+
+async function listProfiles(terminal: Terminal, options: OutputOptions): Promise<void> {
+  const folder = new ProfileFolder(terminal.env)
+  const chosen = await chooseProfile({}, terminal.env)
+  const rows = await Promise.all(
+    (await folder.names()).map(async name => {
+      const settings = await readProfile(folder, name)
+      return {
+        name,
+        current: name === chosen?.name,
+        protected: settings.text(PROTECTED) === 'true',
+        brokers: settings.text('bootstrap.servers') ?? null,
+        protocol: settings.protocol,
+        user: settings.text('sasl.username') ?? null,
+      }
+    }),
+  )
+  await printResult(terminal, options, rows, () =>
+    tableLines(
+      ['NAME', 'BROKERS', 'PROTOCOL', 'USER', 'STATE'],
+      rows.map(row => {
+        const state = row.protected ? 'protected' : row.current ? 'in use' : null
+        return [row.name, row.brokers, row.protocol, row.user, state]
+      }),
+    ),
+  )
+}
+
+async function showProfile(terminal: Terminal, given: string | undefined, options: OutputOptions) {
+  const folder = new ProfileFolder(terminal.env)
+  const name = given ?? (await chooseProfile({}, terminal.env))?.name
+  if (name === undefined)
+    throw new UsageError('no profile is in use: name one of those that loggerhead profile list shows')
+  const settings = [...(await readProfile(folder, name)).entries()].map(
+    ([setting, { text }]) => [setting, HARMLESS.test(setting) ? text : '[hidden]'] as const,
+  )
+  const file = folder.fileOf(name)
+  await printResult(terminal, options, { name, file, settings: Object.fromEntries(settings) }, () =>
+    pairLines([['PROFILE', name], ['FILE', file], ...settings]),
+  )
+}
+
+async function useProfile(terminal: Terminal, name: string | undefined, none: boolean): Promise<void> {
+  if ((name === undefined) !== none) throw new UsageError('name a profile, or use none with --none')
+  const folder = new ProfileFolder(terminal.env)
+  let cluster = 'localhost:9092'
+  if (name !== undefined) {
+    const settings = await readProfile(folder, name)
+    if (settings.text(PROTECTED) === 'true') throw protectedError(name)
+    cluster = `the profile ${name} (${settings.text('bootstrap.servers')})`
+  }
+  await folder.use(name)
+  terminal.note(`commands that name no cluster now use ${cluster}, in all your shells`)
+  for (const variable of ['LOGGERHEAD_PROFILE', 'LOGGERHEAD_BROKERS', 'LOGGERHEAD_COMMAND_CONFIG'])
+    if (terminal.env[variable]) terminal.note(`in this shell, ${variable} is set, and takes precedence`)
+}

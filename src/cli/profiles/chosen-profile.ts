@@ -1,0 +1,71 @@
+/**
+ * Decides whether a command uses a profile. The first of these levels that names a cluster decides:
+ *
+ * 1. options: `--profile`, or else `--brokers`, `--command-config` and `-X bootstrap.servers`
+ * 2. variables: LOGGERHEAD_PROFILE, or else LOGGERHEAD_BROKERS and LOGGERHEAD_COMMAND_CONFIG
+ * 3. `loggerhead profile use`
+ *
+ * A profile counts as a whole or not at all, so its password never goes to another address. If one level
+ * names both a profile and another cluster, or a profile that does not exist, the command fails. It never
+ * guesses.
+ */
+import { ClientSettings, type ConnectOptions, namesBrokers } from '../connect/client-settings.ts'
+import { UsageError } from '../failure.ts'
+import type { Terminal } from '../terminal.ts'
+import { ProfileFolder } from './profile-folder.ts'
+
+/** The setting of a profile that works only where the command line names it. */
+export const PROTECTED = 'loggerhead.protected'
+
+interface Choice {
+  readonly name: string
+  readonly origin: '--profile' | 'LOGGERHEAD_PROFILE' | 'loggerhead profile use'
+}
+
+/** Returns the profile that a command with these options uses, or undefined if it uses none. */
+export async function chooseProfile(
+  options: ConnectOptions,
+  env: Terminal['env'],
+): Promise<Choice | undefined> {
+  const option = rivalOption(options)
+  if (options.profile !== undefined) return unrivalled({ name: options.profile, origin: '--profile' }, option)
+  if (option) return undefined
+  const variable = ['LOGGERHEAD_BROKERS', 'LOGGERHEAD_COMMAND_CONFIG'].find(name => env[name])
+  if (env.LOGGERHEAD_PROFILE)
+    return unrivalled({ name: env.LOGGERHEAD_PROFILE, origin: 'LOGGERHEAD_PROFILE' }, variable)
+  const name = variable ? undefined : await new ProfileFolder(env).current()
+  return name === undefined ? undefined : { name, origin: 'loggerhead profile use' }
+}
+
+function rivalOption({ brokers, commandConfig, property = [] }: ConnectOptions): string | undefined {
+  if (brokers !== undefined) return '--brokers'
+  if (commandConfig !== undefined) return '--command-config'
+  return property.some(namesBrokers) ? '-X bootstrap.servers' : undefined
+}
+
+function unrivalled(choice: Choice, rival: string | undefined): Choice {
+  if (rival) throw new UsageError(`${choice.origin} and ${rival} both name a cluster: remove one of them`)
+  return choice
+}
+
+/** Returns the settings of a command. If it uses a profile that its command line does not name, says so. */
+export async function settingsFor(
+  options: ConnectOptions,
+  { env, note }: Pick<Terminal, 'env' | 'note'>,
+): Promise<ClientSettings> {
+  const choice = await chooseProfile(options, env)
+  if (!choice) return ClientSettings.load(options, env)
+  const { name, origin } = choice
+  const file = await new ProfileFolder(env).require(name, origin)
+  const settings = await ClientSettings.loadProfile(file, options, env)
+  const brokers = settings.text('bootstrap.servers')
+  if (!brokers) throw new UsageError(`the profile ${name} names no cluster: set bootstrap.servers in ${file}`)
+  if (origin === '--profile') return settings
+  if (settings.text(PROTECTED) === 'true') throw protectedError(name)
+  note(`profile ${name} (${brokers})`)
+  return settings
+}
+
+export function protectedError(name: string): UsageError {
+  return new UsageError(`the profile ${name} is protected: name it in each command with --profile ${name}`)
+}
