@@ -81,6 +81,7 @@ function commonjsTypes({ name, exports }) {
   const [place, options] = [`'../${name}.js'`, `with: { 'resolution-mode': 'import' }`]
   const lines = exports.flatMap(value => {
     const imported = `import(${place}, { ${options} }).${value}`
+    if (value === 'default') return [`declare const main: typeof ${imported}`, 'export default main']
     const declared = `export declare const ${value}: typeof ${imported}`
     const parameters = value.endsWith('Level') ? '<K = string, V = string>' : ''
     const type = `export type ${value}${parameters} = ${imported}${parameters && '<K, V>'}`
@@ -105,6 +106,7 @@ export async function bundle(folder) {
       dir: join(folder, 'commonjs'),
       format: 'cjs',
       strict: true,
+      exports: 'named',
       intro: firstInEntryPoints('require("./node-version.cjs");'),
       entryFileNames: '[name].cjs',
       // Puts all files into the folder `commonjs`, without subfolders. Each file looks for the worker program

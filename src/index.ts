@@ -1,8 +1,9 @@
 /**
- * The entry point of the package: starts a broker or a cluster inside this process.
+ * The entry point of the package: starts a broker or a cluster inside this process, or connects to one.
  *
  * Modules are imported one after another: jest cannot link two at the same time if both need a third one.
  */
+
 import type { IssuedCertificate } from './base/certificates/certificate.ts'
 import type { Logger, LogLevel } from './base/logger.ts'
 import type { World } from './base/world.ts'
@@ -10,6 +11,7 @@ import type { BrokerOptions } from './embedded/broker-options.ts'
 import type { ClusterOptions } from './embedded/cluster-options.ts'
 import type { EmbeddedBroker } from './embedded/embedded-broker.ts'
 import type { EmbeddedCluster } from './embedded/embedded-cluster.ts'
+import type { RemoteBrokers } from './embedded/remote/remote-brokers.ts'
 
 export type { LogLevel } from './base/logger.ts'
 export type { Address } from './base/network.ts'
@@ -35,6 +37,7 @@ export type { KvChange, KvDeletion, KvPut, KvWatchOptions } from './embedded/kv/
 export type { NewRecord, ReadOptions, RecordMetadata, TopicRecord } from './embedded/records.ts'
 export type { BrokerSettings, TopicSettings } from './embedded/settings.ts'
 export type { NewTopic, NewTopicOptions, PartitionView, TopicView } from './embedded/topics.ts'
+export type { GroupWaitOptions, RecordWaitOptions, WaitOptions, Waits } from './embedded/waits.ts'
 export type { KvError, KvErrorName } from './kv/errors.ts'
 export type { ErrorName, KafkaError } from './protocol/errors.ts'
 
@@ -52,6 +55,7 @@ export type { ErrorName, KafkaError } from './protocol/errors.ts'
  * ```
  */
 export async function createBroker(options: BrokerOptions = {}): Promise<EmbeddedBroker> {
+  if (options.thread || options.control) return (await remote()).start('broker', options)
   const { startEmbeddedBroker } = await import('./embedded/embedded-broker.ts')
   return startEmbeddedBroker(options, await openWorld(options), await issueFor(options))
 }
@@ -70,6 +74,7 @@ export async function createBroker(options: BrokerOptions = {}): Promise<Embedde
  * ```
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<EmbeddedCluster> {
+  if (options.thread || options.control) return (await remote()).start('cluster', options)
   const { startEmbeddedCluster } = await import('./embedded/embedded-cluster.ts')
   const { NodeClock } = await import('./base/node/node-clock.ts')
   const world = await openWorld(options)
@@ -79,6 +84,43 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Embed
     { ...world, clock: new NodeClock({ keepsAlive: true }) },
     await issueFor(options),
   )
+}
+
+/**
+ * Connects to a broker that another process has started with `loggerhead run`, `loggerhead/global-setup` or
+ * the option `control`, and returns its helpers. `close` ends only this connection, and need not be called.
+ *
+ * @example
+ * ```ts
+ * import { connectBroker } from 'loggerhead'
+ *
+ * const broker = await connectBroker()
+ * await broker.reset()
+ * ```
+ */
+export async function connectBroker(control = process.env.LOGGERHEAD_CONTROL): Promise<EmbeddedBroker> {
+  return (await remote()).connect('broker', control)
+}
+
+/**
+ * Connects to a cluster in another process, as `connectBroker` does to a broker.
+ *
+ * @example
+ * ```ts
+ * import { connectCluster } from 'loggerhead'
+ *
+ * const cluster = await connectCluster() // under `loggerhead run --nodes 3 -- npm test`
+ * await cluster.kill(1)
+ * ```
+ */
+export async function connectCluster(control = process.env.LOGGERHEAD_CONTROL): Promise<EmbeddedCluster> {
+  return (await remote()).connect('cluster', control)
+}
+
+async function remote(): Promise<RemoteBrokers> {
+  const { threadWorld } = await import('./base/node/threads/blocking-channel.ts')
+  const { RemoteBrokers } = await import('./embedded/remote/remote-brokers.ts')
+  return new RemoteBrokers(threadWorld())
 }
 
 /** Returns the surroundings of the brokers. Without a data folder, they have a disk in memory. */

@@ -367,6 +367,8 @@ describe('the world outside is handed in:', () => {
         /^src\/base\/pino-logger\.ts$/,
         // A program that uses the package may run on a version of Node that is too old.
         /^src\/node-version\.ts$/,
+        // Other processes find a broker in the environment.
+        /^src\/(index|global-setup)\.ts$/,
         // These files load a module of Node on first use, with `process.getBuiltinModule`.
         /^src\/protocol\/compression\.ts$/,
         /^src\/storage\/log\/compaction\/cleaner-keys\.ts$/,
@@ -398,7 +400,7 @@ describe('the world outside is handed in:', () => {
             path?.startsWith('src/base/node/') &&
             // The logger reads the real clock, because people read its timestamps.
             file.path !== 'src/base/pino-logger.ts' &&
-            !/^src\/(base\/node|cli)\/|^src\/(index|store|worker)\.ts$/.test(file.path),
+            !/^src\/(base\/node|cli)\/|^src\/(index|store|worker|broker-thread|global-setup)\.ts$/.test(file.path),
         )
         .map(({ path, line }) => `${file.path}:${line}: imports ${path}`),
     )

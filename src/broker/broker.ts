@@ -455,6 +455,7 @@ function contextOf(
     responses: new ResponseMemory(config.value('loggerhead.response.memory.bytes')),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => space.throttleMs),
     interceptor: undefined,
+    consumerObserver: undefined,
   }
   return context
 }

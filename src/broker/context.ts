@@ -19,7 +19,7 @@ import type { PasswordLogins } from '../security/password-logins.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { ResponseMemory } from './connections/response-memory.ts'
 import type { DiskSpace } from './disk-space.ts'
-import type { FetchSessions } from './fetching/fetch-sessions.ts'
+import type { FetchSessions, SessionPartition } from './fetching/fetch-sessions.ts'
 import type { InternalTopics } from './internal-topics/internal-topics.ts'
 import type { StateMachines } from './internal-topics/state-machines.ts'
 import type { KeyCounter } from './key-counter.ts'
@@ -80,6 +80,7 @@ export interface BrokerContext {
   readonly responses: ResponseMemory
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
   interceptor: Interceptor | undefined
+  consumerObserver: ConsumerObserver | undefined
 }
 
 /** The user name of all clients that have not logged in. */
@@ -187,6 +188,13 @@ export interface Call {
   readonly context: RequestContext
   /** Passes a request to the handler of this API, and returns the handler's response. */
   handle(request: AnyBody): PendingResponse
+}
+
+/** Sees what consumers do. With it, an embedded broker can tell a test that they have begun to read. */
+export interface ConsumerObserver {
+  onJoin(context: RequestContext, groupId: string): void
+  /** Receives all partitions of a fetch, also those that only its session names. */
+  onFetch(context: RequestContext, partitions: readonly SessionPartition[]): void
 }
 
 /**

@@ -53,6 +53,16 @@ export interface BrokerOptions {
   extraConfig?: Readonly<Record<string, string | number | boolean>>
   /** The lowest level of messages that are logged. The default is `silent`. */
   logLevel?: LogLevel
+  /**
+   * Whether the broker runs in a thread of its own. It then answers while the program blocks, as in
+   * `spawnSync`. The helpers are the same.
+   */
+  thread?: boolean
+  /**
+   * Whether other processes of this machine can use the helpers, with `connectBroker` and the variables in
+   * `broker.env`. The broker then runs in a thread of its own, and opens a port with a random token.
+   */
+  control?: boolean
 }
 
 const OPTIONS: Record<keyof BrokerOptions, true> = {
@@ -68,6 +78,8 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   config: true,
   extraConfig: true,
   logLevel: true,
+  thread: true,
+  control: true,
 }
 
 /**

@@ -52,6 +52,8 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   config: true,
   extraConfig: true,
   logLevel: true,
+  thread: true,
+  control: true,
 }
 
 const NODES_MAX = 9

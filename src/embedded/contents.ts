@@ -2,6 +2,7 @@
  * Reads and changes the topics, records and groups of an embedded broker or cluster, without a client. Faults
  * that the program has injected do not affect these operations.
  */
+
 import { findGroup, type GroupView, viewGroups } from './groups.ts'
 import { type KeyValues, LiveKeyValues } from './kv/key-values.ts'
 import type { Nodes } from './nodes.ts'
@@ -24,9 +25,10 @@ import {
   type TopicView,
   viewTopics,
 } from './topics.ts'
+import { type Waits, waitsOf } from './waits.ts'
 
 /** The topics, records, groups and keys of a broker or a cluster. */
-export interface Contents {
+export interface Contents extends Waits {
   /** The key-value store. It is created when it is used for the first time. */
   readonly kv: KeyValues
 
@@ -93,11 +95,20 @@ export interface Contents {
 /** The contents of the brokers that run now. */
 export class LiveContents implements Contents {
   readonly kv: LiveKeyValues<string>
+  readonly waitForRecords: Waits['waitForRecords']
+  readonly waitForRecord: Waits['waitForRecord']
+  readonly waitForGroup: Waits['waitForGroup']
+  readonly waitForNoLag: Waits['waitForNoLag']
   protected readonly nodes: Nodes
 
   constructor(nodes: Nodes, kv = LiveKeyValues.of(nodes)) {
     this.nodes = nodes
     this.kv = kv
+    const waits = waitsOf(this, nodes.clock)
+    this.waitForRecords = waits.waitForRecords
+    this.waitForRecord = waits.waitForRecord
+    this.waitForGroup = waits.waitForGroup
+    this.waitForNoLag = waits.waitForNoLag
   }
 
   topics({ internal = false }: { internal?: boolean } = {}): TopicView[] {

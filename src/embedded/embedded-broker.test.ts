@@ -1,7 +1,6 @@
 import { truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { subscription } from '../../test/support/group-script.ts'
 import {
   createTopic,
   fetchAll,
@@ -10,12 +9,10 @@ import {
   startLiveBroker,
   temporaryFolder,
 } from '../../test/support/live-broker.ts'
-import type { RawClient } from '../../test/support/raw-client.ts'
+import { commit, joinGroup } from '../../test/support/orders-group.ts'
 import { rawTransactions } from '../../test/support/raw-transactions.ts'
 import { createBroker, type ReadOptions } from '../index.ts'
-import { encode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protocol.ts'
 import { AlterClientQuotas } from '../protocol/messages/alter-client-quotas.ts'
 import { DescribeClientQuotas } from '../protocol/messages/describe-client-quotas.ts'
 import { DescribeProducers } from '../protocol/messages/describe-producers.ts'
@@ -23,44 +20,10 @@ import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Heartbeat } from '../protocol/messages/heartbeat.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
-import { JoinGroup } from '../protocol/messages/join-group.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
-import { OffsetCommit } from '../protocol/messages/offset-commit.ts'
-import { SyncGroup } from '../protocol/messages/sync-group.ts'
 import { buildBatch } from '../protocol/record.ts'
 
 const FEW_PARTITIONS = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
-
-/**
- * Joins a group as its only member, and assigns all partitions of `orders` to this member. Returns the member
- * id.
- */
-async function joinGroup(client: RawClient, groupId: string): Promise<string> {
-  await client.request(FindCoordinator, 3, { key: groupId })
-  const joined = await client.request(JoinGroup, 3, {
-    groupId,
-    sessionTimeoutMs: 10_000,
-    rebalanceTimeoutMs: 10_000,
-    memberId: '',
-    protocolType: 'consumer',
-    protocols: [{ name: 'range', metadata: subscription(['orders']) }],
-  })
-  const { memberId, generationId } = joined
-  const assigned = encode(ConsumerProtocolAssignment, 0, {
-    assignedPartitions: [{ topic: 'orders', partitions: [1, 0] }],
-  })
-  const assignment = Buffer.concat([Buffer.from([0, 0]), assigned])
-  const assignments = [{ memberId, assignment }]
-  const synced = await client.request(SyncGroup, 3, { groupId, generationId, memberId, assignments })
-  expect(synced.errorCode).toBe(0)
-  return memberId
-}
-
-function commit(client: RawClient, groupId: string, committedOffset: number) {
-  const partitions = [{ partitionIndex: 0, committedOffset, committedMetadata: 'note' }]
-  const topics = [{ name: 'orders', partitions }]
-  return client.request(OffsetCommit, 7, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics })
-}
 
 describe('topics', () => {
   test('from the options exist when createBroker resolves', async () => {
@@ -325,6 +288,7 @@ describe('groups', () => {
           clientId: 'test',
           clientHost: '127.0.0.1',
           instanceId: undefined,
+          isReading: false,
           assignment: [
             { topic: 'orders', partition: 0 },
             { topic: 'orders', partition: 1 },

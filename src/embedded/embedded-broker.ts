@@ -2,7 +2,7 @@
  * A broker inside a program, usually a test.
  *
  * The program can read the broker's data without a client, reset the broker without a restart, and inject
- * faults. None of this is available over the network.
+ * faults. Other processes can do so only with the option `control`.
  */
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import type { Logger } from '../base/logger.ts'
@@ -21,7 +21,7 @@ import { Nodes } from './nodes.ts'
 import { Resets } from './reset.ts'
 import { createTopics } from './topics.ts'
 
-/** A broker inside this process. Create it with `createBroker`. */
+/** A broker with its helpers for tests. `createBroker` and `connectBroker` return it. */
 export interface EmbeddedBroker extends Contents {
   /** The address of the first listener as `host:port`, for a client's list of brokers. */
   readonly address: string
@@ -34,6 +34,11 @@ export interface EmbeddedBroker extends Contents {
   readonly httpAddress: string | undefined
   /** The URL for clients of etcd, such as `http://127.0.0.1:2379`. Undefined without the option `kvPort`. */
   readonly kvAddress: string | undefined
+  /**
+   * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
+   * have the address. With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
+   */
+  readonly env: Readonly<Record<string, string>>
   /** Injects errors, delays and dropped connections into the requests that you choose. */
   readonly faults: Faults
 
@@ -83,6 +88,12 @@ export async function startEmbeddedBroker(
   return embedded
 }
 
+/** Returns the variables in which applications, and our own commands, look for their brokers. */
+export function envOf(addresses: readonly string[]): Record<string, string> {
+  const list = addresses.join(',')
+  return { KAFKA_BROKERS: list, KAFKA_BOOTSTRAP_SERVERS: list, LOGGERHEAD_BROKERS: list }
+}
+
 /** Operations that a broker in a cluster does not do alone. */
 interface Actions {
   reset(): Promise<void>
@@ -103,6 +114,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly clusterId: string
   readonly httpAddress: string | undefined
   readonly kvAddress: string | undefined
+  readonly env: Readonly<Record<string, string>>
   readonly faults: FaultInjector
   readonly #broker: Broker
   readonly #actions: Actions
@@ -120,6 +132,8 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.kvAddress = store && `${parseEndpoint(url).scheme}://${formatAddress(store)}`
     this.listeners = broker.listeners
     this.clusterId = broker.clusterId
+    this.env = envOf([this.address])
+    broker.context.consumerObserver = nodes.consumers
     this.faults = new FaultInjector(broker.context, handlers)
     this.#broker = broker
     this.#actions = actions

@@ -21,7 +21,7 @@ import {
 } from './cluster-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { findCluster } from './data-kind.ts'
-import type { EmbeddedBroker } from './embedded-broker.ts'
+import { type EmbeddedBroker, envOf } from './embedded-broker.ts'
 import { nodeLogger } from './node-logger.ts'
 import { Nodes } from './nodes.ts'
 import { Resets } from './reset.ts'
@@ -31,6 +31,8 @@ import { createTopics, type NewTopic } from './topics.ts'
 export interface EmbeddedCluster extends Contents {
   /** The address of each broker that runs as `host:port`, for a client's list of brokers. */
   readonly brokers: string[]
+  /** Environment variables for other processes, as in `broker.env`. They name the brokers that run. */
+  readonly env: Readonly<Record<string, string>>
   /** The certificate that clients must trust, in the PEM format. Undefined without the option `tls`. */
   readonly authority: string | undefined
   /** Returns a broker, for example to inject faults. Throws if it does not run. */
@@ -159,6 +161,10 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   get brokers(): string[] {
     return [...this.#members.values()].flatMap(({ embedded }) => embedded?.address ?? [])
+  }
+
+  get env(): Record<string, string> {
+    return envOf(this.brokers)
   }
 
   node(id: number): EmbeddedBroker {

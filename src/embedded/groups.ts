@@ -41,6 +41,11 @@ export interface GroupMemberView {
    * group can then decode the assignment.
    */
   readonly assignment: readonly { readonly topic: string; readonly partition: number }[]
+  /**
+   * Whether the member knows where it reads: each of its partitions has a committed offset, or has been
+   * fetched with its client id since the last rebalance.
+   */
+  readonly isReading: boolean
 }
 
 /** The offset that a group has committed for one partition. */
@@ -89,14 +94,21 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
   })
   if (!found) return undefined
   const { group } = found
-  const members = group.members.map(member => ({
-    id: member.memberId,
-    clientId: member.clientId,
-    clientHost: member.clientHost.replace(/^\//, ''),
-    instanceId: member.groupInstanceId ?? undefined,
-    assignment: assignmentOf(group, member.memberAssignment),
-  }))
   const committed = new Set(found.offsets.map(keyOf))
+  const members = group.members.map(
+    ({ memberId, clientId, clientHost, groupInstanceId, memberAssignment }) => {
+      const assignment = assignmentOf(group, memberAssignment)
+      const unplaced = assignment.filter(place => !committed.has(keyOf(place)))
+      return {
+        id: memberId,
+        clientId,
+        clientHost: clientHost.replace(/^\//, ''),
+        instanceId: groupInstanceId ?? undefined,
+        assignment,
+        isReading: group.groupState === 'Stable' && areFetched(nodes, unplaced, clientId, id),
+      }
+    },
+  )
   const assigned = members.flatMap(({ assignment }) => assignment)
   const offsets = await withLags(nodes, found.offsets)
   const uncommitted = await withLags(
@@ -113,6 +125,24 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
     uncommitted,
     lag: [...offsets, ...uncommitted].reduce((sum, { lag }) => sum + lag, 0),
   }
+}
+
+function areFetched(
+  nodes: Nodes,
+  places: readonly TopicPartition[],
+  clientId: string,
+  groupId: string,
+): boolean {
+  if (places.length === 0) return true
+  const { metadata } = nodes.newest.cluster
+  const fetched = new Set(
+    nodes.consumers
+      .fetchedBy(clientId, groupId)
+      .map(({ topic, topicId, index }) =>
+        keyOf({ topic: metadata.findTopicById(topicId)?.name ?? topic, partition: index }),
+      ),
+  )
+  return places.every(place => fetched.has(keyOf(place)))
 }
 
 async function offsetsOf({ groups }: BrokerContext, groupId: string): Promise<Omit<GroupOffset, 'lag'>[]> {

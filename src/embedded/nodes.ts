@@ -4,12 +4,14 @@
  * Programs may ask any broker of a cluster. This file finds the broker that can answer: the controller, or
  * the leader of a partition. If that one changes or dies in the meantime, the operation is tried again.
  */
+
 import { type Clock, pause } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import type { TopicImage } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
+import { ConsumerActivity } from './consumer-activity.ts'
 
 /** A broker that runs in this process. */
 export interface Node {
@@ -42,6 +44,7 @@ const RETRY_MS = 10
 export class Nodes {
   readonly clock: Clock
   readonly random: Random
+  readonly consumers = new ConsumerActivity()
   readonly #running: () => readonly Node[]
 
   /** `running` returns the brokers that run now. The clock must go on when a broker is killed. */

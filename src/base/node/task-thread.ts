@@ -3,11 +3,13 @@
  * seconds without a task. The thread keeps the process alive only while a task is running. The code that runs
  * inside the thread is in `task-server.ts`.
  */
+
 import type { Worker } from 'node:worker_threads'
 import type { Timer } from '../clock.ts'
 import type { DiskTask, Guard } from '../disk.ts'
 import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
+import { programOf } from './threads/programs.ts'
 
 const IDLE_MS = 10_000
 /**
@@ -63,7 +65,7 @@ export class TaskThread {
   #idle: Timer | undefined
   #nextId = 0
 
-  constructor(program = programFor(import.meta.url)) {
+  constructor(program = programOf('worker', import.meta.url)) {
     this.#program = program
   }
 
@@ -164,17 +166,6 @@ export class TaskThread {
     for (const { reject } of this.#waiting.values()) reject(lost)
     this.#waiting.clear()
   }
-}
-
-/**
- * Returns the program of the worker thread, given the address of the file with this code. If the source runs
- * directly, it is `src/worker.ts`. In our build, it is `worker.js`, one folder above. Returns undefined if an
- * application has put this code into a bundle of its own: a `worker.js` near it would be another program, and
- * a CommonJS bundle does not even know its address.
- */
-function programFor(url: string | undefined): URL | undefined {
-  if (url?.endsWith('/base/node/task-thread.ts')) return new URL('../../worker.ts', url)
-  return /\/(parts\/base\.js|commonjs\/base\.cjs)$/.test(url ?? '') ? new URL('../worker.js', url) : undefined
 }
 
 /** Returns the reason why nothing may be changed, or undefined if there is none. */

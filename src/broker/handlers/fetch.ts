@@ -58,6 +58,7 @@ export const fetch = handler(Fetch, {
       requireIsolationLevel(request.isolationLevel)
       const plan = broker.fetchSessions.plan(request)
       requireFewPartitions(plan.partitions.length, broker.config)
+      broker.consumerObserver?.onFetch(context, plan.partitions)
       const fetched = await fetchAll(plan, request, context)
       const throttleTimeMs = broker.throttle.fetched(context, bytesOf(fetched))
       if (throttleTimeMs > 0) return withoutRecords(plan, fetched, throttleTimeMs, context)

@@ -26,6 +26,8 @@ const notSettings = [
   /^KAFKA_(JMX|LOG4J|GC_LOG|JVM|TOOLS_LOG4J|SECURITY_OPTS)/,
   // The client commands of Loggerhead read these variables.
   /^LOGGERHEAD_(BROKERS|PROFILE|COMMAND_CONFIG|USER|PASSWORD|TOKEN)$/,
+  // `loggerhead run` sets these variables for applications and their tests.
+  /^(KAFKA_(BROKERS|BOOTSTRAP_SERVERS)|LOGGERHEAD_CONTROL)$/,
   // The tests of Loggerhead read these variables, and the brokers that they start inherit them.
   /^LOGGERHEAD_(EFFORT|SEED|COMMIT)$/,
   // `containerSettings` reads these variables, except for KAFKA_PORT, which has no effect.

@@ -1,0 +1,14 @@
+/** Finds the programs that the package runs in threads. */
+
+/**
+ * Returns the address of a program, given that of the file that asks. If the source runs directly, the
+ * program is in `src`. In our build, it is one folder above the parts. Returns undefined if an application
+ * has put this code into a bundle of its own: a file of that name near it would be another program, and a
+ * CommonJS bundle does not even know its address.
+ */
+export function programOf(name: 'worker' | 'broker-thread', url: string | undefined): URL | undefined {
+  const [, source] = /^(.*\/src\/)base\/node\/[\w/-]+\.ts$/.exec(url ?? '') ?? []
+  if (source) return new URL(`${name}.ts`, source)
+  const isOurs = /\/(?:parts|commonjs)\/(?:base|blocking-channel)\.c?js$/.test(url ?? '')
+  return isOurs ? new URL(`../${name}.js`, url) : undefined
+}

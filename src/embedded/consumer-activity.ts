@@ -1,0 +1,53 @@
+/**
+ * Tells whether the member of a group has begun to read. A group is stable before its members have asked
+ * where their partitions end, so a consumer that begins at the end would miss a record written at that
+ * moment. Its first fetch shows that it has its place.
+ *
+ * A fetch does not name its group, so it counts for the members with its client id. This file keeps the last
+ * fetch and the last join of each connection, as long as the connection is open.
+ */
+import type { ConsumerObserver, RequestContext, Session } from '../broker/context.ts'
+import type { SessionPartition } from '../broker/fetching/fetch-sessions.ts'
+
+interface Activity {
+  join?: { readonly groupId: string; readonly at: number }
+  fetch?: { readonly clientId: string; readonly partitions: readonly SessionPartition[]; readonly at: number }
+}
+
+export class ConsumerActivity implements ConsumerObserver {
+  readonly #connections = new Map<Session, Activity>()
+  /** Numbers the requests, because two of them may have the same time. */
+  #sequence = 0
+
+  onJoin({ session }: RequestContext, groupId: string): void {
+    this.#activityOf(session).join = { groupId, at: ++this.#sequence }
+  }
+
+  onFetch({ session, clientId }: RequestContext, partitions: readonly SessionPartition[]): void {
+    this.#activityOf(session).fetch = { clientId: clientId ?? '', partitions, at: ++this.#sequence }
+  }
+
+  /**
+   * Returns the partitions that a client fetches, unless that fetch came before the group's last rebalance.
+   */
+  fetchedBy(clientId: string, groupId: string): SessionPartition[] {
+    const activities = [...this.#connections.values()]
+    const joinedAt = activities.reduce(
+      (last, { join }) => (join?.groupId === groupId ? Math.max(last, join.at) : last),
+      0,
+    )
+    return activities.flatMap(({ fetch }) =>
+      fetch?.clientId === clientId && fetch.at > joinedAt ? fetch.partitions : [],
+    )
+  }
+
+  #activityOf(session: Session): Activity {
+    const known = this.#connections.get(session)
+    if (known) return known
+    const activity = {}
+    if (session.isClosed) return activity
+    this.#connections.set(session, activity)
+    session.onClose(() => this.#connections.delete(session))
+    return activity
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * The protocol in which a program calls a broker in another thread or process, and the list of all that it
+ * can call. The compiler requires an entry for each member of the public interfaces. So a broker has the same
+ * helpers wherever it runs.
+ *
+ * Each message is one line of JSON. The server begins, with the response 0, which has the broker or the
+ * cluster. Calls are carried out in their order, and responses come when they are ready.
+ *
+ *     ← { "id": 0, "object": { "type": "broker", "handle": 0, "constants": { "port": 9092, … } } }
+ *     → { "id": 1, "handle": 0, "member": "records", "args": ["orders"] }
+ *     ← { "id": 1, "value": [] }
+ *     → { "release": 7 }
+ */
+
+import type { Contents } from '../contents.ts'
+import type { EmbeddedBroker } from '../embedded-broker.ts'
+import type { EmbeddedCluster } from '../embedded-cluster.ts'
+import type { Fault } from '../faults/fault.ts'
+import type { Faults } from '../faults/fault-injector.ts'
+import type { KeyValues } from '../kv/key-values.ts'
+import type { KvLease } from '../kv/lease.ts'
+import type { Waits } from '../waits.ts'
+import type { EncodedError } from './values.ts'
+
+export type ObjectType = 'broker' | 'cluster' | 'faults' | 'fault' | 'kv' | 'lease' | 'watch'
+
+/**
+ * - `constant`: comes with the object.
+ * - `property`: is read each time, while the caller blocks. If it is an object, it is read once.
+ * - `sync`: a method for which the caller blocks.
+ * - `async`: a method that returns a promise.
+ */
+type Access = 'constant' | 'property' | 'sync' | 'async'
+
+/** How a member is reached, and the type of its result if that stays on the server. */
+export type Member = readonly [access: Access, returns?: ObjectType]
+
+/** The waits are not in the list: they take functions, so they run in the caller's thread. */
+type Members<T> = Readonly<Record<Exclude<keyof T, symbol | keyof Waits>, Member>>
+
+const CONTENTS: Members<Contents> = {
+  kv: ['property', 'kv'],
+  topics: ['sync'],
+  topic: ['sync'],
+  createTopic: ['async'],
+  deleteTopic: ['async'],
+  records: ['async'],
+  produce: ['async'],
+  groups: ['async'],
+  group: ['async'],
+}
+
+export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member>>>> = {
+  broker: {
+    ...CONTENTS,
+    address: ['constant'],
+    port: ['constant'],
+    listeners: ['constant'],
+    authority: ['constant'],
+    clusterId: ['constant'],
+    httpAddress: ['constant'],
+    kvAddress: ['constant'],
+    env: ['constant'],
+    faults: ['property', 'faults'],
+    reset: ['async'],
+    metrics: ['async'],
+    close: ['async'],
+  } satisfies Members<EmbeddedBroker>,
+  cluster: {
+    ...CONTENTS,
+    authority: ['constant'],
+    brokers: ['property'],
+    env: ['property'],
+    node: ['sync', 'broker'],
+    leaderOf: ['sync'],
+    kill: ['async'],
+    stop: ['async'],
+    start: ['async'],
+    cut: ['sync'],
+    heal: ['sync'],
+    reset: ['async'],
+    close: ['async'],
+  } satisfies Members<EmbeddedCluster>,
+  faults: {
+    error: ['sync', 'fault'],
+    delay: ['sync', 'fault'],
+    disconnect: ['sync', 'fault'],
+    clear: ['sync'],
+  } satisfies Members<Faults>,
+  fault: { hits: ['property'], remove: ['sync'] } satisfies Members<Fault>,
+  kv: {
+    buffers: ['property', 'kv'],
+    get: ['async'],
+    list: ['async'],
+    put: ['async'],
+    delete: ['async'],
+    compareAndSet: ['async'],
+    transaction: ['async'],
+    watch: ['sync', 'watch'],
+    lease: ['async', 'lease'],
+  } satisfies Members<KeyValues>,
+  lease: { id: ['constant'], renew: ['async'], revoke: ['async'] } satisfies Members<KvLease>,
+  watch: { next: ['async'], return: ['async'] },
+}
+
+/** The handle of the broker or the cluster, and the id of the response that has it. */
+export const ROOT = 0
+
+export interface Call {
+  readonly id: number
+  readonly handle: number
+  readonly member: string
+  readonly args: unknown
+}
+
+export type Request = Call | { readonly release: number }
+
+/** An object that stays on the server. */
+export interface Reference {
+  readonly type: ObjectType
+  readonly handle: number
+  readonly constants: unknown
+}
+
+export type Outcome =
+  | { readonly value: unknown }
+  | { readonly object: Reference }
+  | { readonly error: EncodedError }
+
+export type Response = { readonly id: number } & Outcome

@@ -1,0 +1,294 @@
+/**
+ * Waits for records and for groups. A wait only reads what every program can read, again and again. So it
+ * works in the same way for a broker in another thread or process, and it uses no timer that a test can fake.
+ *
+ * A wait that times out says what the broker had instead.
+ */
+import { refuse, requireOptions, requireWhole } from '../base/arguments.ts'
+import { type Clock, pause } from '../base/clock.ts'
+import type { GroupView } from './groups.ts'
+import type { ReadOptions, TopicRecord } from './records.ts'
+import type { TopicView } from './topics.ts'
+import { countOf, describeMissing, describeRecords, namePartitions } from './wait-texts.ts'
+
+/** The options of all waits. */
+export interface WaitOptions {
+  /**
+   * The time in milliseconds after which the wait throws a `TimeoutError`. The default is 4,000, because
+   * vitest and jest end a test after five seconds.
+   */
+  timeoutMs?: number
+}
+
+/** The options of `waitForGroup`. */
+export interface GroupWaitOptions extends WaitOptions {
+  /** The number of members that the group must have. By default, one or more will do. */
+  members?: number
+}
+
+/** The records to wait for, as in `records`, and how long. */
+export interface RecordWaitOptions extends ReadOptions, WaitOptions {}
+
+/** Waits until clients have done something. Each method throws a `TimeoutError` that says what is missing. */
+export interface Waits {
+  /**
+   * Waits until a topic has at least `count` records, and returns all that it has. The topic need not exist
+   * yet.
+   *
+   * @example
+   * ```ts
+   * const [invoice] = await broker.waitForRecords<{ total: number }>('invoices', 1, { as: 'json' })
+   * ```
+   */
+  waitForRecords(
+    topic: string,
+    count: number,
+    options?: RecordWaitOptions & { as?: 'text' },
+  ): Promise<TopicRecord[]>
+  waitForRecords(
+    topic: string,
+    count: number,
+    options: RecordWaitOptions & { as: 'buffer' },
+  ): Promise<TopicRecord<Buffer | null, Buffer>[]>
+  waitForRecords<Value = unknown>(
+    topic: string,
+    count: number,
+    options: RecordWaitOptions & { as: 'json' },
+  ): Promise<TopicRecord<Value>[]>
+
+  /**
+   * Waits until a topic has a record for which `matches` returns true, and returns this record. Records that
+   * were written before the call count too.
+   *
+   * @example
+   * ```ts
+   * const invoice = await broker.waitForRecord('invoices', ({ key }) => key === 'o-1')
+   * ```
+   */
+  waitForRecord(
+    topic: string,
+    matches: (record: TopicRecord) => unknown,
+    options?: RecordWaitOptions & { as?: 'text' },
+  ): Promise<TopicRecord>
+  waitForRecord(
+    topic: string,
+    matches: (record: TopicRecord<Buffer | null, Buffer>) => unknown,
+    options: RecordWaitOptions & { as: 'buffer' },
+  ): Promise<TopicRecord<Buffer | null, Buffer>>
+  waitForRecord<Value = unknown>(
+    topic: string,
+    matches: (record: TopicRecord<Value>) => unknown,
+    options: RecordWaitOptions & { as: 'json' },
+  ): Promise<TopicRecord<Value>>
+
+  /**
+   * Waits until a group is stable, and each member knows where it begins to read. The group then gets every
+   * record that is written afterwards, even if it begins at the end of its topics.
+   *
+   * @example
+   * ```ts
+   * await broker.waitForGroup('billing', { members: 2 })
+   * await broker.produce('orders', { value: 'tea' })
+   * ```
+   */
+  waitForGroup(id: string, options?: GroupWaitOptions): Promise<GroupView>
+
+  /**
+   * Waits until a group has committed all records of the topics that it reads.
+   *
+   * @example
+   * ```ts
+   * await broker.produce('orders', { value: 'tea' })
+   * await broker.waitForNoLag('billing')
+   * ```
+   */
+  waitForNoLag(id: string, options?: WaitOptions): Promise<GroupView>
+}
+
+type Encoding = 'text' | 'buffer' | 'json'
+type AnyRecord = TopicRecord<unknown, unknown>
+
+/** The methods of a broker that a wait uses. */
+export interface Readable {
+  topics(): TopicView[]
+  topic(name: string): TopicView | undefined
+  records(topic: string, options: ReadOptions): Promise<AnyRecord[]>
+  groups(): Promise<GroupView[]>
+  group(id: string): Promise<GroupView | undefined>
+}
+
+/** The result of one look: what was waited for, or a function that says what is missing. */
+type Look<T> = { readonly found: T } | { readonly missing: () => string | Promise<string> }
+
+const TIMEOUT_MS = 4_000
+/** The pause between two looks doubles from 1 ms to this. */
+const PAUSE_MS_MAX = 16
+/** The time that a consumer gets to find its place if its fetches cannot be told from those of another. */
+const SETTLE_MS = 300
+const READ_OPTIONS = ['as', 'partition', 'from', 'isolation', 'timeoutMs'] as const
+
+class TimeoutError extends Error {
+  override name = 'TimeoutError'
+}
+
+/** Returns the waits for a broker or a cluster. */
+export function waitsOf(broker: Readable, clock: Clock): Waits {
+  return {
+    async waitForRecords(topic: string, count: number, options: RecordWaitOptions & { as?: Encoding } = {}) {
+      requireWhole('count', count, 1)
+      requireOptions(options, READ_OPTIONS, 'waitForRecords')
+      const reader = new TopicReader(broker, topic, options)
+      return until(clock, `${countOf(count, 'record')} in ${topic}`, options, async () => {
+        await reader.readNew()
+        return reader.count >= count ? { found: reader.records } : { missing: () => reader.describe() }
+      })
+    },
+
+    async waitForRecord(
+      topic: string,
+      matches: Matcher,
+      options: RecordWaitOptions & { as?: Encoding } = {},
+    ) {
+      if (typeof matches !== 'function') refuse('matches', matches, 'a function that takes a record')
+      requireOptions(options, READ_OPTIONS, 'waitForRecord')
+      const reader = new TopicReader(broker, topic, options)
+      return until(clock, `a matching record in ${topic}`, options, async () => {
+        for (const record of await reader.readNew()) if (await matches(record)) return { found: record }
+        return { missing: () => reader.describe() }
+      })
+    },
+
+    async waitForGroup(id: string, options: GroupWaitOptions = {}) {
+      requireOptions(options, ['members', 'timeoutMs'], 'waitForGroup')
+      if (options.members !== undefined) requireWhole('members', options.members, 1)
+      const look = () => lookAtGroup(broker, id, group => whyNotReady(group, options.members))
+      const group = await until(clock, `the group ${id} to be ready`, options, look)
+      if (sharesClientId(group, await broker.groups())) await pause(clock, SETTLE_MS, 'embedded-wait')
+      return group
+    },
+
+    async waitForNoLag(id: string, options: WaitOptions = {}) {
+      requireOptions(options, ['timeoutMs'], 'waitForNoLag')
+      const look = () => lookAtGroup(broker, id, whyLagging)
+      return until(clock, `the group ${id} to have no lag`, options, look)
+    },
+  } as Waits
+}
+
+type Matcher = (record: AnyRecord) => unknown
+
+/**
+ * Looks until it finds. The last look begins after the deadline, in case the thread was blocked until then.
+ */
+async function until<T>(
+  clock: Clock,
+  wanted: string,
+  { timeoutMs = TIMEOUT_MS }: WaitOptions,
+  look: () => Promise<Look<T>>,
+): Promise<T> {
+  if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) refuse('timeoutMs', timeoutMs, 'a number from 0')
+  const deadline = clock.mono() + timeoutMs
+  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    const isLast = clock.mono() >= deadline
+    const result = await look()
+    if ('found' in result) return result.found
+    if (isLast) throw new TimeoutError(`waited ${timeoutMs} ms for ${wanted}, but ${await result.missing()}`)
+    await pause(clock, pauseMs, 'embedded-wait')
+  }
+}
+
+/** Reads each record of a topic once, and only the partitions that have grown. */
+class TopicReader {
+  count = 0
+  readonly #broker: Readable
+  readonly #name: string
+  readonly #options: ReadOptions
+  #topicId: string | undefined
+  /** For each partition, its records and the end that it had when they were read. */
+  #partitions: { records: AnyRecord[]; endOffset: number }[] = []
+
+  constructor(broker: Readable, name: string, { timeoutMs: _, ...options }: RecordWaitOptions) {
+    this.#broker = broker
+    this.#name = name
+    this.#options = options
+  }
+
+  /** The records so far, sorted by partition and offset. */
+  get records(): AnyRecord[] {
+    return this.#partitions.flatMap(({ records }) => records)
+  }
+
+  async readNew(): Promise<AnyRecord[]> {
+    const topic = this.#broker.topic(this.#name)
+    if (topic?.id !== this.#topicId) {
+      this.#topicId = topic?.id
+      this.#partitions = []
+      this.count = 0
+    }
+    const lists = await Promise.all(
+      (topic?.partitions ?? []).map(async ({ partition, endOffset }) => {
+        const known = this.#partitions[partition] ?? { records: [], endOffset: 0 }
+        if (known.endOffset === endOffset || (this.#options.partition ?? partition) !== partition) return []
+        const from = Math.max(this.#options.from ?? 0, (known.records.at(-1)?.offset ?? -1) + 1)
+        const records = await this.#broker.records(this.#name, { ...this.#options, partition, from })
+        for (const record of records) known.records.push(record)
+        this.#partitions[partition] = { records: known.records, endOffset }
+        this.count += records.length
+        return records
+      }),
+    )
+    return lists.flat()
+  }
+
+  async describe(): Promise<string> {
+    const others = this.#broker.topics().map(({ name }) => name)
+    if (this.#topicId === undefined) return describeMissing('topic', this.#name, others)
+    const everything = await this.#broker.records(this.#name, { isolation: 'read_uncommitted' })
+    return describeRecords(this.records, everything.length - this.count)
+  }
+}
+
+async function lookAtGroup(
+  broker: Readable,
+  id: string,
+  findProblem: (group: GroupView) => string | undefined,
+): Promise<Look<GroupView>> {
+  const group = await broker.group(id)
+  const otherIds = async () => (await broker.groups()).map(other => other.id)
+  if (!group) return { missing: async () => describeMissing('group', id, await otherIds()) }
+  const problem = findProblem(group)
+  return problem === undefined ? { found: group } : { missing: () => problem }
+}
+
+function whyNotReady(group: GroupView, wanted: number | undefined): string | undefined {
+  const { state, members, protocolType } = group
+  if (state !== 'Stable' || members.length !== (wanted ?? members.length)) return stateOf(group)
+  if (protocolType === 'consumer' && members.every(({ assignment }) => assignment.length === 0))
+    return 'its members have no partitions: do the topics exist that they have subscribed to?'
+  const late = members.find(({ isReading }) => !isReading)
+  return late && `its member ${late.id} has not begun to fetch ${namePartitions(late.assignment)}`
+}
+
+function stateOf({ state, members }: GroupView): string {
+  return `it is ${state} with ${countOf(members.length, 'member')}`
+}
+
+/** Returns whether a member of another group reads one of the group's topics with the same client id. */
+function sharesClientId(group: GroupView, all: readonly GroupView[]): boolean {
+  const readersOf = ({ members }: GroupView) =>
+    members.flatMap(({ clientId, assignment }) => assignment.map(({ topic }) => `${topic} ${clientId}`))
+  const readers = new Set(readersOf(group))
+  return all.some(other => other.id !== group.id && readersOf(other).some(reader => readers.has(reader)))
+}
+
+function whyLagging(group: GroupView): string | undefined {
+  const { state, offsets, uncommitted, lag } = group
+  // During a rebalance, a group does not show the partitions for which it has no commit.
+  if ((state !== 'Stable' && state !== 'Empty') || offsets.length + uncommitted.length === 0)
+    return `${stateOf(group)}, and reads no partition`
+  if (lag === 0) return undefined
+  const lagging = [...offsets, ...uncommitted].filter(one => one.lag > 0)
+  const unread = uncommitted.filter(one => one.lag > 0)
+  const never = unread.length > 0 ? `, and has never committed for ${namePartitions(unread)}` : ''
+  return `it has a lag of ${lag} in ${namePartitions(lagging)}${never}; ${stateOf(group)}`
+}
