@@ -31,6 +31,7 @@ interface Verb {
 /** All commands, in the order of the help. */
 const verbs: Record<string, Verb> = {
   start: { group: 'broker', load: () => import('./commands/start.ts') },
+  run: { group: 'broker', load: () => import('./commands/run.ts') },
   etcd: { group: 'broker', load: () => import('./commands/etcd.ts') },
   topic: { group: 'records', load: () => import('./commands/topic.ts') },
   produce: { group: 'records', load: () => import('./commands/produce.ts') },
@@ -58,6 +59,7 @@ Examples:
   loggerhead start                                  run a broker on localhost:9092 with its data in ./data
   loggerhead start --dev --port 0 --data /tmp/lab   for tests: any free port, writes not synced to disk
   loggerhead start --config server.properties --set log.retention.hours=24
+  loggerhead run -- npm test                        run a command with a broker of its own
   loggerhead topic create greetings --partitions 3
   echo hello | loggerhead produce greetings
   loggerhead consume greetings --offset start

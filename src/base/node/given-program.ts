@@ -1,10 +1,11 @@
 /** Runs a program that the user has named, as a shell would. */
 import { spawn } from 'node:child_process'
+import { constants } from 'node:os'
 
 /** Thrown if a program cannot be started, or has ended with an error. */
 export class ProgramError extends Error {
   override name = 'ProgramError'
-  /** Exit code of the program. Undefined if it could not be started, or if a signal has ended it. */
+  /** Exit code of the program. Undefined if it has none, for example because a signal has ended it. */
   readonly code: number | undefined
 
   constructor(message: string, code?: number) {
@@ -35,5 +36,34 @@ export function runGivenProgram(
       else if (code === null) reject(new ProgramError(`signal: ${signal}`))
       else reject(new ProgramError(`exit status ${code}`, code))
     })
+  })
+}
+
+/** The exit code of shells for a program that cannot be started. */
+const NOT_STARTED = 127
+
+/**
+ * Runs a program in the place of this one: with the same input and output, and with the signals that this
+ * process gets. Returns its exit code, which after a signal is 128 plus its number. `env` is added to the
+ * environment.
+ */
+export function runInForeground(
+  [name, ...args]: readonly string[],
+  env: Readonly<Record<string, string>>,
+): Promise<number> {
+  const child = spawn(name!, args, { env: { ...process.env, ...env }, stdio: 'inherit' })
+  // A terminal sends Ctrl-C to the program too. Many programs skip their clean-up if it comes twice.
+  const forward = (signal: NodeJS.Signals) =>
+    (signal === 'SIGINT' && process.stdin.isTTY) || child.kill(signal)
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+  for (const signal of signals) process.on(signal, forward)
+  return new Promise<number>((resolve, reject) => {
+    child.once('error', (error: NodeJS.ErrnoException) => {
+      const reason = error.code === 'ENOENT' ? 'there is no such program in PATH' : error.message
+      reject(new ProgramError(`cannot run ${name}: ${reason}`, NOT_STARTED))
+    })
+    child.once('exit', (code, signal) => resolve(code ?? 128 + constants.signals[signal!]))
+  }).finally(() => {
+    for (const signal of signals) process.off(signal, forward)
   })
 }

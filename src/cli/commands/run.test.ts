@@ -1,0 +1,54 @@
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+
+const command = join(import.meta.dirname, '../../../bin/loggerhead.js')
+const node = process.execPath
+
+function run(args: readonly string[], input = '') {
+  return spawnSync(node, [command, 'run', ...args], { encoding: 'utf8', input })
+}
+
+describe('loggerhead run', { tags: ['system'] }, () => {
+  test('lets the command use a broker with the topics, and passes its options and its input on', () => {
+    const { stdout, status } = run([
+      '--topic',
+      'orders:3',
+      node,
+      command,
+      'topic',
+      'describe',
+      'orders',
+      '--json',
+    ])
+    expect(status).toBe(0)
+    expect(stdout.match(/"leader"/g)).toHaveLength(3)
+    const echo = run(['--', node, '-e', 'process.stdin.pipe(process.stdout); process.exitCode = 7'], 'tea')
+    expect(echo).toMatchObject({ stdout: 'tea', stderr: '', status: 7 })
+  })
+
+  test('says why the broker or the command cannot start', () => {
+    expect(run(['--set', 'num.partitions=0', 'true'])).toMatchObject({
+      stderr: expect.stringContaining('num.partitions'),
+      status: 2,
+    })
+    expect(run(['no-such-program'])).toMatchObject({
+      stderr: 'loggerhead: cannot run no-such-program: there is no such program in PATH\n',
+      status: 127,
+    })
+  })
+
+  test('passes SIGTERM on, and keeps the broker until the command has ended', async () => {
+    const program = `
+      const { KAFKA_BROKERS } = process.env
+      setInterval(() => {}, 1000)
+      process.on('SIGTERM', () =>
+        require('node:net').connect(KAFKA_BROKERS.split(':').at(-1), 'localhost', () => process.exit(3)))
+      console.log('ready')`
+    const child = spawn(node, [command, 'run', node, '-e', program])
+    await once(child.stdout, 'data')
+    child.kill('SIGTERM')
+    expect(await once(child, 'exit')).toEqual([3, null])
+  })
+})

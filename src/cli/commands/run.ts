@@ -1,0 +1,97 @@
+/**
+ * `loggerhead run`: starts a broker for one command, and stops it when the command has ended. The broker logs
+ * nothing by default, so the output and the exit code are those of the command.
+ */
+import { type Command, Option } from 'commander'
+import { ProgramError, runInForeground } from '../../base/node/given-program.ts'
+import { threadWorld } from '../../base/node/threads/blocking-channel.ts'
+import type { BrokerOptions } from '../../embedded/broker-options.ts'
+import type { ClusterOptions } from '../../embedded/cluster-options.ts'
+import { RemoteBrokers } from '../../embedded/remote/remote-brokers.ts'
+import type { NewTopic } from '../../embedded/topics.ts'
+import { UsageError } from '../failure.ts'
+import { parseCount, parseWhole } from '../numbers.ts'
+import { collect, parsePair } from '../repeated.ts'
+import type { Terminal } from '../terminal.ts'
+
+interface RunOptions {
+  topic: string[]
+  set: string[]
+  nodes?: string
+  port?: string
+  kvPort?: string
+  data?: string
+  logLevel?: BrokerOptions['logLevel']
+}
+
+const examples = `
+The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS. With
+LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
+
+Examples:
+  loggerhead run -- npm test
+  loggerhead run --topic orders:3 --topic invoices -- npx playwright test
+  loggerhead run --port 9092 -- pytest
+  loggerhead run --nodes 3 -- go test ./...`
+
+export function register(program: Command, terminal: Terminal): void {
+  program
+    .enablePositionalOptions()
+    .command('run')
+    .description('run a command, such as your tests, with a broker that ends with it')
+    .argument('<command...>', 'the program and its arguments')
+    .passThroughOptions()
+    .option(
+      '-t, --topic <name[:partitions]>',
+      'create a topic, also after each reset; may be repeated',
+      collect,
+      [],
+    )
+    .option('-s, --set <name=value>', 'set one setting; may be repeated', collect, [])
+    .option('--nodes <count>', 'run a cluster of this many brokers')
+    .option('-p, --port <port>', 'listen on this port (default: any free port)')
+    .option('--kv-port <port>', 'serve clients of etcd on this port')
+    .option('-d, --data <folder>', 'keep the data in this folder (default: in memory)')
+    .addOption(
+      new Option('--log-level <level>', 'let the broker log').choices(['debug', 'info', 'warn', 'error']),
+    )
+    .addHelpText('after', examples)
+    .action((command: string[], options: RunOptions) => run(command, options, terminal))
+}
+
+async function run(command: readonly string[], options: RunOptions, terminal: Terminal): Promise<void> {
+  const type = options.nodes === undefined ? 'broker' : 'cluster'
+  const broker = await new RemoteBrokers(threadWorld()).start(type, brokerOptionsOf(options)).catch(error => {
+    // The error has lost its class on the way from the thread. Its message says what to change.
+    throw new UsageError(error.message)
+  })
+  try {
+    terminal.exit(await runInForeground(command, broker.env))
+  } catch (error) {
+    if (!(error instanceof ProgramError)) throw error
+    terminal.note(error.message)
+    terminal.exit(error.code!)
+  } finally {
+    await broker.close()
+  }
+}
+
+function brokerOptionsOf({ topic, set, nodes, port, kvPort, data, logLevel }: RunOptions): ClusterOptions {
+  return {
+    control: true,
+    topics: topic.map(parseTopic),
+    config: Object.fromEntries(set.map(pair => parsePair(pair, '--set'))),
+    ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
+    ...(port !== undefined && { port: parseWhole(port, '--port') }),
+    ...(kvPort !== undefined && { kvPort: parseWhole(kvPort, '--kv-port') }),
+    ...(data !== undefined && { dataDir: data }),
+    ...(logLevel !== undefined && { logLevel }),
+  }
+}
+
+function parseTopic(text: string): NewTopic {
+  const [name, partitions] = text.split(/:(.*)/) as [string, string?]
+  return partitions === undefined
+    ? { name }
+    : { name, partitions: parseCount(partitions, `--topic ${name}:`) }
+}
