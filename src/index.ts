@@ -35,6 +35,7 @@ export type {
 } from './embedded/kv/transaction.ts'
 export type { KvChange, KvDeletion, KvPut, KvWatchOptions } from './embedded/kv/watch.ts'
 export type { NewRecord, ReadOptions, RecordMetadata, TopicRecord } from './embedded/records.ts'
+export type { ResetOptions } from './embedded/reset/resets.ts'
 export type { BrokerSettings, TopicSettings } from './embedded/settings.ts'
 export type { NewTopic, NewTopicOptions, PartitionView, TopicView } from './embedded/topics.ts'
 export type { GroupWaitOptions, RecordWaitOptions, WaitOptions, Waits } from './embedded/waits.ts'

@@ -20,6 +20,11 @@ interface Sharing {
    * test. With `test`, each test gets its own.
    */
   per?: 'file' | 'test'
+  /**
+   * Whether clients survive the reset before each test, as with `reset({ keepClients: true })`. Then
+   * `test.beforeAll` and fixtures with the scope `file` can use the broker or cluster, too.
+   */
+  keepClients?: boolean
 }
 
 /** The options of `createBroker`, and whether tests share a broker. */
@@ -54,22 +59,8 @@ export interface ClusterFixture {
  * ```
  */
 export function brokerTest(options: BrokerTestOptions = {}): TestAPI<BrokerFixture> {
-  const { per = 'file', ...wanted } = options
-  return vitest.extend<BrokerFixture & { started: EmbeddedBroker }>({
-    started: [
-      // biome-ignore lint/correctness/noEmptyPattern: vitest requires an object pattern here
-      async ({}, use) => {
-        const broker = await createBroker(wanted)
-        await use(broker)
-        await broker.close()
-      },
-      { scope: per },
-    ],
-    broker: async ({ started }, use) => {
-      if (per === 'file') await started.reset()
-      await use(started)
-    },
-  })
+  const { per, keepClients, ...wanted } = options
+  return testWith('broker', () => createBroker(wanted), per, keepClients)
 }
 
 /**
@@ -91,22 +82,35 @@ export function brokerTest(options: BrokerTestOptions = {}): TestAPI<BrokerFixtu
  * ```
  */
 export function clusterTest(options: ClusterTestOptions = {}): TestAPI<ClusterFixture> {
-  const { per = 'file', ...wanted } = options
-  return vitest.extend<ClusterFixture & { started: EmbeddedCluster }>({
-    started: [
-      // biome-ignore lint/correctness/noEmptyPattern: vitest requires an object pattern here
-      async ({}, use) => {
-        const cluster = await createCluster(wanted)
-        await use(cluster)
-        await cluster.close()
-      },
-      { scope: per },
-    ],
-    cluster: async ({ started }, use) => {
-      if (per === 'file') await started.reset()
-      await use(started)
-    },
-  })
+  const { per, keepClients, ...wanted } = options
+  return testWith('cluster', () => createCluster(wanted), per, keepClients)
+}
+
+/** Returns a `test` function with a broker or a cluster as the fixture `name`. */
+function testWith<Name extends 'broker' | 'cluster', Started extends EmbeddedBroker | EmbeddedCluster>(
+  name: Name,
+  start: () => Promise<Started>,
+  per: Sharing['per'] = 'file',
+  keepClients = false,
+): TestAPI<Record<Name, Started>> {
+  type Fixture = (context: { started: Started }, use: (value: Started) => Promise<void>) => Promise<void>
+  // biome-ignore lint/correctness/noEmptyPattern: vitest requires an object pattern here
+  const starting: Fixture = async ({}, use) => {
+    const started = await start()
+    await use(started)
+    await started.close()
+  }
+  const resetting: Fixture = async ({ started }, use) => {
+    if (per === 'file') await started.reset({ keepClients })
+    await use(started)
+  }
+  const sharing: Fixture = ({ started }, use) => use(started)
+  // A test may use a running application without naming the broker, so its reset is automatic.
+  const fixtures = keepClients
+    ? { [name]: [sharing, { scope: per }], reset: [resetting, { auto: true }] }
+    : { [name]: resetting }
+  const extended = vitest.extend({ started: [starting, { scope: per }], ...fixtures } as never)
+  return extended as unknown as TestAPI<Record<Name, Started>>
 }
 
 /**

@@ -62,6 +62,7 @@ test('links between pages lead somewhere', () => {
 test.each([
   ['README.md', 'compat-tests/embedded/orders.test.ts'],
   ['docs/guides/embedding.md', 'compat-tests/embedded/outage.test.ts'],
+  ['docs/guides/embedding.md', 'compat-tests/embedded/started-once.test.ts'],
   ['docs/guides/embedding.md', 'compat-tests/embedded/cluster.test.ts'],
   ['docs/guides/embedding.md', 'compat-tests/embedded/registry.test.ts'],
   ['docs/guides/embedding.md', 'compat-tests/embedded/node-test.ts'],

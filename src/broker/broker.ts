@@ -456,6 +456,7 @@ function contextOf(
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => space.throttleMs),
     interceptor: undefined,
     consumerObserver: undefined,
+    gaps: undefined,
   }
   return context
 }

@@ -81,6 +81,8 @@ export interface BrokerContext {
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
   interceptor: Interceptor | undefined
   consumerObserver: ConsumerObserver | undefined
+  /** Records that fetches skip. An embedded broker has them, for the consumers that outlive a reset. */
+  gaps: { skip(partition: Partition, fetchOffset: number): number } | undefined
 }
 
 /** The user name of all clients that have not logged in. */

@@ -9,10 +9,11 @@ import type { Config } from '../broker/settings/load.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import { type NodePorts, peerHostOf } from './cluster-options.ts'
-import { Embedded } from './embedded-broker.ts'
+import { Embedded, type EmbeddedBroker } from './embedded-broker.ts'
 import { KillableWorld } from './killable-world.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
 import type { Node, Nodes } from './nodes.ts'
+import type { ResetGaps } from './reset/reset-gaps.ts'
 
 export interface ClusterNodeOptions {
   readonly id: number
@@ -23,6 +24,7 @@ export interface ClusterNodeOptions {
   readonly authority: string | undefined
   /** The key-value store of the cluster. */
   readonly kv: LiveKeyValues<string>
+  readonly gaps: ResetGaps
   /** The network between the brokers. */
   readonly peers: MemoryNetwork
   configOf(ports: NodePorts): Config
@@ -43,7 +45,7 @@ export class ClusterNode {
   readonly id: number
   readonly #options: ClusterNodeOptions
   readonly #nodes: Nodes
-  readonly #reset: () => Promise<void>
+  readonly #reset: EmbeddedBroker['reset']
   /** The ports stay the same when the broker starts again. */
   #ports: NodePorts
   /** The broker that runs or starts now. */
@@ -53,7 +55,7 @@ export class ClusterNode {
   #ended: Promise<void> = Promise.resolve()
 
   /** `nodes` are all brokers of the cluster, and `reset` resets all of them. */
-  constructor(options: ClusterNodeOptions, nodes: Nodes, reset: () => Promise<void>) {
+  constructor(options: ClusterNodeOptions, nodes: Nodes, reset: EmbeddedBroker['reset']) {
     this.id = options.id
     this.#options = options
     this.#nodes = nodes

@@ -11,6 +11,7 @@ import type { World } from '../base/world.ts'
 import type { Broker } from '../broker/broker.ts'
 import { handlers } from '../broker/handlers/index.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
+import type { Services } from '../services/catalogue.ts'
 import { httpScheme, parseEndpoint } from '../services/endpoints.ts'
 import { type BrokerOptions, configOf, newTopicsOf } from './broker-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
@@ -18,7 +19,8 @@ import { requireFolderOfBroker } from './data-kind.ts'
 import { FaultInjector, type Faults } from './faults/fault-injector.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
 import { Nodes } from './nodes.ts'
-import { Resets } from './reset.ts'
+import { ResetGaps } from './reset/reset-gaps.ts'
+import { type ResetOptions, Resets } from './reset/resets.ts'
 import { createTopics } from './topics.ts'
 
 /** A broker with its helpers for tests. `createBroker` and `connectBroker` return it. */
@@ -43,10 +45,18 @@ export interface EmbeddedBroker extends Contents {
   readonly faults: Faults
 
   /**
-   * Removes all topics, records, groups, offsets, producers, quotas, changed settings, keys and faults. Then
-   * creates the topics in the options of `createBroker` again. The port and all connections stay open.
+   * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys and faults.
+   * Then the topics and users in the options of `createBroker` exist again. The port and all connections stay
+   * open. With `keepClients`, consumers and producers that run go on as if nothing had happened.
+   *
+   * @example
+   * ```ts
+   * await broker.produce('orders', { value: 'tea' })
+   * await broker.reset({ keepClients: true })
+   * await broker.records('orders') // []
+   * ```
    */
-  reset(): Promise<void>
+  reset(options?: ResetOptions): Promise<void>
   /** Returns all metrics in the text format of Prometheus. */
   metrics(): Promise<string>
   /** Closes all connections, syncs the data, and stops everything that the broker started. */
@@ -57,25 +67,26 @@ export interface EmbeddedBroker extends Contents {
 /** Starts a broker. Creates the topics in the options, except those that already exist. */
 export async function startEmbeddedBroker(
   options: BrokerOptions,
-  world: World & { logger: Logger },
+  world: World & { logger: Logger; services?: Services },
   issued?: IssuedCertificate,
 ): Promise<EmbeddedBroker> {
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
-  const served = await startServedBroker({ config: configOf(options, issued), ...world })
+  const served = await startServedBroker({ config: configOf(options, issued, world.services), ...world })
   const { context } = served.broker
   const nodes = new Nodes(world, () => [
     { context, resetServices: served.resetServices, whileRunning: work => work },
   ])
   const topics = newTopicsOf(options)
-  const resets = new Resets(nodes, topics)
+  const gaps = new ResetGaps()
+  const resets: Resets = new Resets({ nodes, topics, gaps, repair: () => embedded.faults.clear() })
   const actions = {
-    reset: () => resets.run(() => embedded.faults.clear()),
+    reset: (options?: ResetOptions) => resets.run(options),
     close: () => {
       embedded.kv.close()
       return served.close()
     },
   }
-  const embedded: Embedded = new Embedded(served, nodes, actions, { authority: issued?.authority })
+  const embedded: Embedded = new Embedded(served, nodes, actions, { authority: issued?.authority, gaps })
   try {
     await createTopics(
       nodes,
@@ -96,13 +107,14 @@ export function envOf(addresses: readonly string[]): Record<string, string> {
 
 /** Operations that a broker in a cluster does not do alone. */
 interface Actions {
-  reset(): Promise<void>
+  reset(options?: ResetOptions): Promise<void>
   close(): Promise<void>
 }
 
 /** Parts that the brokers of a cluster share. */
 interface Shared {
   readonly authority: string | undefined
+  readonly gaps: ResetGaps
   readonly kv?: LiveKeyValues<string>
 }
 
@@ -135,12 +147,13 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.env = envOf([this.address])
     broker.context.consumerObserver = nodes.consumers
     this.faults = new FaultInjector(broker.context, handlers)
+    broker.context.gaps = shared.gaps
     this.#broker = broker
     this.#actions = actions
   }
 
-  reset(): Promise<void> {
-    return this.#actions.reset()
+  reset(options?: ResetOptions): Promise<void> {
+    return this.#actions.reset(options)
   }
 
   metrics(): Promise<string> {

@@ -24,7 +24,8 @@ import { findCluster } from './data-kind.ts'
 import { type EmbeddedBroker, envOf } from './embedded-broker.ts'
 import { nodeLogger } from './node-logger.ts'
 import { Nodes } from './nodes.ts'
-import { Resets } from './reset.ts'
+import { ResetGaps } from './reset/reset-gaps.ts'
+import { type ResetOptions, Resets } from './reset/resets.ts'
 import { createTopics, type NewTopic } from './topics.ts'
 
 /** A cluster inside this process. Create it with `createCluster`. Its brokers have the ids 1, 2, 3 … */
@@ -76,9 +77,10 @@ export interface EmbeddedCluster extends Contents {
 
   /**
    * Returns the cluster to the state in which `createCluster` resolved: repairs the connections, starts all
-   * brokers, removes all data and faults, and creates the topics in the options again.
+   * brokers, removes all data and faults, and creates the topics in the options again. With `keepClients`,
+   * consumers and producers that run go on.
    */
-  reset(): Promise<void>
+  reset(options?: ResetOptions): Promise<void>
   /** Closes all brokers. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
@@ -131,7 +133,8 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     this.#peers = new MemoryNetwork({ clock })
     this.#members = members
     this.#topics = newTopicsOf(options)
-    this.#resets = new Resets(this.nodes, this.#topics)
+    const gaps = new ResetGaps()
+    this.#resets = new Resets({ nodes: this.nodes, topics: this.#topics, gaps, repair: () => this.#repair() })
     this.#keepsData = options.dataDir !== undefined
     for (const id of nodeIds) {
       const configOf = (ports: NodePorts) => nodeConfigOf(options, { nodeId: id, nodeIds, ports, issued })
@@ -144,11 +147,12 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
         world,
         logger: nodeLogger(logger, id),
         kv,
+        gaps,
         authority,
         peers: this.#peers,
         configOf,
       }
-      members.set(id, new ClusterNode(own, this.nodes, () => this.reset()))
+      members.set(id, new ClusterNode(own, this.nodes, wanted => this.reset(wanted)))
     }
   }
 
@@ -214,12 +218,8 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     this.#peers.heal()
   }
 
-  reset(): Promise<void> {
-    return this.#resets.run(async () => {
-      this.heal()
-      for (const { embedded } of this.#members.values()) embedded?.faults.clear()
-      await this.start()
-    })
+  reset(options?: ResetOptions): Promise<void> {
+    return this.#resets.run(options)
   }
 
   async close(): Promise<void> {
@@ -233,6 +233,12 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #repair(): Promise<void> {
+    this.heal()
+    for (const { embedded } of this.#members.values()) embedded?.faults.clear()
+    return this.start()
   }
 
   #require(id: number): ClusterNode {

@@ -9,7 +9,7 @@ import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protoc
 import type { DescribedGroup } from '../protocol/messages/describe-groups.ts'
 import { DecodeError } from '../protocol/reader.ts'
 import type { Nodes } from './nodes.ts'
-import { countUnread } from './visible-records.ts'
+import { awaitMarkers, countUnread } from './visible-records.ts'
 
 /** A consumer group at the time of the call. */
 export interface GroupView {
@@ -170,7 +170,9 @@ async function withLags<Place extends TopicPartition & { offset?: number }>(
   for (const place of places) {
     const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
     const partition = topic && nodes.findPartition(topic, place.partition)
-    if (partition) counted.push({ ...place, lag: await countUnread(partition, place.offset ?? 0) })
+    if (!partition) continue
+    await awaitMarkers(nodes, partition)
+    counted.push({ ...place, lag: await countUnread(partition, place.offset ?? 0) })
   }
   return counted
 }

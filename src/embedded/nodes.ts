@@ -54,6 +54,11 @@ export class Nodes {
     this.#running = running
   }
 
+  /** The brokers that run now. */
+  get running(): readonly Node[] {
+    return this.#running()
+  }
+
   /** Whether any broker runs. */
   get isRunning(): boolean {
     return this.#running().length > 0

@@ -4,7 +4,7 @@ import { partitionOfKey } from '../client/murmur2.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type BatchOptions, type BatchRecord, buildBatch } from '../protocol/record.ts'
 import type { Nodes } from './nodes.ts'
-import { ISOLATIONS, type Isolation, visibleRecords } from './visible-records.ts'
+import { awaitMarkers, ISOLATIONS, type Isolation, visibleRecords } from './visible-records.ts'
 
 /** A record to append. */
 export interface NewRecord {
@@ -82,7 +82,10 @@ export async function readRecords<Text, Value>(
   const wanted = partition === undefined ? image.partitions.keys() : [partition]
   const lists = await Promise.all(
     Array.from(wanted, index =>
-      nodes.onLeader(image, index, led => readPartition(led.partition, from, isolation, decode)),
+      nodes.onLeader(image, index, async led => {
+        if (isolation === 'read_committed') await awaitMarkers(nodes, led.partition)
+        return readPartition(led.partition, from, isolation, decode)
+      }),
     ),
   )
   return lists.flat()

@@ -1,9 +1,11 @@
 /**
  * Reads the records of a partition as a consumer gets them, and counts those that a group has yet to read.
  */
+import { pause } from '../base/clock.ts'
 import { type CommittedSlice, readCommitted } from '../broker/fetching/read-committed.ts'
 import { type FetchedRecords, readFetched } from '../client/fetched-records.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
+import type { Nodes } from './nodes.ts'
 
 /** The values of a consumer's `isolation.level`. */
 export const ISOLATIONS = ['read_committed', 'read_uncommitted'] as const
@@ -12,6 +14,7 @@ export type Isolation = (typeof ISOLATIONS)[number]
 const READ_BYTES = 64 << 10
 /** Tests poll the lag, so a large one must not cost a pass over the log. */
 const COUNTED_MAX = 1_000
+const MARKER_WAIT_MS = 1_000
 
 /** Yields the records from an offset on, in parts. Records that arrive meanwhile may be left out. */
 export async function* visibleRecords(
@@ -48,4 +51,38 @@ export async function countUnread(partition: Partition, from: number): Promise<n
     if (count >= COUNTED_MAX) return count + Math.max(0, partition.lastStableOffset - nextOffset)
   }
   return count
+}
+
+/**
+ * Waits a moment for the markers of decided transactions. A producer hears of its commit before they are
+ * written, and its test expects the records at once.
+ */
+export async function awaitMarkers(nodes: Nodes, partition: Partition): Promise<void> {
+  const { clock } = nodes
+  const deadline = clock.mono() + MARKER_WAIT_MS
+  const end = partition.highWatermark
+  while (partition.lastStableOffset < end && clock.mono() < deadline) {
+    const before = partition.lastStableOffset
+    const isOngoing = await isHeldByOngoing(nodes, partition)
+    if (partition.lastStableOffset > before) continue
+    if (isOngoing) return
+    await pause(clock, 1, 'embedded-markers')
+  }
+}
+
+/** Returns whether the oldest open transaction of a partition is not decided yet. */
+async function isHeldByOngoing(nodes: Nodes, partition: Partition): Promise<boolean> {
+  const open = partition.producers().filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0)
+  const [oldest] = open.sort((a, b) => a.currentTxnFirstOffset - b.currentTxnFirstOffset)
+  const request = {
+    stateFilters: ['Ongoing'],
+    producerIdFilters: [oldest!.producerId],
+    durationFilter: -1,
+    transactionalIdPattern: null,
+  }
+  const lists = nodes.running.map(({ context, whileRunning }) =>
+    whileRunning(context.transactions.list(request, () => true)),
+  )
+  const answers = await Promise.allSettled(lists)
+  return answers.some(answer => answer.status === 'fulfilled' && answer.value.transactionStates.length > 0)
 }

@@ -227,10 +227,11 @@ async function readOne(
       return { partition: wanted, bytes: 0, refs: [], traffic, result }
     }
     const bytesMax = Math.max(0, Math.min(partitionMaxBytes, bytesLeft))
+    const offset = broker.gaps?.skip(partition, fetchOffset) ?? fetchOffset
     const reading =
       isolationLevel === IsolationLevel.READ_COMMITTED
-        ? readCommitted(partition, fetchOffset, bytesMax, needsOne)
-        : partition.read(fetchOffset, bytesMax, isolationLevel, needsOne)
+        ? readCommitted(partition, offset, bytesMax, needsOne)
+        : partition.read(offset, bytesMax, isolationLevel, needsOne)
     const slice: CommittedSlice = isPromise(reading) ? await reading : reading
     const abortedTransactions = slice.aborted ?? marks.abortedTransactions
     waitable.set(partition, marks.highWatermark)

@@ -12,21 +12,21 @@ import type { BrokerContext } from '../context.ts'
 import { askController } from '../requests/forward.ts'
 import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import { parseUsers } from '../settings/security/user-list.ts'
+import type { Config } from '../settings/load.ts'
+import { parseUsers, type User } from '../settings/security/user-list.ts'
+
+/** Returns the names and passwords in the settings. */
+export function firstUsersOf(config: Config): readonly User[] {
+  return parseUsers(config.value('loggerhead.users') ?? '') ?? []
+}
 
 export async function createFirstUsers(broker: BrokerContext): Promise<void> {
-  const { config, cluster, random, logger } = broker
-  const users = config.value('loggerhead.users')
-  if (!users || cluster.metadata.credentials.hasBeenUsed) return
-  const pairs = parseUsers(users)!
+  const { config, cluster, logger } = broker
+  const users = firstUsersOf(config)
+  if (users.length === 0 || cluster.metadata.credentials.hasBeenUsed) return
   try {
-    for (const mechanism of Object.values(ScramMechanism)) {
-      const salted = pairs.map(async ([name, password]) => {
-        return { name, mechanism, ...(await saltPassword(mechanism, password, random)) }
-      })
-      await alter(broker, { deletions: [], upsertions: await Promise.all(salted) })
-    }
-    logger.info({ event: 'first-users', users: pairs.map(([name]) => name) }, 'created the first users')
+    for (const mechanism of Object.values(ScramMechanism)) await setPasswords(broker, mechanism, users)
+    logger.info({ event: 'first-users', users: users.map(([name]) => name) }, 'created the first users')
   } catch (error) {
     const { errorMessage } = wireErrorOf(error, broker)
     logger.error(
@@ -34,6 +34,18 @@ export async function createFirstUsers(broker: BrokerContext): Promise<void> {
       'the users in loggerhead.users were not created',
     )
   }
+}
+
+/** Sets the passwords of users for one mechanism of SCRAM. */
+export async function setPasswords(
+  broker: BrokerContext,
+  mechanism: number,
+  users: readonly User[],
+): Promise<void> {
+  const salted = users.map(async ([name, password]) => {
+    return { name, mechanism, ...(await saltPassword(mechanism, password, broker.random)) }
+  })
+  await alter(broker, { deletions: [], upsertions: await Promise.all(salted) })
 }
 
 async function alter(broker: BrokerContext, request: CredentialAlterations): Promise<void> {

@@ -10,12 +10,13 @@ import { ConfigOperation, type Operation } from './alter.ts'
 /** Keeps the levels of the loggers `root` and `loggerhead`. */
 export class LogLevels {
   readonly #logger: Logger
+  readonly #first: LogLevel
   #root: LogLevel
   #loggerhead: LogLevel | undefined
 
   constructor(logger: Logger) {
     this.#logger = logger
-    this.#root = logger.level
+    this.#first = this.#root = logger.level
   }
 
   /** The level of each logger, in Kafka's words. */
@@ -37,6 +38,12 @@ export class LogLevels {
     }
     this.#logger.level = this.#loggerhead ?? this.#root
     this.#logger.warn({ event: 'log-level', level: this.#logger.level }, 'the log level was changed')
+  }
+
+  /** Returns to the level with which the broker has started. */
+  restore(): void {
+    this.#loggerhead = undefined
+    this.#logger.level = this.#root = this.#first
   }
 }
 

@@ -450,19 +450,20 @@ export class Partition {
 
   /**
    * Deletes the records below `offset`. −1 means the high watermark. Resolves with the new log start offset
-   * when it is durable. Disk space is freed later, one segment at a time.
+   * when it is durable. Disk space is freed later, one segment at a time. Only with `ignoresPolicy` can the
+   * records of a compacted topic be deleted.
    */
-  async deleteRecordsBefore(offset: number): Promise<number> {
+  async deleteRecordsBefore(offset: number, { ignoresPolicy = false } = {}): Promise<number> {
     // Appends wait until the new log start offset is chosen, but not until it is durable.
-    const { moved } = await this.#appends.run(async () => ({ moved: this.#moveStart(offset) }))
+    const { moved } = await this.#appends.run(async () => ({ moved: this.#moveStart(offset, ignoresPolicy) }))
     return moved
   }
 
-  async #moveStart(offset: number): Promise<number> {
+  async #moveStart(offset: number, ignoresPolicy: boolean): Promise<number> {
     const { log } = this
     this.replica.requireServing()
     log.requireUsable()
-    if (!log.settings.isDeleted) {
+    if (!log.settings.isDeleted && !ignoresPolicy) {
       throw new KafkaError(
         'POLICY_VIOLATION',
         `Records of partition ${this.topic}-${this.index} can not be deleted due to the configured policy`,

@@ -1,0 +1,49 @@
+/** The steps of a reset for users and their rights. */
+import type { BrokerContext } from '../../broker/context.ts'
+import { firstUsersOf, setPasswords } from '../../broker/logins/first-users.ts'
+import type { AccessChange } from '../../cluster/metadata/access-records.ts'
+import { isPasswordOf, ScramMechanism } from '../../security/credentials.ts'
+import type { ResetTarget } from './reset-target.ts'
+
+/** Leaves only the users of the settings, with their first passwords. These users stay logged in. */
+export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
+  return nodes.onController(async context => {
+    const { credentials } = context.cluster.metadata
+    const first = firstUsersOf(context.config)
+    const others = [...credentials.users].filter(user => !first.some(([name]) => name === user))
+    const removals = others.flatMap(user =>
+      Array.from(
+        credentials.credentialsOf(user)!.keys(),
+        mechanism => ({ type: 'scramCredential', user, mechanism, value: null }) as const,
+      ),
+    )
+    await change(context, removals)
+    for (const mechanism of Object.values(ScramMechanism)) {
+      const changed = []
+      for (const user of first) {
+        const credential = credentials.credentialsOf(user[0])?.get(mechanism)
+        if (!credential || !(await isPasswordOf(credential, mechanism, user[1]))) changed.push(user)
+      }
+      if (changed.length > 0) await setPasswords(context, mechanism, changed)
+    }
+  })
+}
+
+/** Removes ACLs, delegation tokens, and the roles of the key-value store. */
+export function removeAccessRules({ nodes }: ResetTarget): Promise<void> {
+  return nodes.onController(context => {
+    const { acls, tokens, storeAccess } = context.cluster.metadata
+    const { isEnabled, users, roles } = storeAccess
+    return change(context, [
+      ...acls.all.map(acl => ({ type: 'acl', acl, isRemoved: true }) as const),
+      ...Array.from(tokens.all, ([tokenId]) => ({ type: 'delegationToken', tokenId, value: null }) as const),
+      ...(isEnabled ? [{ type: 'storeLogin', isEnabled: false } as const] : []),
+      ...Array.from(users.keys(), name => ({ type: 'storeUser', name, value: null }) as const),
+      ...Array.from(roles.keys(), name => ({ type: 'storeRole', name, value: null }) as const),
+    ])
+  })
+}
+
+async function change({ cluster }: BrokerContext, changes: readonly AccessChange[]): Promise<void> {
+  if (changes.length > 0) await cluster.admin.changeAccess(() => ({ changes, result: undefined }))
+}

@@ -1,0 +1,14 @@
+/** Defines what the steps of a reset work on. */
+import type { Nodes } from '../nodes.ts'
+import type { NewTopic } from '../topics.ts'
+import type { ResetGaps } from './reset-gaps.ts'
+
+/** A broker or a cluster, as the steps of a reset see it. */
+export interface ResetTarget {
+  readonly nodes: Nodes
+  /** The topics of the options, which exist after each reset. */
+  readonly topics: readonly NewTopic[]
+  readonly gaps: ResetGaps
+  /** Removes all faults. In a cluster, also repairs cuts, and starts the brokers that do not run. */
+  repair(): Promise<void> | void
+}

@@ -1,0 +1,38 @@
+/** Resets a running broker or cluster, by carrying out one column of the table in `kinds`. */
+import { refuse, requireOptions } from '../../base/arguments.ts'
+import { KEPT, STATE_KINDS } from './kinds.ts'
+import type { ResetTarget } from './reset-target.ts'
+
+/** The options of `reset`. */
+export interface ResetOptions {
+  /**
+   * Whether clients that run must survive the reset. Records are removed, but topics, groups with members,
+   * producers and users stay. Offsets do not begin again at 0. The default is false.
+   */
+  keepClients?: boolean
+}
+
+/** Resets the same broker or cluster again and again, one time after the other. */
+export class Resets {
+  readonly #target: ResetTarget
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor(target: ResetTarget) {
+    this.#target = target
+  }
+
+  async run(options: ResetOptions = {}): Promise<void> {
+    requireOptions(options, ['keepClients'], 'reset')
+    const { keepClients = false } = options
+    if (typeof keepClients !== 'boolean') refuse('keepClients', keepClients, 'true or false')
+    const column = STATE_KINDS.map(kind => (keepClients ? kind.keepingClients : kind.full))
+    const steps = new Set(column.filter(step => step !== KEPT))
+    const resetting = this.#last.then(() =>
+      this.#target.gaps.whileHidden(async () => {
+        for (const step of steps) await step(this.#target)
+      }),
+    )
+    this.#last = resetting.catch(() => {})
+    await resetting
+  }
+}

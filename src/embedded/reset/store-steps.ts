@@ -1,0 +1,49 @@
+/**
+ * The steps of a reset for the key-value store. Watches continue, and see that the keys are deleted. The
+ * revision is not reset, because clients rely on its growth.
+ */
+import { forEachConcurrently } from '../../base/semaphore.ts'
+import type { KvStore } from '../../kv/server/kv-store.ts'
+import { rangeOf } from '../kv/entry.ts'
+import { revokeLease } from '../kv/lease.ts'
+import { StoreAccess } from '../kv/store-access.ts'
+import type { ResetTarget } from './reset-target.ts'
+
+const DELETIONS_AT_ONCE = 100
+
+export function endAlarms(target: ResetTarget): Promise<void> {
+  return inStore(target, async ({ region }) => {
+    for (const { memberId, alarm } of region.machine.alarms)
+      await region.propose({ alarm: { memberId, alarm, isRaised: false } })
+  })
+}
+
+/** Deletes all keys and leases, and forgets the past. */
+export function emptyStore(target: ResetTarget): Promise<void> {
+  return inStore(target, async store => {
+    const { region } = store
+    await Promise.all(region.leases.ids.map(lease => revokeLease(store, lease)))
+    const { header } = await store.deleteRange(rangeOf({ prefix: '' }))
+    const revision = header!.revision!
+    if (revision > region.machine.compactedRevision) await store.compact(revision)
+  })
+}
+
+/** Keeps the keys with a lease, because they stand for running clients: their locks and registrations. */
+export function deleteKeysWithoutLease(target: ResetTarget): Promise<void> {
+  return inStore(target, async store => {
+    const { kvs = [] } = await store.range({ ...rangeOf({ prefix: '' }), keysOnly: true })
+    const unleased = kvs.filter(({ lease }) => !lease).map(({ key }) => rangeOf(key!))
+    await forEachConcurrently(DELETIONS_AT_ONCE, unleased, async key => void (await store.deleteRange(key)))
+  })
+}
+
+/** Runs a step that may be repeated, unless nobody has used the store yet. */
+async function inStore({ nodes }: ResetTarget, run: (store: KvStore) => Promise<void>): Promise<void> {
+  const access = new StoreAccess(nodes)
+  if (!access.exists) return
+  await access.repeat(async store => {
+    await store.region.whenCurrent()
+    await run(store)
+  })
+}

@@ -1,0 +1,318 @@
+/** Creates each kind of state in a broker, as its clients would, and finds out later whether it is there. */
+import { NodeRandom } from '../../src/base/node/node-random.ts'
+import { createAcls, findAcls } from '../../src/client/admin/acls.ts'
+import { alterConfigs, type ConfigResource, describeConfigs } from '../../src/client/admin/configs.ts'
+import { alterQuotas, findQuotas } from '../../src/client/admin/quotas.ts'
+import { listUsers, setPassword } from '../../src/client/admin/users.ts'
+import type { KafkaClient } from '../../src/client/kafka-client.ts'
+import type { STATE_KINDS } from '../../src/embedded/reset/kinds.ts'
+import type { EmbeddedBroker } from '../../src/index.ts'
+import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
+import { CreateDelegationToken } from '../../src/protocol/messages/create-delegation-token.ts'
+import { DescribeCluster } from '../../src/protocol/messages/describe-cluster.ts'
+import { DescribeDelegationToken } from '../../src/protocol/messages/describe-delegation-token.ts'
+import { DescribeProducers } from '../../src/protocol/messages/describe-producers.ts'
+import { Fetch } from '../../src/protocol/messages/fetch.ts'
+import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
+import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
+import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
+import { ListTransactions } from '../../src/protocol/messages/list-transactions.ts'
+import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
+import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
+import { Operation, PatternType, Permission, ResourceType } from '../../src/security/acl.ts'
+import { produce } from './live-broker.ts'
+import type { RawClient } from './raw-client.ts'
+import { rawTransactions } from './raw-transactions.ts'
+
+/**
+ * A broker with the topics `orders`, `payments`, `doomed` and `guestbook`, and the clients of a super user.
+ */
+export interface Scene {
+  readonly broker: EmbeddedBroker
+  readonly admin: KafkaClient
+  readonly client: RawClient
+  /** The login of the super user over HTTP. */
+  readonly headers: Readonly<Record<string, string>>
+  /** The URL of the sample service. */
+  readonly serviceAddress: string
+}
+
+type Look = () => Promise<boolean> | boolean
+
+interface Probe {
+  /** The entries in the broker's own lists that hold this state. */
+  readonly sources?: readonly string[]
+  /** Creates the state. Returns a function that tells whether it is still there. */
+  create(scene: Scene): Promise<Look>
+}
+
+/** The probes, in an order in which none disturbs a later one. */
+export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
+  'faults, cuts and dead brokers': {
+    async create({ broker, client }) {
+      broker.faults.error('DescribeCluster', 'UNKNOWN_SERVER_ERROR', { clientId: 'faulty' })
+      const request = { includeClusterAuthorizedOperations: false }
+      return async () => (await client.request(DescribeCluster, 0, request, 'faulty')).errorCode !== 0
+    },
+  },
+  'changed settings of brokers and groups': {
+    sources: ['record CONFIG', 'settings BROKER', 'settings GROUP'],
+    create: async scene =>
+      alike(
+        await configure(scene, { type: 'broker', name: '' }, 'message.max.bytes', '77777'),
+        await configure(scene, { type: 'group', name: 'live' }, 'consumer.session.timeout.ms', '47000'),
+      ),
+  },
+  'subscriptions to client metrics': {
+    sources: ['settings CLIENT_METRICS'],
+    create: scene => configure(scene, { type: 'client-metrics', name: 'all' }, 'interval.ms', '7000'),
+  },
+  'log levels': {
+    sources: ['settings BROKER_LOGGER'],
+    create: scene => configure(scene, { type: 'broker-logger', name: '1' }, 'loggerhead', 'DEBUG'),
+  },
+  quotas: {
+    sources: ['record CLIENT_QUOTA'],
+    async create({ admin }) {
+      await alterQuotas(admin, [{ type: 'user', name: 'ann' }], new Map([['producer_byte_rate', 1]]))
+      return async () => (await findQuotas(admin, [])).length > 0
+    },
+  },
+  'users and passwords': {
+    sources: ['record SCRAM_CREDENTIAL'],
+    async create({ admin }) {
+      await setPassword(admin, 'ann', 'secret', new NodeRandom())
+      return async () => (await listUsers(admin)).some(({ name }) => name === 'ann')
+    },
+  },
+  ACLs: {
+    sources: ['record ACL'],
+    async create({ admin }) {
+      const pattern = {
+        resourceType: ResourceType.TOPIC,
+        resourceName: 't',
+        patternType: PatternType.LITERAL,
+      }
+      const right = {
+        principal: 'User:ann',
+        host: '*',
+        operation: Operation.READ,
+        permission: Permission.ALLOW,
+      }
+      await createAcls(admin, [{ ...pattern, ...right }])
+      return async () => (await findAcls(admin, [{ ...pattern, ...right }])).length > 0
+    },
+  },
+  'delegation tokens': {
+    sources: ['record DELEGATION_TOKEN'],
+    async create({ client }) {
+      await client.request(CreateDelegationToken, 2, { renewers: [], maxLifetimeMs: -1 })
+      return async () =>
+        (await client.request(DescribeDelegationToken, 2, { owners: null })).tokens.length > 0
+    },
+  },
+  'topics, with their partitions, settings and reassignments': {
+    sources: ['record TOPIC', 'record PARTITION', 'settings TOPIC'],
+    async create(scene) {
+      const { broker } = scene
+      const { id } = await broker.createTopic('extra')
+      const isSet = await configure(scene, { type: 'topic', name: 'orders' }, 'cleanup.policy', 'compact')
+      return alike(isSet, () => broker.topic('extra')?.id === id)
+    },
+  },
+  'deleted topics of the options': {
+    async create({ broker }) {
+      await broker.deleteTopic('doomed')
+      return () => broker.topic('doomed') === undefined
+    },
+  },
+  records: {
+    async create({ broker }) {
+      await broker.produce('orders', { key: 'o-1', value: 'tea' })
+      return async () => (await broker.records('orders', { isolation: 'read_uncommitted' })).length > 0
+    },
+  },
+  'end offsets': {
+    async create({ broker }) {
+      await broker.produce('orders', { key: 'o-2', value: 'milk' })
+      return () => broker.topic('orders')!.partitions[0]!.endOffset > 0
+    },
+  },
+  'groups with members, and their offsets': {
+    sources: ['topic __consumer_offsets'],
+    async create({ broker, client }) {
+      const groupId = 'live'
+      await client.request(FindCoordinator, 3, { key: groupId })
+      const protocols = [{ name: 'any', metadata: Buffer.alloc(0) }]
+      const timeouts = { sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000 }
+      const join = { groupId, ...timeouts, memberId: '', protocolType: 'workers', protocols }
+      const { memberId, generationId } = await client.request(JoinGroup, 3, join)
+      await client.request(SyncGroup, 3, { groupId, generationId, memberId, assignments: [] })
+      await commit(client, groupId, memberId, generationId)
+      return alike(
+        async () => (await broker.group(groupId))?.state === 'Stable',
+        async () => (await broker.group(groupId))?.offsets.length === 1,
+      )
+    },
+  },
+  'groups without members, and their offsets': {
+    async create({ broker, client }) {
+      await commit(client, 'idle', '', -1)
+      return async () => (await broker.group('idle')) !== undefined
+    },
+  },
+  'sequences of producers': {
+    async create({ client }) {
+      const producerId = await takeProducerId(client)
+      await produce(client, 'payments', ['paid'], {
+        batch: { producerId, producerEpoch: 0, baseSequence: 0 },
+      })
+      return async () => {
+        const topics = [{ name: 'payments', partitionIndexes: [0] }]
+        const [topic] = (await client.request(DescribeProducers, 0, { topics })).topics
+        return topic!.partitions[0]!.activeProducers.some(one => one.producerId === producerId)
+      }
+    },
+  },
+  'transactional ids and open transactions': {
+    sources: ['topic __transaction_state'],
+    async create({ client }) {
+      await (await rawTransactions(client, 'orders')).send('open')
+      const request = { stateFilters: ['Ongoing'], producerIdFilters: [] }
+      return async () => (await client.request(ListTransactions, 0, request)).transactionStates.length > 0
+    },
+  },
+  'past revisions of keys': {
+    async create({ broker: { kv } }) {
+      const { revision } = await kv.put('past', 'first')
+      await kv.put('past', 'second')
+      return () => kv.get('past', { revision }).then(Boolean, () => false)
+    },
+  },
+  'keys without a lease': {
+    sources: ['topic __kv', 'service etcd'],
+    async create({ broker: { kv } }) {
+      await kv.put('plain', 'value')
+      return async () => (await kv.get('plain')) !== undefined
+    },
+  },
+  'leases and their keys': {
+    async create({ broker: { kv } }) {
+      const lease = await kv.lease(60, { keepAlive: false })
+      await kv.put('leased', 'value', { lease })
+      const isRenewed = () =>
+        lease.renew().then(
+          () => true,
+          () => false,
+        )
+      return alike(isRenewed, async () => (await kv.get('leased')) !== undefined)
+    },
+  },
+  'counters of metrics, producer ids and revisions': {
+    sources: ['record PRODUCER_IDS'],
+    async create({ broker, client, headers }) {
+      const countLogins = async () => (await broker.metrics()).match(/^loggerhead_logins_total.* [1-9]/m)
+      const producerId = await takeProducerId(client)
+      const { revision } = await broker.kv.put('counted', 'value')
+      const findRevision = async () =>
+        (await askStore({ broker, headers }, 'maintenance/status')).header.revision
+      return alike(
+        async () => (await countLogins()) !== null,
+        async () => (await takeProducerId(client)) > producerId,
+        async () => Number(await findRevision()) >= revision,
+      )
+    },
+  },
+  'roles of the store, and `auth enable`': {
+    sources: ['record STORE_ROLE', 'record STORE_USER', 'record STORE_LOGIN'],
+    async create(scene) {
+      await askStore(scene, 'auth/role/add', { name: 'readers' })
+      await askStore(scene, 'auth/user/grant', { user: 'admin', role: 'readers' })
+      await askStore(scene, 'auth/enable')
+      return alike(
+        async () => 'roles' in (await askStore(scene, 'auth/role/list')),
+        async () => 'roles' in (await askStore(scene, 'auth/user/get', { name: 'admin' })),
+      )
+    },
+  },
+  'alarms of the store': {
+    async create(scene) {
+      await askStore(scene, 'maintenance/alarm', { action: 'ACTIVATE', memberID: '1', alarm: 'NOSPACE' })
+      return async () => 'alarms' in (await askStore(scene, 'maintenance/alarm', { action: 'GET' }))
+    },
+  },
+  'topics and memory of services': {
+    async create({ serviceAddress, headers }) {
+      await fetch(`${serviceAddress}/entries`, { method: 'POST', headers, body: 'hello' })
+      return async () =>
+        (await (await fetch(`${serviceAddress}/count`, { headers })).text()).includes('"count":1')
+    },
+  },
+  'connections and fetch sessions': {
+    async create({ client }) {
+      const request = { maxWaitMs: 0, minBytes: 0, maxBytes: 1, forgottenTopicsData: [] }
+      const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 }]
+      const first = { ...request, sessionId: 0, sessionEpoch: 0, topics: [{ topic: 'payments', partitions }] }
+      const { sessionId } = await client.request(Fetch, 11, first)
+      let epoch = 0
+      const next = () => ({ ...request, sessionId, sessionEpoch: ++epoch, topics: [] })
+      return async () => (await client.request(Fetch, 11, next())).errorCode === 0
+    },
+  },
+  'members, id and feature level of the cluster': {
+    sources: ['record BROKER', 'record FEATURE_LEVEL', 'record CLUSTER_UUID'],
+    async create({ client }) {
+      const describe = async () => {
+        const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
+        const { finalizedFeatures } = await client.request(ApiVersions, 3, software)
+        const request = { includeClusterAuthorizedOperations: false }
+        const { clusterId, brokers } = await client.request(DescribeCluster, 0, request)
+        return JSON.stringify([finalizedFeatures, clusterId, brokers])
+      }
+      const before = await describe()
+      return async () => (await describe()) === before
+    },
+  },
+}
+
+/** Joins the parts of one kind. Throws if only some of them are there. */
+function alike(...looks: Look[]): Look {
+  return async () => {
+    const found = []
+    for (const look of looks) found.push(await look())
+    if (new Set(found).size > 1) throw new Error(`only some parts are there: ${found}`)
+    return found[0]!
+  }
+}
+
+async function configure(
+  { admin }: Scene,
+  resource: ConfigResource,
+  name: string,
+  value: string,
+): Promise<Look> {
+  const error = await alterConfigs(admin, resource, [{ operation: 'set', name, value }])
+  if (error) throw error
+  return async () =>
+    (await describeConfigs(admin, resource)).some(one => one.name === name && one.value === value)
+}
+
+function commit(client: RawClient, groupId: string, memberId: string, generationIdOrMemberEpoch: number) {
+  const topics = [
+    { name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] },
+  ]
+  return client.request(OffsetCommit, 7, { groupId, generationIdOrMemberEpoch, memberId, topics })
+}
+
+async function takeProducerId(client: RawClient): Promise<number> {
+  return (await client.request(InitProducerId, 4, { transactionalId: null, transactionTimeoutMs: 0 }))
+    .producerId
+}
+
+/** Sends a request to the JSON gateway of the key-value store, which leaves out empty lists. */
+async function askStore({ broker, headers }: Pick<Scene, 'broker' | 'headers'>, path: string, request = {}) {
+  const body = JSON.stringify(request)
+  const response = await fetch(`${broker.kvAddress}/v3/${path}`, { method: 'POST', headers, body })
+  if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
+  return (await response.json()) as { header: { revision: string } }
+}
