@@ -1,18 +1,13 @@
 /**
- * Builds the package into an empty `dist` folder. tsc checks the types and writes the type declarations.
- * bundle.mjs joins the code into a few files.
+ * Builds the package into an empty `dist` folder. With `--without-types`, it has only the code, which is enough
+ * for the container image.
  */
-import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
-import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { bundle } from './bundle.mjs'
+import { writeDeclarations } from './declarations.mjs'
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const dist = join(root, 'dist')
+const dist = fileURLToPath(new URL('../dist', import.meta.url))
 rmSync(dist, { recursive: true, force: true })
-const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-const options = { cwd: root, stdio: 'inherit' }
-const { status } = spawnSync(process.execPath, [tsc, '-p', 'tsconfig.build.json'], options)
-if (status === 0) await bundle(dist)
-process.exitCode = status ?? 1
+if (!process.argv.includes('--without-types')) await writeDeclarations(dist)
+await bundle(dist)

@@ -1,7 +1,7 @@
 /**
  * Joins the sources into a few files. Otherwise Node would spend half of the startup time on finding, reading
  * and linking some three hundred modules. The code is not minified, so stack traces and profiles remain
- * readable. This script does not check types and writes no type declarations; tsc does both.
+ * readable. This script does not check types and leaves the type declarations to declarations.mjs.
  *
  * There is one file for the code that every broker loads, one for the default engine for groups, one for the
  * code that all commands share, one for the code that the cluster commands share, and one for embedded
@@ -59,7 +59,11 @@ const embedded = ['embedded-broker.ts', 'embedded-cluster.ts'].map(name =>
   join(root, 'src', 'embedded', name),
 )
 
+const errors = ['protocol', 'kv'].map(name => join(root, 'src', name, 'errors.ts'))
+
 const main = join(root, 'src', 'cli', 'main.ts')
+
+const start = ['commands/start.ts', 'local-cluster/cluster-folder.ts'].map(name => join(root, 'src', 'cli', name))
 
 /** The commands that talk to a cluster. One file contains the modules that these commands share. */
 const clusterCommands = ['topic', 'produce', 'consume', 'group', 'cluster', 'quota'].map(name =>
@@ -139,6 +143,7 @@ function bundlePackage({ input, output }) {
   let ofBroker
   let ofEngine
   let ofMain
+  let ofStart
   let ofCluster
   let ofEmbedded
   return build({
@@ -148,6 +153,8 @@ function bundlePackage({ input, output }) {
       ...output,
       codeSplitting: {
         groups: [
+          // `loggerhead` exports these classes. In a larger file, they would slow down its import.
+          { name: 'errors', test: id => errors.includes(id) },
           {
             debugName: 'base',
             name(id, graph) {
@@ -174,11 +181,15 @@ function bundlePackage({ input, output }) {
           },
           {
             // The modules that `cli/main` imports statically, and that every command therefore loads. Modules
-            // that the two groups above already contain stay in those groups.
+            // that the groups above already contain stay in those groups. What a start shares with the cluster
+            // commands is here too, or a start would load the Kafka client.
             debugName: 'every command',
             name(id, graph) {
               ofMain ??= reachable([main], graph)
-              return ofMain.has(id) && id !== main ? 'command' : null
+              ofStart ??= reachable(start, graph)
+              ofCluster ??= reachable(clusterCommands, graph)
+              const isShared = ofMain.has(id) || (ofStart.has(id) && ofCluster.has(id))
+              return isShared && id !== main ? 'command' : null
             },
           },
           {

@@ -6,6 +6,7 @@ import { type Encoding, requireEncoding, text } from './store/encodings.ts'
 import { openStoreIn, openStoreInMemory, optionNames, type StoreOptions } from './store/open.ts'
 import type { Store } from './store/store.ts'
 
+export type { EngineStats } from './storage/engine.ts'
 export { bytes, type Encoding, json, number, type PrefixOf, text, tuple } from './store/encodings.ts'
 export type { EngineName, StoreOptions } from './store/open.ts'
 export type { Store, StoreOperation, StoreSnapshot, WriteOptions } from './store/store.ts'
@@ -13,13 +14,13 @@ export { StoreError, type StoreErrorCode } from './store/store-error.ts'
 export type { Range, ReadOptions, Results } from './store/view.ts'
 
 /** The option of `openStore` for keys. Without it, keys are text. */
-interface Keys<K> {
+export interface KeysOption<K> {
   /** The encoding of the keys, which also determines their order. */
   keys: Encoding<K>
 }
 
 /** The option of `openStore` for values. Without it, values are text. */
-interface Values<V> {
+export interface ValuesOption<V> {
   values: Encoding<V>
 }
 
@@ -38,20 +39,20 @@ interface Values<V> {
  */
 export function openStore<K, V>(
   folder: string | undefined,
-  options: StoreOptions & Keys<K> & Values<V>,
+  options: StoreOptions & KeysOption<K> & ValuesOption<V>,
 ): Promise<Store<K, V>>
 export function openStore<V>(
   folder: string | undefined,
-  options: StoreOptions & Values<V>,
+  options: StoreOptions & ValuesOption<V>,
 ): Promise<Store<string, V>>
 export function openStore<K>(
   folder: string | undefined,
-  options: StoreOptions & Keys<K>,
+  options: StoreOptions & KeysOption<K>,
 ): Promise<Store<K, string>>
 export function openStore(folder?: string, options?: StoreOptions): Promise<Store<string, string>>
 export async function openStore(
   folder?: string,
-  options: StoreOptions & Partial<Keys<unknown> & Values<unknown>> = {},
+  options: StoreOptions & Partial<KeysOption<unknown> & ValuesOption<unknown>> = {},
 ): Promise<Store<unknown, unknown>> {
   requireOptions(options, [...optionNames, 'keys', 'values'], 'openStore')
   const { keys = text, values = text, ...rest } = options

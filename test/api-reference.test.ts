@@ -44,7 +44,7 @@ test('an overloaded function shows each overload, but not its implementation', (
   expect(section('loggerhead.md', 'Contents').match(/`records[(<]/g)).toHaveLength(3)
 })
 
-test('a type that a signature needs has a section, even if the package does not export it', () => {
+test('a section links to the types that its signatures mention', () => {
   expect(section('loggerhead.md', 'NewRecord')).toContain('[Bytes](#bytes)')
   expect(section('loggerhead.md', 'Bytes')).toContain('type Bytes = string | Uint8Array')
 })

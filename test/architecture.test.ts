@@ -244,7 +244,9 @@ test('the package has no imports but its dependencies, and the face loads nothin
       if (path?.startsWith('test/')) findings.push(`${file.path}:${line}: the product imports a test`)
       const isEager =
         file.path === 'src/index.ts' && !isTypeOnly && !file.code.includes(`import('${specifier}')`)
-      if (isEager) findings.push(`${file.path}:${line}: import ${specifier} where it is needed`)
+      // The classes of errors are exported as values. Their files are small, and import nothing.
+      const isLeaf = path?.endsWith('/errors.ts') && new SourceFile(path).imports.length === 0
+      if (isEager && !isLeaf) findings.push(`${file.path}:${line}: import ${specifier} where it is needed`)
     }
   }
   expect(findings).toEqual([])

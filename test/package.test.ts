@@ -6,6 +6,7 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -21,11 +22,13 @@ import { Worker } from 'node:worker_threads'
 import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import examples from '../examples/package.json' with { type: 'json' }
+import packageJson from '../package.json' with { type: 'json' }
+import { entryPoints } from '../scripts/entry-points.mjs'
 import { ApiVersions } from '../src/protocol/messages/api-versions.ts'
 import { docstringExamples } from './support/docstring-examples.ts'
 import { createTopic, fetchAll, produce } from './support/live-broker.ts'
 import { RawClient } from './support/raw-client.ts'
-import { listFiles } from './support/source-files.ts'
+import { listFiles, SourceFile } from './support/source-files.ts'
 
 const root = dirname(import.meta.dirname)
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-package-'))
@@ -79,6 +82,76 @@ test('contains only the program and its documentation', () => {
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them.
   expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(90)
+})
+
+/** Returns the text of each declaration file of the package. */
+function declarations(): string[] {
+  const dist = join(installed, 'node_modules', 'loggerhead', 'dist')
+  const names = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter(name =>
+    /\.d\.c?ts$/.test(name),
+  )
+  return names.map(name => readFileSync(join(dist, name), 'utf8'))
+}
+
+test('declares the public types with their docstrings, and not the internals of the broker', () => {
+  const text = declarations().join('')
+  expect(text).toContain('Starts a broker.')
+  expect(text).not.toMatch(/class (?:PartitionLog|KafkaClient|KvStore)\b/)
+  expect(text.length).toBeLessThan(200_000)
+})
+
+test('has every page that its messages and its docstrings name', () => {
+  const sources = listFiles('src').filter(path => path.endsWith('.ts'))
+  const code = sources.map(path => new SourceFile(path)).flatMap(file => (file.isTest ? [] : file.code))
+  const named = [...code, ...declarations()].flatMap(text => text.match(/[\w/-]+\.md\b/g) ?? [])
+  expect(named).toContain('docs/guides/operations.md')
+  expect(named.filter(page => !existsSync(join(installed, 'node_modules', 'loggerhead', page)))).toEqual([])
+})
+
+/**
+ * Loads the entry points for `load` on a runtime that reports these versions. Returns the distinct results.
+ */
+function loadWith(versions: Record<string, string>, load: 'import' | 'require'): string[] {
+  const specifiers = entryPoints.filter(one => load === 'import' || one.hasCommonjs).map(one => one.specifier)
+  const script = `
+    Object.defineProperty(process, 'version', { value: 'v${versions.node}' })
+    Object.defineProperty(process, 'versions', { value: ${JSON.stringify(versions)} })
+    const loads = ${JSON.stringify(specifiers)}.map(async name => ${load}(name))
+    Promise.allSettled(loads).then(all => console.log(JSON.stringify(all.map(one => one.reason?.message ?? 'loaded'))))`
+  const flags = ['--no-experimental-require-module', '--eval', script]
+  return [
+    ...new Set<string>(
+      JSON.parse(execFileSync(process.execPath, flags, { cwd: installed, encoding: 'utf8' })),
+    ),
+  ]
+}
+
+const oldest = packageJson.engines.node.replace('>=', '')
+
+// `npm run release` does this with real versions of Node, which also finds syntax that they lack.
+test.each(['import', 'require'] as const)('every entry point says which Node it needs (%s)', load => {
+  expect(loadWith({ node: '22.21.9' }, load)).toEqual([
+    `loggerhead needs Node ${oldest} or newer; this is v22.21.9`,
+  ])
+})
+
+test.each<Record<string, string>>([
+  { node: `${oldest}.0` },
+  { node: '22.6.0', bun: '1.2.0' },
+  { node: '22.14.0', deno: '2.3.0' },
+])('loads on the oldest Node, and on runtimes that only imitate an older one: %j', versions => {
+  expect(loadWith(versions, 'require')).toEqual(['loaded'])
+})
+
+test.each(['import', 'require'])('throws instances of the error classes that it exports (%s)', load => {
+  const script = `Promise.resolve(${load}('loggerhead')).then(async ({ createBroker, KafkaError, KvError }) => {
+    await using broker = await createBroker({ topics: ['t'] })
+    console.log(await broker.createTopic('t').catch(error => error instanceof KafkaError))
+    console.log(await broker.kv.get('k', { revision: 1_000 }).catch(error => error instanceof KvError))
+  })`
+  const flags = ['--no-experimental-require-module', '--eval', script]
+  const options = { cwd: installed, env: { ...env, FORCE_COLOR: '0' }, encoding: 'utf8' } as const
+  expect(execFileSync(process.execPath, flags, options)).toBe('true\ntrue\n')
 })
 
 test('runs by the name of the package', () => {

@@ -64,7 +64,9 @@ export class Module {
   /** Returns what the module exports. Throws if an export has a form that this class cannot read. */
   exports(): Export[] {
     const entries = this.#parsed.module.staticExports.flatMap(({ entries }) => entries)
-    const byName = new Map(entries.map(entry => [entry.exportName.name, entry]))
+    // A default export is for tools that load the module. The page of a program would not name it.
+    const named = entries.filter(({ exportName }) => exportName.kind !== 'Default')
+    const byName = new Map(named.map(entry => [entry.exportName.name, entry]))
     return [...byName].map(([name, { moduleRequest, isType }]) => {
       const declaration = name && (moduleRequest ? this.#import(moduleRequest.value) : this)?.find(name)
       if (!declaration) throw new Error(`${this.#path}: the API reference cannot read the export ${name}`)

@@ -1,8 +1,8 @@
 /**
  * Writes the API reference as Markdown: one page for each entry point in package.json.
  *
- * A page has what its entry point exports. It also has the types that these exports mention, if they have a
- * docstring. A type without one, such as a step of a computed type, is no concern of the reader.
+ * A page has what its entry point exports. If these exports mention a type with a docstring, the package must
+ * export it too. A type without one, such as a step of a computed type, is no concern of the reader.
  */
 import { posix } from 'node:path'
 import { entryPoints as listed } from '../entry-points.mjs'
@@ -27,7 +27,7 @@ export function entryPoints(): EntryPoint[] {
   }))
 }
 
-/** Returns the text of each page, by its path in the repository. */
+/** Returns the text of each page, by its path in the repository. Throws if users cannot name a type. */
 export function apiPages(): [path: string, text: string][] {
   const all = entryPoints()
   return all.map(entry => [`docs/reference/api/${entry.page}`, new Page(entry, all).text()])
@@ -51,8 +51,6 @@ function exporterOf(wanted: Declaration, all: readonly EntryPoint[]): EntryPoint
 class Page {
   readonly #entry: EntryPoint
   readonly #all: readonly EntryPoint[]
-  /** The types that the sections so far have mentioned, and that no entry point exports. */
-  readonly #unexported = new Set<Declaration>()
 
   constructor(entry: EntryPoint, all: readonly EntryPoint[]) {
     this.#entry = entry
@@ -71,15 +69,10 @@ class Page {
       `- Values: ${links(values!)}\n- Types: ${links(types!)}`,
       ...exports.flatMap(one => this.#section(one)),
     ]
-    // The set grows during the loop if these types mention further ones.
-    for (const declaration of this.#unexported)
-      blocks.push(
-        ...this.#section({ declaration, isTypeOnly: true }, 'The package does not export this name.'),
-      )
     return `${blocks.filter(block => block !== '').join('\n\n')}\n`
   }
 
-  #section({ declaration, isTypeOnly }: Export, note = ''): string[] {
+  #section({ declaration, isTypeOnly }: Export): string[] {
     const { name, kind, signatures, description, examples } = declaration
     const members = membersOf(declaration, this.#all).filter(
       member => !(isTypeOnly && member.name === 'constructor'),
@@ -89,7 +82,7 @@ class Page {
     const mentioned = this.#mentions(declaration, [head, ...members.flatMap(member => member.signatures)])
     return [
       `## ${name}`,
-      `${description} ${note}`.trim(),
+      description,
       head === `${kind} ${name}` ? '' : codeBlock(head),
       members.map(listItem).join('\n'),
       ...examples.map(example => `Example:\n\n${codeBlock(example)}`),
@@ -103,12 +96,13 @@ class Page {
     const types = [...names]
       .flatMap(name => declaration.module.find(name) ?? [])
       .filter(type => type !== declaration && type.description !== '')
-    for (const type of types) if (!exporterOf(type, this.#all)) this.#unexported.add(type)
+    const hidden = types.find(type => !exporterOf(type, this.#all))
+    if (hidden) throw new Error(`${declaration.name} mentions ${hidden.name}: export it from an entry point`)
     return types
   }
 
   #link(declaration: Declaration): string {
-    const { page } = exporterOf(declaration, this.#all) ?? this.#entry
+    const { page } = exporterOf(declaration, this.#all)!
     return `[${declaration.name}](${page === this.#entry.page ? '' : page}#${declaration.name.toLowerCase()})`
   }
 }

@@ -1,6 +1,7 @@
 /** Tells the controller that this broker has moved a replica to another of its log directories. */
 import { type Clock, pause } from '../base/clock.ts'
-import { ErrorCode, errorCodeOf, errorName, KafkaError } from '../protocol/errors.ts'
+import { errorCodeOf } from '../protocol/error-code-of.ts'
+import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../protocol/messages/assign-replicas-to-dirs.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
 import type { AskController } from './topic-creation.ts'

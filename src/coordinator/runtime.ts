@@ -10,7 +10,8 @@
  */
 import type { Clock } from '../base/clock.ts'
 import { Semaphore } from '../base/semaphore.ts'
-import { ErrorCode, errorCodeOf, KafkaError } from '../protocol/errors.ts'
+import { errorCodeOf } from '../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import { Deadlines } from './deadlines.ts'

@@ -1,5 +1,7 @@
 /**
  * The errors of the key-value API, with etcd's messages and status codes. Clients compare the messages.
+ *
+ * This file imports nothing, because the package's entry point loads it to export `KvError`.
  */
 
 /** The status codes of gRPC that the store uses. */
@@ -125,8 +127,17 @@ export type KvErrorName = keyof typeof errors
 /**
  * An error of the key-value store, with the status code and the text that etcd has for it.
  *
- * The package exports only the type, so `instanceof` does not work. Test `error.name === 'KvError'`, and then
- * `error.error`, such as `'LEASE_NOT_FOUND'`.
+ * @example
+ * ```ts
+ * import { createBroker, KvError } from 'loggerhead'
+ *
+ * await using broker = await createBroker()
+ * try {
+ *   await broker.kv.get('config', { revision: 1_000 })
+ * } catch (error) {
+ *   if (!(error instanceof KvError && error.error === 'FUTURE_REVISION')) throw error
+ * }
+ * ```
  */
 export class KvError extends Error {
   override name = 'KvError'

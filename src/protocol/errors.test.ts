@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { kafkaErrors } from '../../test/support/kafka-reference.ts'
-import { ErrorCode, type ErrorName, errorCodeOf, errorName, isRetriable, KafkaError } from './errors.ts'
+import { errorCodeOf } from './error-code-of.ts'
+import { ErrorCode, type ErrorName, errorName, isRetriable, KafkaError } from './errors.ts'
 import { DecodeError } from './reader.ts'
 
 test('codes, names and retriable errors are the same as in Kafka', () => {

@@ -2,9 +2,9 @@
  * Defines Kafka's error codes, and the errors that contain such a code. A function that finds a problem
  * throws a `KafkaError` with the name of an error code. The handler of the request converts this name to the
  * number that the client receives.
+ *
+ * This file imports nothing, because the package's entry point loads it to export `KafkaError`.
  */
-import { AssertionError } from '../base/assert.ts'
-import { DecodeError } from './reader.ts'
 
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
@@ -208,11 +208,20 @@ export function shortened(message: string): string {
  * An error that clients receive as an error code. They also receive the message, if the response has a field
  * for it.
  *
- * The package exports only the type, so `instanceof` does not work. Test `error.name === 'KafkaError'`, and
- * then `error.error`, such as `'TOPIC_ALREADY_EXISTS'`.
- *
  * These errors have no stack trace. One request can cause tens of thousands of them, and creating the stack
  * traces would take as long as all other work for the request.
+ *
+ * @example
+ * ```ts
+ * import { createBroker, KafkaError } from 'loggerhead'
+ *
+ * await using broker = await createBroker({ topics: ['orders'] })
+ * try {
+ *   await broker.createTopic('orders')
+ * } catch (error) {
+ *   if (!(error instanceof KafkaError && error.error === 'TOPIC_ALREADY_EXISTS')) throw error
+ * }
+ * ```
  */
 export class KafkaError extends Error {
   override name = 'KafkaError'
@@ -277,20 +286,6 @@ export class InvalidRecordsError extends KafkaError {
     super(error, `${records.length} of ${count} records are invalid. Record ${batchIndex}: ${reason}`)
     this.records = records
   }
-}
-
-/**
- * Returns the error code that the client receives. For an unexpected error, this is UNKNOWN_SERVER_ERROR, and
- * the caller logs the error.
- *
- * If an assertion has failed, throws the `AssertionError` again. The state of the broker may then be wrong,
- * so clients must not receive responses that are based on it.
- */
-export function errorCodeOf(error: unknown): number {
-  if (error instanceof AssertionError) throw error
-  if (error instanceof KafkaError) return error.code
-  if (error instanceof DecodeError) return ErrorCode.INVALID_REQUEST
-  return ErrorCode.UNKNOWN_SERVER_ERROR
 }
 
 export function isRetriable(code: number): boolean {

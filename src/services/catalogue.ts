@@ -13,8 +13,14 @@ type Intersection<Union> = (Union extends unknown ? (one: Union) => void : never
   ? All
   : never
 
+/**
+ * The table of settings of each service. The package's declarations need this type. With the type of
+ * `SERVICES` in its place, they would contain all that a service can reach: nearly the whole broker.
+ */
+const SERVICE_TABLES = SERVICES.map(({ settings }) => settings)
+
 /** The settings of all services, by name. */
-export type ServiceSettings = Intersection<(typeof SERVICES)[number]['settings']>
+export type ServiceSettings = Intersection<(typeof SERVICE_TABLES)[number]>
 
 const tables = new WeakMap<Services, SettingsTable>()
 

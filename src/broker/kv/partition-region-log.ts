@@ -2,7 +2,8 @@
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import { KvError } from '../../kv/errors.ts'
 import type { LoggedCommand, LogPart, RegionLog } from '../../kv/region/region-log.ts'
-import { ErrorCode, errorCodeOf } from '../../protocol/errors.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
 

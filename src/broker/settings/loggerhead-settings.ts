@@ -42,7 +42,7 @@ export const loggerheadSettings = {
     doc: 'Maximum size of the responses that a client has not read. Above it, further requests wait.',
   }),
   'loggerhead.container': boolean(false, {
-    doc: 'Reads environment variables as Kafka’s images do (see docker.md). True in the image of Loggerhead.',
+    doc: 'Reads environment variables as Kafka’s images do (see docs/reference/docker.md). True in the image of Loggerhead.',
   }),
   'loggerhead.decompressed.batch.bytes': int(33_554_432, {
     min: 1_048_576,

@@ -10,7 +10,8 @@
  * - A change takes effect when it is committed, on all brokers in the same order.
  */
 import type { Clock } from '../../base/clock.ts'
-import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'

@@ -4,7 +4,8 @@
  * If another broker is the controller, it is asked to do that. If the outcome is unknown, the partition must
  * not be used any more: only the next start can tell which directory has it.
  */
-import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Controller, ReplicaPlace } from '../controller/controller.ts'
 import type { Metadata } from '../metadata/metadata.ts'

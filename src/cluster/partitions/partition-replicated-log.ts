@@ -13,7 +13,8 @@
  * Invariant: an append is sent again only if it was certainly not carried out.
  */
 import { type Clock, pause } from '../../base/clock.ts'
-import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord, LoggedRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'

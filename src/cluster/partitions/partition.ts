@@ -15,7 +15,8 @@ import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { ErrorCode, type ErrorName, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import {
   baseSequenceOf,
   isTransactional,

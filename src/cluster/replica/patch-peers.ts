@@ -9,7 +9,8 @@
  */
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
-import { ErrorCode, errorCodeOf, KafkaError } from '../../protocol/errors.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { encodeMessage, type Frame, FrameKind, groupKey } from '../links/peer-frame.ts'

@@ -29,7 +29,8 @@ import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import { type ApiName, type Effect, type Fault, type FaultOptions, LiveFault } from './fault.ts'
+import type { ApiName } from './api-name.ts'
+import { type Effect, type Fault, type FaultOptions, LiveFault } from './fault.ts'
 
 /** Sets faults for the APIs of a broker. */
 export interface Faults {

@@ -5,13 +5,7 @@ import { errorDepth } from '../../broker/requests/error-depth.ts'
 import { isAbout, type Part, type Refusal } from '../../broker/requests/refusal.ts'
 import type { ResponseShape } from '../../broker/requests/response-shape.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
-import type * as messages from '../../protocol/messages/index.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-
-/** The names of Kafka's APIs. Only APIs that the broker supports can have faults. */
-export type ApiName = {
-  [K in keyof typeof messages]: (typeof messages)[K] extends AnyApi ? K : never
-}[keyof typeof messages]
 
 /** Restricts a fault to certain requests. */
 export interface FaultOptions {

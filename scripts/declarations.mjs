@@ -1,0 +1,50 @@
+/**
+ * Writes the type declarations of the package: one file for each entry point, and one for each part that
+ * several of them share. They have only what the public types refer to, with its docstrings.
+ *
+ * tsc first writes a declaration file for every source file, into a temporary folder.
+ */
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, isAbsolute, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { build } from 'rolldown'
+import { dts } from 'rolldown-plugin-dts'
+import { entryPoints } from './entry-points.mjs'
+
+const root = dirname(dirname(fileURLToPath(import.meta.url)))
+
+/** Finds the declarations of a source file. This is much faster than the plugin, which knows many layouts. */
+const besideImporter = {
+  name: 'declarations of sources',
+  resolveId: {
+    order: 'pre',
+    handler: (id, importer) => importer && join(dirname(importer), id.replace(/\.ts$/, '.d.ts')),
+  },
+}
+
+/** Writes the declarations into a folder. Throws if the sources have type errors, after tsc has printed them. */
+export async function writeDeclarations(folder) {
+  const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-declarations-'))
+  try {
+    const tsc = [
+      join(root, 'node_modules/typescript/bin/tsc'),
+      '-p',
+      'tsconfig.build.json',
+      '--outDir',
+      scratch,
+    ]
+    if (spawnSync(process.execPath, tsc, { cwd: root, stdio: 'inherit' }).status !== 0)
+      throw new Error('the sources have type errors')
+    await build({
+      cwd: scratch,
+      input: Object.fromEntries(entryPoints.map(({ name }) => [`${name}.d`, join(scratch, `${name}.d.ts`)])),
+      external: id => !id.startsWith('.') && !isAbsolute(id),
+      plugins: [besideImporter, dts({ dtsInput: true, generator: 'oxc', tsconfig: false })],
+      output: { dir: folder, chunkFileNames: 'parts/[name].js' },
+    })
+  } finally {
+    rmSync(scratch, { recursive: true, force: true })
+  }
+}
