@@ -63,7 +63,9 @@ const errors = ['protocol', 'kv'].map(name => join(root, 'src', name, 'errors.ts
 
 const main = join(root, 'src', 'cli', 'main.ts')
 
-const start = ['commands/start.ts', 'local-cluster/cluster-folder.ts'].map(name => join(root, 'src', 'cli', name))
+const start = ['commands/start.ts', 'local-cluster/cluster-folder.ts'].map(name =>
+  join(root, 'src', 'cli', name),
+)
 
 /** The commands that talk to a cluster. One file contains the modules that these commands share. */
 const clusterCommands = ['topic', 'produce', 'consume', 'group', 'cluster', 'quota'].map(name =>

@@ -402,7 +402,9 @@ describe('the world outside is handed in:', () => {
             path?.startsWith('src/base/node/') &&
             // The logger reads the real clock, because people read its timestamps.
             file.path !== 'src/base/pino-logger.ts' &&
-            !/^src\/(base\/node|cli)\/|^src\/(index|store|worker|broker-thread|global-setup)\.ts$/.test(file.path),
+            !/^src\/(base\/node|cli)\/|^src\/(index|store|worker|broker-thread|global-setup)\.ts$/.test(
+              file.path,
+            ),
         )
         .map(({ path, line }) => `${file.path}:${line}: imports ${path}`),
     )
