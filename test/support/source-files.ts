@@ -5,7 +5,7 @@
  * of strings. Spaces replace the removed characters, so that a finding can still name the right line.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** The root folder of the repository. */
@@ -79,7 +79,7 @@ export class SourceFile {
     const found: Import[] = []
     const add = (specifier: string, isTypeOnly: boolean, position: number) => {
       const isOurs = specifier.startsWith('.')
-      const path = isOurs ? relative(root, join(root, dirname(this.path), specifier)) : undefined
+      const path = isOurs ? posix.join(this.path, '..', specifier) : undefined
       found.push({ specifier, path, isTypeOnly, line: this.lineAt(position) })
     }
     for (const match of this.code.matchAll(/^(?:import|export)\s(?:[^'";]*?\sfrom\s+)?'([^']+)'/gm)) {

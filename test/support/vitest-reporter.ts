@@ -1,6 +1,6 @@
 /** Writes the results of vitest to the file that `vitest-run.ts` reads. */
 import { writeFileSync } from 'node:fs'
-import { relative } from 'node:path'
+import { relative, sep } from 'node:path'
 import type { Reporter, TestModule } from 'vitest/node'
 import { root } from './source-files.ts'
 import type { FileResult } from './vitest-run.ts'
@@ -21,5 +21,6 @@ function resultOf(file: TestModule): FileResult {
     seconds: (test.diagnostic()?.duration ?? 0) / 1_000,
   }))
   const hasError = [file, ...file.children.allSuites()].some(one => one.errors().length > 0)
-  return { path: relative(root, file.moduleId), seconds: file.diagnostic().duration / 1_000, tests, hasError }
+  const path = relative(root, file.moduleId).replaceAll(sep, '/')
+  return { path, seconds: file.diagnostic().duration / 1_000, tests, hasError }
 }
