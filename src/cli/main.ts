@@ -1,6 +1,6 @@
 /**
  * Runs the `loggerhead` command. Only the module of the given subcommand is loaded, so that each subcommand
- * starts fast. Help and completion load the modules of all subcommands.
+ * starts fast. The help loads the modules of all subcommands.
  *
  * Exit codes: 0 success, 1 failure or damage found, 2 invalid command line or setting.
  */
@@ -8,6 +8,7 @@ import { createRequire } from 'node:module'
 import { Command, CommanderError, Help, type Option } from 'commander'
 import { cancelLookups } from '../base/node/host-lookup.ts'
 import { explain } from './failure.ts'
+import type { Verbs } from './habits/translate.ts'
 import { whenReaderGoes } from './output/output.ts'
 import { withOwnCommand } from './own-command.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
@@ -25,7 +26,7 @@ const headings = {
 interface Verb {
   /** The heading under which the help lists the command. */
   readonly group: keyof typeof headings
-  load(): Promise<{ register(program: Command, terminal: Terminal): void }>
+  load(): Promise<{ register(program: Command, terminal: Terminal, verbs: Verbs): void }>
 }
 
 /** All commands, in the order of the help. */
@@ -78,13 +79,14 @@ Help for one command: loggerhead help start`
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
   if (!terminal) whenReaderGoes(process.stdout, args[0] === 'start' || args[0] === 'etcd' ? 'go on' : 'end')
   const shown = terminal ?? processTerminal()
-  let program: Command | undefined
+  const program = newProgram(shown)
+  let words = args
   try {
-    program = await programFor(args, shown)
-    await program.parseAsync(args, { from: 'user' })
+    words = await prepare(program, args, shown)
+    await program.parseAsync(words, { from: 'user' })
   } catch (error) {
     const { lines, exitCode } =
-      error instanceof CommanderError ? usageError(error, namedCommand(program, args)) : explain(error)
+      error instanceof CommanderError ? usageError(error, namedCommand(program, words)) : explain(error)
     for (const line of lines) shown.note(withOwnCommand(line, shown.command))
     shown.exit(exitCode)
   }
@@ -92,8 +94,8 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   if (!terminal) cancelLookups()
 }
 
-async function programFor(args: readonly string[], terminal: Terminal): Promise<Command> {
-  const program = new Command('loggerhead')
+function newProgram(terminal: Terminal): Command {
+  return new Command('loggerhead')
     .description('A Kafka broker for people who build on Node, and commands for any Kafka cluster.')
     .version(versionLine(), '-V, --version', 'print the version')
     .addHelpText('after', examples)
@@ -101,14 +103,45 @@ async function programFor(args: readonly string[], terminal: Terminal): Promise<
     .configureHelp({ optionDescription, subcommandTerm })
     .configureOutput({ outputError: () => {}, writeOut: text => void terminal.write(text) })
     .exitOverride()
-  for (const name of verbsFor(args[0] ?? '')) {
-    const { group, load } = verbs[name]!
-    const { register } = await load()
-    register(program.commandsGroup(headings[group]), terminal)
+}
+
+/** Adds the commands that a line needs to the program. Returns the line without the habits of other tools. */
+async function prepare(
+  program: Command,
+  args: readonly string[],
+  terminal: Terminal,
+): Promise<readonly string[]> {
+  const lazy = lazyVerbs(program, terminal)
+  let words = args
+  // The start of a broker is measured in milliseconds, so it does not load the table.
+  if (args[0] !== 'start') {
+    const { translate } = await import('./habits/translate.ts')
+    const { path, rest } = await translate(args, lazy)
+    words = [...path, ...rest]
   }
+  const [first = ''] = words
+  // The help and the suggestions for a mistyped name need all commands.
+  if (!['--version', '-V'].includes(first) && !(await lazy.find(first))) await lazy.loadAll()
   program.commandsGroup(headings.tool).helpCommand('help [command]', 'show the options of a command')
   if (args.length === 0) program.action(() => program.outputHelp())
-  return program
+  return words
+}
+
+function lazyVerbs(program: Command, terminal: Terminal): Verbs {
+  const added = (name: string) => program.commands.find(one => one.name() === name)
+  const lazy: Verbs = {
+    async find(name) {
+      if (added(name) || !Object.hasOwn(verbs, name)) return added(name)
+      const { group, load } = verbs[name]!
+      const { register } = await load()
+      register(program.commandsGroup(headings[group]), terminal, lazy)
+      return added(name)
+    },
+    async loadAll() {
+      for (const name of Object.keys(verbs)) await lazy.find(name)
+    },
+  }
+  return lazy
 }
 
 /**
@@ -127,16 +160,10 @@ function subcommandTerm(command: Command): string {
   return command.parent?.parent ? new Help().subcommandTerm(command) : command.name()
 }
 
-/** Returns the subcommands to load. Help, completion and mistyped names need all of them. */
-function verbsFor(word: string): readonly string[] {
-  if (word === '--version' || word === '-V') return []
-  return Object.hasOwn(verbs, word) && word !== 'completion' ? [word] : Object.keys(verbs)
-}
-
 /** Returns the command that the arguments name, such as `loggerhead config get`. */
-function namedCommand(program: Command | undefined, args: readonly string[]): string {
+function namedCommand(program: Command, args: readonly string[]): string {
   const words = ['loggerhead']
-  let command = program
+  let command: Command | undefined = program
   for (const word of args) {
     command = command?.commands.find(one => one.name() === word)
     if (!command) break
@@ -148,7 +175,7 @@ function namedCommand(program: Command | undefined, args: readonly string[]): st
 function usageError(error: CommanderError, command: string): { lines: string[]; exitCode: number } {
   if (error.exitCode === 0 || error.code === 'commander.help') return { lines: [], exitCode: error.exitCode }
   return {
-    lines: [`${error.message.replace(/^error: /, '')}; see ${command} --help`.replace('\n', ' ')],
+    lines: [`${error.message.replace(/^error: |\.$/g, '')}; see ${command} --help`.replace('\n', ' ')],
     exitCode: 2,
   }
 }

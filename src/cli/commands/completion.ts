@@ -1,24 +1,46 @@
-/** `loggerhead completion SHELL`: prints a script that completes commands and options. */
-import type { Command } from 'commander'
-import { completionScript, type Shell, shells } from '../completion.ts'
-import { UsageError } from '../failure.ts'
+/** `loggerhead completion SHELL`: prints the script for a shell, and answers that script after each Tab. */
+import { Argument, type Command, Option } from 'commander'
+import { type Shell, scripts } from '../completion/scripts.ts'
+import { readLine, suggestionLines } from '../completion/shell-words.ts'
+import { suggest } from '../completion/suggestions.ts'
+import type { Verbs } from '../habits/translate.ts'
 import type { Terminal } from '../terminal.ts'
 
 const examples = `
 To load it in every new shell:
-  bash  loggerhead completion bash > ~/.local/share/bash-completion/completions/loggerhead
-  zsh   loggerhead completion zsh > "\${fpath[1]}/_loggerhead"
-  fish  loggerhead completion fish > ~/.config/fish/completions/loggerhead.fish`
+  bash        loggerhead completion bash > ~/.local/share/bash-completion/completions/loggerhead
+  zsh         loggerhead completion zsh > "\${fpath[1]}/_loggerhead"
+  fish        loggerhead completion fish > ~/.config/fish/completions/loggerhead.fish
+  powershell  loggerhead completion powershell | Add-Content $PROFILE`
 
-export function register(program: Command, terminal: Terminal): void {
+export function register(program: Command, terminal: Terminal, verbs: Verbs): void {
   program
     .command('completion')
-    .description('print a script that completes commands and options in your shell')
-    .argument('<shell>', shells.join(', '))
+    .description('print a script that completes commands, topics and groups in your shell')
+    .addArgument(new Argument('<shell>', 'your shell').choices(Object.keys(scripts)))
+    .addOption(new Option('--suggest').hideHelp())
     .addHelpText('after', examples)
-    .action(async (shell: string) => {
-      if (!shells.includes(shell as Shell))
-        throw new UsageError(`${shell}: must be one of ${shells.join(', ')}`)
-      await terminal.write(completionScript(shell as Shell, program))
+    .action(async (shell: Shell, options: { suggest?: boolean }) => {
+      await (options.suggest
+        ? printSuggestions(program, verbs, shell, terminal)
+        : terminal.write(scripts[shell]))
     })
+}
+
+/** Prints the suggestions for the line in COMP_LINE. The user is typing, so nothing is asked or reported. */
+async function printSuggestions(
+  program: Command,
+  verbs: Verbs,
+  shell: Shell,
+  terminal: Terminal,
+): Promise<void> {
+  const line = readLine(terminal.env.COMP_LINE ?? '', shell, terminal.env)
+  const silent = { env: line.env, note() {}, askSecret: async () => undefined }
+  const found = await suggest(program, verbs, line, silent).catch(() => [])
+  if (found === 'files') return terminal.exit(1)
+  await terminal.write(
+    suggestionLines(found, shell, line)
+      .map(text => `${text}\n`)
+      .join(''),
+  )
 }

@@ -204,18 +204,3 @@ test('sets, finds and removes quotas', async () => {
   ])
     expect((await set(...args)).code).toBe(2)
 })
-
-test.each(['bash', 'zsh', 'fish'])(
-  'the completion script for %s has commands, subcommands and options',
-  async shell => {
-    const { code, lines } = await runCommand(['completion', shell])
-    const script = lines.join('\n')
-    expect(code).toBe(0)
-    for (const word of [
-      'add-partitions',
-      'consume',
-      shell === 'fish' ? '-l fetch-max-wait' : '--fetch-max-wait',
-    ])
-      expect(script).toContain(word)
-  },
-)

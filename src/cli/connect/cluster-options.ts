@@ -26,6 +26,9 @@ export interface ClusterOptions extends ConnectOptions {
   json?: boolean
 }
 
+/** The part of a terminal that a connection needs. */
+export type ConnectTerminal = Pick<Terminal, 'env' | 'note' | 'askSecret'>
+
 const BROKERS = 'localhost:9092'
 
 const securityOptions: readonly (readonly [flags: string, description: string])[] = [
@@ -67,14 +70,17 @@ export async function withClient<T>(
 }
 
 /** Returns a function that works as `withClient`. However often it is called, the user is asked only once. */
-export async function clientLender(options: ClusterOptions, terminal: Terminal) {
+export async function clientLender(
+  options: ClusterOptions,
+  terminal: ConnectTerminal,
+  patience = patienceOf(options),
+) {
   const clock = new NodeClock({ keepsAlive: true })
   const settings = await settingsFor(options, terminal)
   const clientOptions = {
     bootstrap: addressesIn(settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' }),
     world: { clock, network: new NodeNetwork(), random: new NodeRandom() },
-    timeoutMs: parseCount(options.timeout ?? '10', '--timeout') * 1000,
-    waitsForStart: options.timeout !== undefined,
+    ...patience,
     tls: await tlsFrom(settings, terminal),
     login: await loginFrom(settings, clock, terminal),
   }
@@ -86,6 +92,10 @@ export async function clientLender(options: ClusterOptions, terminal: Terminal) 
       await client.close()
     }
   }
+}
+
+function patienceOf({ timeout }: ClusterOptions): { timeoutMs: number; waitsForStart: boolean } {
+  return { timeoutMs: parseCount(timeout ?? '10', '--timeout') * 1000, waitsForStart: timeout !== undefined }
 }
 
 /**
