@@ -19,9 +19,20 @@ export const confluent = (
 /** Returns the name of the error with which an action fails, such as `ERR_TOPIC_ALREADY_EXISTS`, or null. */
 export const errorOf = (action: Promise<unknown>): Promise<string | null> => action.then(() => null, nameOf)
 
-export function nameOf(error: { code: number; errors?: { code: number }[] }): string {
-  const { code } = error.errors?.[0] ?? error
+interface ClientError {
+  code: number
+  /** The errors of single topics. */
+  errors?: ClientError[]
+  /** The results of single groups. */
+  groups?: { error: ClientError }[]
+}
+
+export function nameOf(error: ClientError): string {
+  const { code } = error.errors?.[0] ?? error.groups?.[0]?.error ?? error
   const [name] = Object.entries(confluent.CODES.ERRORS).find(([, one]) => one === code) ?? []
-  if (!name) throw error
+  if (!name || name === 'ERR_UNKNOWN') throw error
   return name
 }
+
+/** Returns the texts `v0`, `v1` and so on. */
+export const numbered = (count: number) => Array.from({ length: count }, (_, index) => `v${index}`)

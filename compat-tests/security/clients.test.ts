@@ -1,6 +1,6 @@
 /**
  * Connects with each client in every way, to Apache Kafka and to Loggerhead, with good and bad credentials.
- * The clients must get the same answers. The short form has three clients, and some of the ways.
+ * The clients must get the same answers. The short form has four clients, and some of the ways.
  */
 import { beforeAll, describe, expect, test } from 'vitest'
 import type { BrokerKind } from '../support/broker.ts'
@@ -25,6 +25,14 @@ const shortForm: Readonly<Record<string, readonly string[]>> = {
     'is unknown to SCRAM-SHA-512',
     'does not log in where it must',
     'uses no TLS where it must',
+  ],
+  'confluent-javascript': [
+    'connects with a client certificate',
+    'logs in by PLAIN on SASL_PLAINTEXT',
+    'logs in by SCRAM-SHA-512 on SASL_SSL',
+    'logs in by OAUTHBEARER on SASL_SSL',
+    'has a wrong password for PLAIN',
+    'is unknown to SCRAM-SHA-256',
   ],
   java: [
     'connects with a client certificate',

@@ -3,6 +3,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { confluentMissing } from '../confluent/client.ts'
+import { playConfluent } from '../confluent/logins.ts'
 import { goMissing, goProgram } from '../support/go.ts'
 import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
 import { runOrThrow } from '../support/process.ts'
@@ -45,7 +47,7 @@ const slug = (text: string) => text.toLowerCase().replace(/[^a-z0-9]+/g, '-')
 function called(
   name: string,
   play: (one: Case, name: string) => Promise<Answer>,
-  limits: Pick<SecuredClient, 'skips' | 'onlyLoggerhead'> = {},
+  limits: Pick<SecuredClient, 'missing' | 'skips' | 'onlyLoggerhead'> = {},
 ): SecuredClient {
   const answerTo = async (one: Case) =>
     [one.title, await play(one, slug(`${name} ${one.title}`)).then(settled, failed)] as const
@@ -92,6 +94,7 @@ const go = (name: string) =>
 export const clients: readonly SecuredClient[] = [
   called('kafkajs', playKafkajs),
   called('platformatic', playPlatformatic),
+  called('confluent-javascript', playConfluent, { missing: confluentMissing }),
   // kcat has no option for a token. Debian's kcat uses librdkafka 2.0, which sends its nonce twice in SCRAM.
   called('kcat', playKcat, { skips: /OAUTHBEARER|token/, onlyLoggerhead: /^logs in by SCRAM/ }),
   launched('java', async path => {
