@@ -21,6 +21,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^docker /, 'needs a Docker engine: compat-tests/docker'],
   [/kcat -b/, 'needs kcat: .ci/start-check'],
   [/kafka-[a-z-]+\.sh/, 'needs an Apache Kafka: compat-tests'],
+  [/-b (?:old|new)-cluster:/, 'needs MirrorMaker 2 and Apache Kafka: compat-tests/mirror-maker'],
   [/^loggerhead import /, 'needs a folder of Apache Kafka: compat-tests/import'],
   [/^npm test$|^npm run test:system$/, 'a step of .ci/run'],
   [/^npm pack$|^npm install --save-dev /, 'takes long; test/package.test.ts installs the package this way'],

@@ -1,7 +1,8 @@
 /**
  * Runs the program with which each guide begins, in an empty folder, and compares what it prints. Only the
- * ports are replaced. `compat-tests/embedded/guides.test.ts` runs the programs that need kafkajs, and
- * `compat-tests/docker/run.test.ts` the one that needs Docker.
+ * ports are replaced. `compat-tests/embedded/guides.test.ts` runs the programs that need kafkajs,
+ * `compat-tests/docker/run.test.ts` the one that needs Docker, and `compat-tests/mirror-maker` the one that
+ * needs Java.
  *
  * @module-tag system
  */
@@ -13,12 +14,14 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { type Guide, guides, missingLines, needsDocker, needsKafkajs } from './support/guides.ts'
+import { type Guide, guides, missingLines, needsDocker, needsJava, needsKafkajs } from './support/guides.ts'
 import { listKafkaFiles, readKafkaFile } from './support/kafka-log.ts'
 import { root } from './support/source-files.ts'
 
 const IMPORT = 'import.md'
-const standalone = guides.filter(one => !needsKafkajs(one) && !needsDocker(one) && one.name !== IMPORT)
+const standalone = guides.filter(
+  one => !needsKafkajs(one) && !needsDocker(one) && !needsJava(one) && one.name !== IMPORT,
+)
 
 test.each(standalone)('the first program of $name prints what the guide says', async guide => {
   expect(guide.printed).not.toEqual([])
