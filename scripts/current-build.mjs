@@ -88,7 +88,9 @@ function create(build) {
     const script = `import(process.argv[1]).then(({ bundle }) => bundle(process.argv[2]))
       .catch(error => { console.error(error.message); process.exitCode = 1 })`
     const args = ['--eval', script, bundler.href, join(partial, 'dist')]
-    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    // A module that NODE_OPTIONS preloads may ask for the build itself, and would start the next bundler.
+    const env = { ...process.env, NODE_OPTIONS: '' }
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
     if (status !== 0) throw new Error(stripVTControlCharacters(stderr).trim() || 'the bundler was ended')
     if (fs.existsSync(build) && !isComplete(build)) fs.rmSync(build, { recursive: true })
     fs.renameSync(partial, build)
