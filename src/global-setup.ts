@@ -16,7 +16,8 @@ export type GlobalSetup = () => Promise<() => Promise<void>>
  * Returns a global setup that starts a broker with these options, or a cluster if they have `nodes`. It sets
  * the variables of `broker.env` for the tests.
  *
- * jest needs no `globalTeardown`: the broker does not keep the process alive, and ends with it.
+ * The default export of this module is `globalSetup()`. jest needs no `globalTeardown`: the broker does not
+ * keep the process alive, and ends with it.
  *
  * @example
  * ```ts

@@ -1,5 +1,5 @@
 /**
- * Builds the objects that stand for a broker in another thread or process, and for its faults, leases and
+ * Builds the proxies for a broker in another thread or process, and for its faults, leases and
  * watches. They have the members in the list of `protocol.ts`, and some more that need no server.
  */
 import { refuse } from '../../base/arguments.ts'
