@@ -58,7 +58,7 @@ test('a folder imports only from those below it', () => {
 
 test('inside these folders too, a folder imports only from those below it', () => {
   /**
-   * The order of the folders inside a folder. A dot stands for the files that are directly in it. Those of
+   * The order of the folders inside a folder. A dot means the files that are directly in it. Those of
    * `broker` have no place, because some serve its folders, and others connect them.
    */
   const orders: Record<string, string[][]> = {

@@ -51,6 +51,11 @@ export function pause(clock: Clock, delayMs: number, tag = 'pause'): Promise<voi
   return new Promise(resolve => clock.after(delayMs, resolve, tag))
 }
 
+/** Resolves after the event loop has processed all input that has already arrived. */
+export function nextTurn(clock: Pick<Clock, 'soon'>): Promise<void> {
+  return new Promise(resolve => clock.soon(resolve))
+}
+
 const TURN_BUDGET_MS = 2
 
 /**

@@ -15,7 +15,9 @@
  *
  * This file is long because it connects all parts of the broker.
  */
+
 import { BufferPool } from '../base/buffer-pool.ts'
+import { nextTurn } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry, type Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
@@ -516,7 +518,7 @@ function registerMetrics(
   stops.push(() => loop.close())
   const metrics = new MetricRegistry({
     samplesMax: config.value('loggerhead.metrics.series.max'),
-    pause: () => new Promise(resolve => clock.soon(resolve)),
+    pause: () => nextTurn(clock),
   })
   const { pool, cache, producers } = storage
   const parts = {

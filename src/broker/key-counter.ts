@@ -8,7 +8,7 @@
  * For the metrics, the broker rests after each step, so that all its counting takes no more than a small
  * share of one processor core (`docs/decisions/0030-counting-keys.md`).
  */
-import type { Clock } from '../base/clock.ts'
+import { type Clock, nextTurn } from '../base/clock.ts'
 import type { Disk } from '../base/disk.ts'
 import { HyperLogLog } from '../base/hyper-log-log.ts'
 import type { Logger } from '../base/logger.ts'
@@ -164,7 +164,7 @@ export class KeyCounter {
     try {
       return await this.#steps.run(async () => {
         // Between two steps, work that must wait until nobody uses the log's files can begin.
-        await new Promise<void>(resolve => this.#options.clock.soon(resolve))
+        await nextTurn(this.#options.clock)
         return !signal.aborted && (await this.#keysOf(log).countMore(signal))
       })
     } catch (error) {

@@ -251,16 +251,3 @@ function parseLog(text: string): LogLine[] {
     .filter(line => line.startsWith('{'))
     .map(line => JSON.parse(line) as LogLine)
 }
-
-/** Calls `run` for every item. At most `lanes` calls are in progress at the same time. */
-export async function forEachConcurrently<T>(
-  items: readonly T[],
-  lanes: number,
-  run: (item: T) => Promise<void>,
-): Promise<void> {
-  let next = 0
-  const lane = async () => {
-    while (next < items.length) await run(items[next++]!)
-  }
-  await Promise.all(Array.from({ length: lanes }, lane))
-}

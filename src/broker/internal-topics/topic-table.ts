@@ -42,12 +42,16 @@ export function withInternalSettings(
 ): TopicSettings {
   if (!topic) return settings
   const { clients, tailBytesMax, hasOwnCounters = false, hasReadLeases = false } = topic
-  const isCompacted = String(configsOf(topic, config)['cleanup.policy']).includes('compact')
+  const isCompacted = () => String(configsOf(topic, config)['cleanup.policy']).includes('compact')
   return {
     log: {
       ...settings.log,
       ...(tailBytesMax !== undefined && { tailBytesMax }),
-      ...(clients === 'administrators' && { retentionMs: -1, retentionBytes: -1, isCompacted }),
+      ...(clients === 'administrators' && {
+        retentionMs: -1,
+        retentionBytes: -1,
+        isCompacted: isCompacted(),
+      }),
     },
     rules: { ...settings.rules, hasOwnCounters },
     hasReadLeases,

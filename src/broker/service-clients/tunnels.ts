@@ -9,7 +9,7 @@
  * - No id is used twice, not even after a restart. So a late chunk never reaches another user's tunnel.
  * - When a peer link is lost, both brokers close the tunnels that have used it.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -127,7 +127,7 @@ export class Tunnels {
     const { clock, peers } = this.#options
     const body = encode(TunnelMessage, 0, { id, isFromClient: isClientEnd, kind, chunk })
     // Without this, all chunks of a large response would pass in one turn of the event loop.
-    if (nodeId === this.#options.nodeId) await new Promise<void>(resolve => clock.soon(resolve))
+    if (nodeId === this.#options.nodeId) await nextTurn(clock)
     return (await peers.call(nodeId, PeerMethod.SERVE_CLIENT, body, RECEIPT_MS, client)).readUInt8()
   }
 

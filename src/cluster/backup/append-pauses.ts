@@ -11,7 +11,7 @@
  *
  * A pause lasts for two round trips. It ends by itself if the broker that has asked for it fails.
  */
-import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
+import { type Clock, nextTurn, type Timer, withinTime } from '../../base/clock.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { arrayOf, bool, int32, int64, message, string, struct } from '../../protocol/schema.ts'
@@ -173,7 +173,7 @@ export class AppendPauses {
   async #inSlices<T>(items: readonly T[], run: (item: T) => Promise<void>): Promise<void> {
     const running: Promise<void>[] = []
     for (const [i, item] of items.entries()) {
-      if (i > 0 && i % SLICE === 0) await new Promise<void>(resolve => this.#clock.soon(resolve))
+      if (i > 0 && i % SLICE === 0) await nextTurn(this.#clock)
       running.push(run(item))
     }
     await Promise.all(running)

@@ -4,7 +4,7 @@
  * Invariant: each record is applied once, after all earlier ones. If one cannot be read or applied, the
  * replay stays before it, and tries again with the next commit or caller.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import type { Replay, ReplicatedLog } from './replicated-log.ts'
@@ -85,7 +85,7 @@ export class LogReplay implements Replay {
       this.#appliedEnd = end
       for (const waiter of this.#waiters) if (waiter.offset <= end) this.#end(waiter).resolve()
       // Records that are in memory arrive without a turn of the event loop.
-      if (end < log.committedEnd) await new Promise<void>(resolve => clock.soon(resolve))
+      if (end < log.committedEnd) await nextTurn(clock)
     }
   }
 

@@ -19,7 +19,7 @@
  * - A replica that is the only copy of its partition goes on, since nobody knows more. `cluster recover`
  *   turns the best copy of a partition into the only one.
  */
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { isDamaged } from '../../storage/directory/offline-log.ts'
@@ -170,7 +170,7 @@ export class LostReplicas implements ReplicaFilter {
     this.#isDue = true
     const { clock } = this.#options
     const again = async () => {
-      await new Promise<void>(resolve => clock.soon(resolve))
+      await nextTurn(clock)
       this.#isDue = false
       if (!this.#isClosed) await this.#settle()
     }

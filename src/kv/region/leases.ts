@@ -7,7 +7,7 @@
  * A timing wheel has each lease in the round in which it may end. A renewal does not move it: that round
  * finds it alive, and puts it into a later one. So a round costs as much as the leases that are due in it.
  */
-import { type Clock, pause, type Timer } from '../../base/clock.ts'
+import { type Clock, nextTurn, pause, type Timer } from '../../base/clock.ts'
 
 interface Lease {
   readonly id: bigint
@@ -175,7 +175,7 @@ export class Leases {
       if (endsAt > now || term === undefined) this.#plan(lease, endsAt)
       else leases.push(lease)
     }
-    if (leases.length === 0) return new Promise(resolve => clock.soon(resolve))
+    if (leases.length === 0) return nextTurn(clock)
     const { decided } = this.#ending ?? { decided: Promise.withResolvers<void>() }
     this.#ending = { leases, decided }
     const ids = leases.map(({ id }) => id)

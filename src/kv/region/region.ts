@@ -8,7 +8,7 @@
  * - Commands are applied one after another, in the order of the log.
  * - A linearizable read sees every command that was answered before the read began.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import {
@@ -166,7 +166,7 @@ export class Region {
    */
   static async open(options: RegionOptions, signal?: AbortSignal): Promise<Region> {
     const { engine, log, clock } = options
-    const pause = () => new Promise<void>(resolve => clock.soon(resolve))
+    const pause = () => nextTurn(clock)
     const region = new Region(options, await Machine.open(engine, log.incarnation, pause))
     const close = () => void region.close()
     signal?.addEventListener('abort', close)
@@ -249,7 +249,7 @@ export class Region {
 
   /** Resolves after the broker has served other clients. Long reads wait for this now and then. */
   pause(): Promise<void> {
-    return new Promise(resolve => this.#options.clock.soon(resolve))
+    return nextTurn(this.#options.clock)
   }
 
   /** Writes a command to the log. Resolves with its outcome when this replica has applied it. */

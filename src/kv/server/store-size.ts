@@ -5,7 +5,7 @@
  * reached the quota, the entries are counted. They are counted again after a compaction, because nothing else
  * makes room, and after much was added, because the sizes of additions are estimates.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import type { EngineReader } from '../mvcc/view.ts'
 import type { Region } from '../region/region.ts'
@@ -94,7 +94,7 @@ export class StoreSize {
         const entries = await scan.take(CHUNK)
         if (entries.length === 0) return bytes
         for (const { key, value } of entries) bytes += key.length + value.length
-        await new Promise<void>(resolve => this.#clock.soon(resolve))
+        await nextTurn(this.#clock)
       }
     } finally {
       scan.close()

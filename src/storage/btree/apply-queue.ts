@@ -10,7 +10,7 @@
  * - After a failure, no further batch is applied, and readers never see a partly applied batch.
  */
 
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Queue } from '../../base/queue.ts'
 import { EngineFailedError } from '../engine.ts'
 import { type PageFrame, PageMiss, type PageRef } from './page-pool.ts'
@@ -179,7 +179,7 @@ export class ApplyQueue {
   }
 
   nextTurn(): Promise<void> {
-    return new Promise(resolve => this.#clock.soon(resolve))
+    return nextTurn(this.#clock)
   }
 
   async #drain(): Promise<void> {

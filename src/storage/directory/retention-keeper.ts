@@ -11,7 +11,7 @@
  *
  * If the broker stops before step 3 ends, the first round after the next start deletes the remaining files.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
 import { hasCode, removeIfExists } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
@@ -113,7 +113,7 @@ export class RetentionKeeper {
       }
       if (segmentsBelowStart(log).length > 0) withSegmentsToGo.push(log)
       if (clock.mono() < sliceEnd) continue
-      await new Promise<void>(resolve => clock.soon(resolve))
+      await nextTurn(clock)
       sliceEnd = clock.mono() + SLICE_MS
     }
     if (withSegmentsToGo.length === 0) return

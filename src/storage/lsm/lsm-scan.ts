@@ -15,7 +15,7 @@
  * tells `empty-ranges.ts` what it has found.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import { ChunkedScan, FETCH_BYTES } from '../engine/chunked-scan.ts'
 import { compareKeys, compareRanges, isSameKey, successorOf } from '../engine/key-order.ts'
 import { type Entry, type KeyRange, NO_VALUE, type ScanOptions } from '../engine.ts'
@@ -163,9 +163,7 @@ export class LsmScan extends ChunkedScan {
     if (++this.#skips % SKIPS_PER_TURN !== 0) return this.#skip(current, entries)
     // The range is remembered bit by bit, because writes during the pause make it harder to verify.
     if (this.#lastSkipped && !this.#rememberEmpty(this.#lastSkipped)) this.#firstSkipped = this.#lastSkipped
-    return new Promise<void>(resolve => this.#source.clock.soon(resolve)).then(() =>
-      this.#skip(current, entries),
-    )
+    return nextTurn(this.#source.clock).then(() => this.#skip(current, entries))
   }
 
   /** Seeks over hidden entries from the current one on, if it can. */

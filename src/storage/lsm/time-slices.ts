@@ -2,7 +2,7 @@
  * Divides long work on the event loop into slices of two milliseconds, so that clients are served between two
  * slices. If the engine is closed in the meantime, the work ends with an error.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Pending } from './table/cursor.ts'
 
 const SLICE_MS = 2
@@ -31,7 +31,7 @@ export class TimeSlices {
   }
 
   async #pause(): Promise<void> {
-    await new Promise<void>(resolve => this.#clock.soon(resolve))
+    await nextTurn(this.#clock)
     if (this.#signal.aborted) throw new Error('the engine was closed')
     this.#began = this.#clock.mono()
   }

@@ -7,7 +7,7 @@
  *
  * Waiting writers continue in the order in which they arrived.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Levels } from './levels.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Memtables } from './memtables.ts'
@@ -65,7 +65,7 @@ export class WriteGate {
       while (this.#mustStop()) await maintenance.nextProgress()
       // As long as writers must slow down, only one batch is written in each turn of the event loop.
       // Compactions get the rest of the time.
-      if (this.#isBehind()) await new Promise<void>(resolve => clock.soon(resolve))
+      if (this.#isBehind()) await nextTurn(clock)
       // The write begins before the gate opens for others, which could otherwise overtake it.
       return write()
     } finally {

@@ -2,9 +2,10 @@
  * Attacks with wrong counts, lengths and numbers in requests. The attacks try every such field, in every API
  * and version that the broker serves.
  */
+import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import type { Attack } from '../attack.ts'
 import { EmptyValues, PlausibleValues, WholeValues } from '../plausible-values.ts'
-import { forEachConcurrently, servedVersions, type Target } from '../target.ts'
+import { servedVersions, type Target } from '../target.ts'
 import { type Form, formOf, framed, number, type Site, varint, withSite } from '../wire-form.ts'
 
 const hex = (digits: string): Buffer => Buffer.from(digits, 'hex')
@@ -82,7 +83,7 @@ async function lieEverywhere(target: Target, liesAt: (site: Site) => Lie[]): Pro
     }
   }
   const problems: string[] = []
-  await forEachConcurrently(lies, LANES, async ({ what, bytes }) => {
+  await forEachConcurrently(LANES, lies, async ({ what, bytes }) => {
     const answer = await target.answerTo(bytes).catch((error: Error) => error.message)
     if (answer !== 'closed') problems.push(`${what}: ${answer.toString('hex').slice(0, 60)}`)
   })

@@ -1,6 +1,8 @@
 /** Attacks with streams that are not Kafka frames, and with requests that only brokers may send. */
+
 import { connect } from 'node:net'
 import { sleep } from '../../../compat-tests/support/process.ts'
+import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { ApiVersions } from '../../../src/protocol/messages/api-versions.ts'
@@ -8,7 +10,7 @@ import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { apis } from '../../../src/protocol/messages/index.ts'
 import type { Attack } from '../attack.ts'
 import { PlausibleValues, WholeValues } from '../plausible-values.ts'
-import { forEachConcurrently, type Probe, type Target } from '../target.ts'
+import type { Probe, Target } from '../target.ts'
 import { formOf, framed, number } from '../wire-form.ts'
 
 const TLS_HELLO = Buffer.from('16030100f8010000f40303000102030405060708090a0b0c0d0e0f', 'hex')
@@ -31,7 +33,7 @@ const streams: [name: string, bytes: Buffer][] = [
 
 async function mustClose(target: Target, what: readonly [name: string, bytes: Buffer][]): Promise<string[]> {
   const problems: string[] = []
-  await forEachConcurrently(what, 8, async ([name, bytes]) => {
+  await forEachConcurrently(8, what, async ([name, bytes]) => {
     const answer = await target.answerTo(bytes).catch((error: Error) => error.message)
     if (answer !== 'closed') problems.push(`${name}: ${answer.toString('hex').slice(0, 100)}`)
   })

@@ -2,18 +2,20 @@
  * Attacks on the port of the key-value store. During each of them, another client of the store writes and
  * reads a key.
  */
+
 import { connect } from 'node:net'
 import { sleep } from '../../../compat-tests/support/process.ts'
 import { frameMessage } from '../../../src/base/grpc/grpc-messages.ts'
 import { HeaderEncoder } from '../../../src/base/grpc/header-encoder.ts'
 import { Flag, FrameType, frameOf, numberFrame } from '../../../src/base/grpc/http2-frames.ts'
 import { RpcClient, RpcError } from '../../../src/base/node/rpc-client.ts'
+import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { PutRequest, RangeRequest, RangeResponse, TxnRequest } from '../../../src/kv/messages.ts'
 import { decodeMessage, encodeMessage, id64, int64 } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import { callFrames, callHeaders, PREFACE } from '../../support/frame-client.ts'
 import type { Attack } from '../attack.ts'
 import { Stopwatch } from '../stopwatch.ts'
-import { forEachConcurrently, type Target } from '../target.ts'
+import type { Target } from '../target.ts'
 
 const PUT = '/etcdserverpb.KV/Put'
 const RANGE = '/etcdserverpb.KV/Range'
@@ -194,7 +196,7 @@ async function malformed(target: Target): Promise<string[]> {
     return encodeMessage(fields, value)
   }
   const problems: string[] = []
-  await forEachConcurrently(Array.from({ length: 2_000 }), 20, async () => {
+  await forEachConcurrently(20, Array.from({ length: 2_000 }), async () => {
     const path = paths[random.below(paths.length)]!
     await client.call(path, request(), LOST_MS).catch(error => {
       if (!(error instanceof RpcError) || /deadline|stopped/.test(error.message))
@@ -236,7 +238,7 @@ async function heavy(target: Target): Promise<string[]> {
 async function locks(target: Target): Promise<string[]> {
   const client = await connectClient(target)
   const lease = encodeMessage({ ttl: int64(1), id: id64(2) }, { ttl: 5 })
-  await forEachConcurrently(Array.from({ length: 2_000 }), 50, async () => {
+  await forEachConcurrently(50, Array.from({ length: 2_000 }), async () => {
     await client.call('/etcdserverpb.Lease/LeaseGrant', lease, LOST_MS)
   })
   for (let i = 0; i < 1_000; i++) {

@@ -2,9 +2,11 @@
  * Attacks by clients that do not log in, or cannot. During each of them, a client that has logged in before
  * is served, and others with the right password can log in.
  */
+
 import { generateKeyPairSync } from 'node:crypto'
 import { SignJWT, UnsecuredJWT } from 'jose'
 import { sleep } from '../../../compat-tests/support/process.ts'
+import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import type { ClientLogin } from '../../../src/client/login.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
 import { ApiVersions } from '../../../src/protocol/messages/api-versions.ts'
@@ -17,7 +19,7 @@ import type { Attack } from '../attack.ts'
 import { USER } from '../login-listeners.ts'
 import { PlausibleValues } from '../plausible-values.ts'
 import { Stopwatch } from '../stopwatch.ts'
-import { forEachConcurrently, Probe, servedVersions, type Target } from '../target.ts'
+import { Probe, servedVersions, type Target } from '../target.ts'
 import { CLIENT_ID, formOf, framed, number } from '../wire-form.ts'
 
 const STEP_MS = 20
@@ -164,7 +166,7 @@ function malformedMessages({ random }: Target): [mechanism: string, messages: (s
 /** Sends messages that belong to no login. The broker must not serve the client then. */
 async function malformed(target: Target): Promise<string[]> {
   const problems: string[] = []
-  await forEachConcurrently(malformedMessages(target), 8, async ([mechanism, messages]) => {
+  await forEachConcurrently(8, malformedMessages(target), async ([mechanism, messages]) => {
     const what = `${mechanism}: ${JSON.stringify(messages.map(each => each.toString('latin1').slice(0, 30)))}`
     const client = await RawClient.connect(target.listeners.port)
     try {
@@ -187,7 +189,7 @@ const OPEN_TO_ALL = [ApiVersions.key, SaslHandshake.key, SaslAuthenticate.key]
 async function everyApi(target: Target): Promise<string[]> {
   const { port } = target.listeners
   const problems: string[] = []
-  await forEachConcurrently([...servedVersions()], 16, async ({ api, version }) => {
+  await forEachConcurrently(16, [...servedVersions()], async ({ api, version }) => {
     if (OPEN_TO_ALL.includes(api.key)) return
     const what = `${api.name} ${version}`
     const request = framed(formOf(api, version, new PlausibleValues(target.random)).bytes)

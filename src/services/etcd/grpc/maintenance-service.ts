@@ -1,5 +1,5 @@
 /** The part of etcd's service `Maintenance` that shows the state of a member, and moves the leader. */
-import { type Clock, pause } from '../../../base/clock.ts'
+import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { nameOfAlarm } from '../../../kv/machine/alarms.ts'
@@ -60,7 +60,7 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
   // A hash reads the whole store. If many clients ask for one, they wait for each other, and nobody else
   // does.
   const hashes = new Semaphore(1)
-  const soon = () => new Promise<void>(resolve => clock.soon(resolve))
+  const soon = () => nextTurn(clock)
   const hashAt = (revision: number) =>
     hashes.run(() =>
       region.machine.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest })),
