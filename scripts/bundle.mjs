@@ -61,6 +61,11 @@ const embedded = ['embedded-broker.ts', 'embedded-cluster.ts'].map(name =>
 
 const errors = ['protocol', 'kv'].map(name => join(root, 'src', name, 'errors.ts'))
 
+/** The modules that call a broker in another thread or process. Their thread does not load the broker. */
+const caller = ['embedded/remote/remote-brokers.ts', 'base/node/threads/blocking-channel.ts'].map(name =>
+  join(root, 'src', name),
+)
+
 const main = join(root, 'src', 'cli', 'main.ts')
 
 const start = ['commands/start.ts', 'local-cluster/cluster-folder.ts'].map(name =>
@@ -148,6 +153,7 @@ function bundlePackage({ input, output }) {
   let ofStart
   let ofCluster
   let ofEmbedded
+  let ofCaller
   return build({
     ...options,
     input,
@@ -163,7 +169,9 @@ function bundlePackage({ input, output }) {
               ofStore ??= reachable([store], graph)
               ofEngines ??= reachable([engine, otherEngine], graph)
               ofBroker ??= reachable(brokerEntries, graph)
-              const isShared = ofStore.has(id) || (ofEngines.has(id) && ofBroker.has(id))
+              ofCaller ??= reachable(caller, graph)
+              const isShared =
+                ofStore.has(id) || ((ofEngines.has(id) || ofCaller.has(id)) && ofBroker.has(id))
               return isShared && id !== store ? 'base' : null
             },
           },
@@ -205,7 +213,8 @@ function bundlePackage({ input, output }) {
             debugName: 'embedded brokers',
             name(id, graph) {
               ofEmbedded ??= reachable(embedded, graph)
-              return ofEmbedded.has(id) ? 'embedded' : null
+              ofCaller ??= reachable(caller, graph)
+              return ofEmbedded.has(id) && !ofCaller.has(id) ? 'embedded' : null
             },
           },
         ],

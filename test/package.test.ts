@@ -3,6 +3,7 @@
  *
  * @module-tag system
  */
+
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -24,6 +25,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import examples from '../examples/package.json' with { type: 'json' }
 import packageJson from '../package.json' with { type: 'json' }
 import { entryPoints } from '../scripts/entry-points.mjs'
+import { programOf } from '../src/base/node/threads/programs.ts'
 import { ApiVersions } from '../src/protocol/messages/api-versions.ts'
 import { docstringExamples } from './support/docstring-examples.ts'
 import { createTopic, fetchAll, produce } from './support/live-broker.ts'
@@ -317,16 +319,18 @@ test("an embedded broker loads no file with etcd's API", () => {
   expect(['embedded.js', 'kv.js'].map(hasEtcd)).toEqual([false, true])
 })
 
+test('a program that calls a broker in another thread loads no broker itself', () => {
+  expect(codeLoadedWith('remote-brokers.js', 'blocking-channel.js')).not.toContain('var Dispatcher = class')
+})
+
 test.each(['parts', 'commonjs'])(
   'dist/%s contains the worker program where the broker looks for it',
   async kind => {
     const parts = join(installed, 'node_modules', 'loggerhead', 'dist', kind)
     const disk = readdirSync(parts).find(name =>
-      readFileSync(join(parts, name), 'utf8').includes('../worker.js'),
+      readFileSync(join(parts, name), 'utf8').includes('var TaskThread = class'),
     )
-    // Under any other name, this file would count as an application's bundle, which starts no thread.
-    expect(disk).toMatch(/^base\.c?js$/)
-    const program = new URL('../worker.js', pathToFileURL(join(parts, disk!)))
+    const program = programOf('worker', pathToFileURL(join(parts, disk!)).href)!
     const thread = new Worker(program, { workerData: { syncs: new Int32Array(1) }, execArgv: [] })
     const missing = { number: 7, bytes: 1, from: Buffer.of(1), end: Buffer.of(2) }
     thread.postMessage({ id: 1, name: 'merge tables', input: { folder, above: [missing], below: [] } })
