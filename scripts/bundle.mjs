@@ -203,6 +203,13 @@ function bundlePackage({ input, output }) {
             },
           },
           {
+            debugName: 'callers of another thread',
+            name(id, graph) {
+              ofCaller ??= reachable(caller, graph)
+              return ofCaller.has(id) ? 'caller' : null
+            },
+          },
+          {
             debugName: 'cluster commands',
             name(id, graph) {
               ofCluster ??= reachable(clusterCommands, graph)
@@ -213,8 +220,7 @@ function bundlePackage({ input, output }) {
             debugName: 'embedded brokers',
             name(id, graph) {
               ofEmbedded ??= reachable(embedded, graph)
-              ofCaller ??= reachable(caller, graph)
-              return ofEmbedded.has(id) && !ofCaller.has(id) ? 'embedded' : null
+              return ofEmbedded.has(id) ? 'embedded' : null
             },
           },
         ],

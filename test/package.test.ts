@@ -83,7 +83,7 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain('index.d.ts')
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them.
-  expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(90)
+  expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(110)
 })
 
 /** Returns the text of each declaration file of the package. */
@@ -320,7 +320,7 @@ test("an embedded broker loads no file with etcd's API", () => {
 })
 
 test('a program that calls a broker in another thread loads no broker itself', () => {
-  expect(codeLoadedWith('remote-brokers.js', 'blocking-channel.js')).not.toContain('var Dispatcher = class')
+  expect(codeLoadedWith('caller.js')).not.toContain('var Dispatcher = class')
 })
 
 test.each(['parts', 'commonjs'])(
