@@ -31,7 +31,9 @@ export const findCoordinator = handler(FindCoordinator, {
     const keys = context.version >= 4 ? request.coordinatorKeys : [request.key]
     const coordinators = await Promise.all(keys.map(key => find(key, request.keyType, context)))
     if (context.version >= 4) return { coordinators }
-    return { ...coordinators[0]! }
+    const found = coordinators[0]!
+    // Up to v3, Kafka's message for success is the name of the code. From v4 on, it is empty.
+    return found.errorCode === 0 ? { ...found, errorMessage: 'NONE' } : { ...found }
   },
 })
 

@@ -8,6 +8,8 @@ export const unregisterBroker = handler(UnregisterBroker, {
   isForController: true,
   notes: 'The broker must be stopped, and its partitions must have moved to others.',
   async handle({ brokerId }, { broker }) {
-    return outcomeOf(broker, () => broker.cluster.assignments.unregister(brokerId))
+    const outcome = await outcomeOf(broker, () => broker.cluster.assignments.unregister(brokerId))
+    // Kafka's message for success is empty, and not null.
+    return outcome.errorCode === 0 ? { ...outcome, errorMessage: '' } : outcome
   },
 })

@@ -45,7 +45,9 @@ async function update(
   })
   // Up to version 1, the response has a result for each feature, unless the whole request has failed.
   const isListed = version < 2 && answer.errorCode === ErrorCode.NONE
-  expect(answer.results).toEqual(isListed ? [{ feature, errorCode: ErrorCode.NONE, errorMessage: null }] : [])
+  expect(answer.results).toEqual(
+    isListed ? [{ feature, errorCode: ErrorCode.NONE, errorMessage: 'NONE' }] : [],
+  )
   return answer.errorCode
 }
 

@@ -27,8 +27,13 @@ export const updateFeatures = handler(UpdateFeatures, {
       const { errorCode, errorMessage } = wireErrorOf(error, broker)
       return { errorCode, errorMessage: errorMessage && shortened(errorMessage), results: [] }
     }
-    const done = { errorCode: ErrorCode.NONE, errorMessage: null }
-    return { ...done, results: featureUpdates.map(({ feature }) => ({ feature, ...done })) }
+    // Kafka has these messages for success.
+    const results = featureUpdates.map(({ feature }) => ({
+      feature,
+      errorCode: ErrorCode.NONE,
+      errorMessage: 'NONE',
+    }))
+    return { errorCode: ErrorCode.NONE, errorMessage: null, results }
   },
 })
 
