@@ -23,7 +23,10 @@ export interface GroupView {
   readonly members: readonly GroupMemberView[]
   /** The committed offsets, sorted by topic and partition. */
   readonly offsets: readonly GroupOffset[]
-  /** The partitions that are assigned to members, but have no committed offset. All their records are lag. */
+  /**
+   * The partitions without a committed offset, of the topics in which the group has an offset or an
+   * assignment. All their records are lag.
+   */
   readonly uncommitted: readonly Pick<GroupOffset, 'topic' | 'partition' | 'lag'>[]
   /** The sum of the lags in `offsets` and `uncommitted`. */
   readonly lag: number
@@ -110,10 +113,14 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
     },
   )
   const assigned = members.flatMap(({ assignment }) => assignment)
+  const topics = new Set([...found.offsets, ...assigned].map(({ topic }) => topic))
   const offsets = await withLags(nodes, found.offsets)
   const uncommitted = await withLags(
     nodes,
-    assigned.filter(place => !committed.has(keyOf(place))),
+    [...topics]
+      .sort()
+      .flatMap(topic => partitionsOf(nodes, topic))
+      .filter(place => !committed.has(keyOf(place))),
   )
   return {
     id,
@@ -143,6 +150,11 @@ function areFetched(
       ),
   )
   return places.every(place => fetched.has(keyOf(place)))
+}
+
+function partitionsOf(nodes: Nodes, topic: string): TopicPartition[] {
+  const partitions = nodes.newest.cluster.metadata.findTopic(topic)?.partitions ?? []
+  return partitions.map((_, partition) => ({ topic, partition }))
 }
 
 async function offsetsOf({ groups }: BrokerContext, groupId: string): Promise<Omit<GroupOffset, 'lag'>[]> {

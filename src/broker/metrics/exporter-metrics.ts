@@ -5,9 +5,9 @@
  * kafka_exporter is one process that reports the whole cluster. Here each partition is reported by its
  * leader, each group by its coordinator, and the rest by the controller, so that no series exists twice.
  *
- * A group has one series for each partition in which it has committed an offset. The offsets are read once
- * per scrape. If there are more offsets than the scrape can report, the rest is not read, and the sums do not
- * include it.
+ * A group has an offset for each partition in which it has committed one, and a lag for all partitions of
+ * these topics. The offsets are read once per scrape. If there are more offsets than the scrape can report,
+ * the rest is not read, and the sums do not include it.
  */
 import type { Metrics, Sample } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -123,7 +123,7 @@ function registerGroups(metrics: Metrics, parts: ExporterParts): void {
   )
   metrics.gauge(
     'kafka_consumergroup_lag',
-    'Offsets between the committed one and the end of the partition.',
+    'Offsets between the committed one, or the start if there is none, and the end of the partition.',
     () => samples.lags,
   )
   metrics.gauge(
@@ -144,7 +144,7 @@ async function gatherGroups({ cluster, groups, seriesMax }: ExporterParts): Prom
     for (const { consumergroup, size, generation } of loaded) {
       samples.members.push({ labels: { consumergroup }, value: size })
       samples.generations.push({ labels: { consumergroup }, value: generation })
-      const sums = new Map<string, { offset: number; lag: number }>()
+      const sums = new Map<string, { offset: number; lag: number; seen: Set<number> }>()
       for await (const { topic, partitionIndex, committed } of store.offsets(consumergroup)) {
         // Read one offset more than the limit allows, so that the registry notices that some are missing.
         if (samples.offsets.length > seriesMax) break
@@ -155,17 +155,40 @@ async function gatherGroups({ cluster, groups, seriesMax }: ExporterParts): Prom
         samples.offsets.push({ labels, value: committed.offset })
         // Only a broker that has a replica of the partition knows its end.
         if (partition) samples.lags.push({ labels, value: lag })
-        const sum = sums.get(topic) ?? { offset: 0, lag: 0 }
-        sums.set(topic, { offset: sum.offset + committed.offset, lag: sum.lag + lag })
+        const sum = sums.get(topic) ?? { offset: 0, lag: 0, seen: new Set() }
+        sums.set(topic, {
+          offset: sum.offset + committed.offset,
+          lag: sum.lag + lag,
+          seen: sum.seen.add(partitionIndex),
+        })
       }
-      for (const [topic, { offset, lag }] of sums) {
+      for (const [topic, { offset, lag, seen }] of sums) {
         const labels = { consumergroup, topic }
+        // Beyond a limit, a partition that was not seen may have an offset that was not read.
+        const isComplete = Math.max(samples.offsets.length, samples.lags.length) <= seriesMax
+        const unread = isComplete ? lagsWithoutOffset(cluster, labels, seen) : []
+        for (const sample of unread) samples.lags.push(sample)
         samples.offsetSums.push({ labels, value: offset })
-        samples.lagSums.push({ labels, value: lag })
+        samples.lagSums.push({ labels, value: unread.reduce((sum, { value }) => sum + value, lag) })
       }
     }
   }
   return samples
+}
+
+/**
+ * Returns the lags of a group in the partitions of a topic in which it has committed nothing. A consumer that
+ * fails at the first record of a partition would otherwise never show a lag.
+ */
+function lagsWithoutOffset(
+  { metadata, partitions }: ExporterParts['cluster'],
+  labels: { consumergroup: string; topic: string },
+  committed: ReadonlySet<number>,
+): Sample[] {
+  return (metadata.findTopic(labels.topic)?.partitions ?? []).flatMap((_, index) => {
+    const partition = committed.has(index) ? undefined : partitions.find(labels.topic, index)
+    return partition ? [{ labels: { ...labels, partition: String(index) }, value: partition.lagOf(0) }] : []
+  })
 }
 
 /**

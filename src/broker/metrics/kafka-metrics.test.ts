@@ -141,6 +141,25 @@ test('reports topics and groups like kafka_exporter', async () => {
   expect(read('kafka_consumergroup_lag_sum', { ...group, topic: 'a' })).toBe(2)
 })
 
+test('all records of a partition without a committed offset count as lag', async () => {
+  const live = await startLiveBroker()
+  const { client } = live
+  await createTopic(client, 'a', { partitions: 2 })
+  await produce(client, 'a', ['1'])
+  await produce(client, 'a', ['2', '3'], { partition: 1 })
+  await client.request(FindCoordinator, 3, { key: 'g' })
+  await client.request(OffsetCommit, 2, {
+    groupId: 'g',
+    generationIdOrMemberEpoch: -1,
+    memberId: '',
+    topics: [{ name: 'a', partitions: [{ partitionIndex: 0, committedOffset: 0, committedMetadata: '' }] }],
+  })
+  const read = await scrape(live)
+  const labels = { consumergroup: 'g', topic: 'a' }
+  expect(read('kafka_consumergroup_lag', { ...labels, partition: '1' })).toBe(2)
+  expect(read('kafka_consumergroup_lag_sum', labels)).toBe(3)
+})
+
 test('deleted records do not count as lag', async () => {
   const live = await startLiveBroker()
   const { broker, client } = live
