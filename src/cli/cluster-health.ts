@@ -115,7 +115,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
  */
 async function findLate(client: KafkaClient, quorum: QuorumView | undefined): Promise<LaggingReplica[]> {
   const lateIn = (view: QuorumView | undefined) =>
-    [...(view?.lagMs ?? [])].filter(([, lagMs]) => lagMs > METADATA_LAG_MS)
+    (view?.nodes ?? []).flatMap(({ id, lagMs }) => (lagMs > METADATA_LAG_MS ? [[id, lagMs] as const] : []))
   const suspects = lateIn(quorum)
   if (suspects.length === 0) return []
   await pause(client.clock, SECOND_LOOK_MS)

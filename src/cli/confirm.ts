@@ -1,4 +1,7 @@
 /** Asks the user before a command does something that cannot be undone, or that takes long. */
+import type { Command } from 'commander'
+import { printOutcomes } from './output/outcomes.ts'
+import { tableLines } from './output/table.ts'
 import { linesOf, type Terminal } from './terminal.ts'
 
 /**
@@ -23,4 +26,50 @@ export async function isConfirmed(
   terminal.note(`nothing was changed${terminal.isTyped ? '' : '; add --yes to go on without a question'}`)
   terminal.exit(1)
   return false
+}
+
+/**
+ * Returns whether the user is to be asked before the matches of a pattern are deleted. A script is not asked,
+ * because its input is not a terminal.
+ */
+export function asksAboutMatches(terminal: Terminal, { yes }: { readonly yes?: boolean }): boolean {
+  return terminal.isTyped && !yes
+}
+
+/** The options of a command that deletes things by their names. */
+export interface DeleteOptions {
+  regex?: boolean
+  dry?: boolean
+  yes?: boolean
+}
+
+export function withDeleteOptions(command: Command): Command {
+  return command
+    .option('-r, --regex', 'the names are regular expressions; on a terminal, show the matches and ask')
+    .option('-d, --dry', 'only show what would be deleted')
+    .option('--yes', 'do not ask')
+}
+
+/**
+ * Returns whether the named things shall be deleted now. With `--dry`, prints them instead. If a pattern has
+ * found them, the user sees all of them first, and is asked. `kind` is a noun such as `topic`.
+ */
+export async function mayDeleteNames(
+  terminal: Terminal,
+  options: DeleteOptions & { json?: boolean },
+  kind: string,
+  names: readonly string[],
+): Promise<boolean> {
+  if (options.dry) {
+    const outcomes = names.map(name => ({ name, error: undefined }))
+    await printOutcomes(terminal, options, outcomes, { kind, done: 'would be deleted' })
+    return false
+  }
+  if (!options.regex || !asksAboutMatches(terminal, options)) return true
+  const matches = tableLines(
+    [kind.toUpperCase()],
+    names.map(name => [name]),
+  )
+  const question = names.length === 1 ? `Delete this ${kind}?` : `Delete these ${names.length} ${kind}s?`
+  return isConfirmed(terminal, options, matches, question)
 }

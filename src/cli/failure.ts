@@ -97,6 +97,7 @@ const lookUps: Partial<Record<ErrorName, string>> = {
   GROUP_ID_NOT_FOUND: 'loggerhead group list shows the existing groups',
   SASL_AUTHENTICATION_FAILED: 'check the name and the password',
   UNSUPPORTED_SASL_MECHANISM: 'choose the mechanism with -X sasl.mechanism=NAME',
+  BROKER_ID_NOT_REGISTERED: 'loggerhead cluster info shows the brokers',
   KAFKA_STORAGE_ERROR: "the broker's log and loggerhead check say why",
   TOPIC_AUTHORIZATION_FAILED: 'this user lacks a right to the topic; see loggerhead acl create --help',
 }
@@ -117,6 +118,12 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
   LEADER_NOT_AVAILABLE: 'too few brokers of this partition are running; see loggerhead cluster health',
   NOT_CONTROLLER: 'too few brokers are running; see loggerhead cluster health',
   GROUP_AUTHORIZATION_FAILED: 'this user lacks a right to the group; see loggerhead acl create --help',
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
+    'this user lacks a right to the transactional id; see loggerhead acl create --help',
+  LOG_DIR_NOT_FOUND: 'loggerhead cluster log-dirs list shows the directories of each broker',
+  DELEGATION_TOKEN_AUTH_DISABLED: 'all brokers need the setting delegation.token.secret.key',
+  DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: 'log in as a user, and not with a token',
+  DELEGATION_TOKEN_OWNER_MISMATCH: 'only the owner and the renewers of a token may do this',
   CLUSTER_AUTHORIZATION_FAILED: 'this user lacks a right to the cluster; see loggerhead acl create --help',
 }
 

@@ -1,10 +1,15 @@
-/** Finds the groups named on a command line. The error for an unknown group suggests similar names. */
+/**
+ * Finds the groups named on a command line, and their partitions. The error for an unknown group suggests
+ * similar names.
+ */
 
 import { suggestion } from '../base/close-names.ts'
 import { type DescribedGroup, describeGroup, listGroups } from '../client/groups.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
+import { inOrder, keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { InputError } from './failure.ts'
+import { parseExpression, partitionsOf } from './topic-names.ts'
 
 /**
  * Returns a group, or undefined if it does not exist. Instead of an error, old brokers return the state Dead
@@ -32,4 +37,26 @@ export async function unknownGroup(client: KafkaClient, name: string): Promise<n
     groups.map(({ group }) => group),
   )
   throw new InputError(`there is no group ${name}${close}`)
+}
+
+/** Returns the names of the groups that match any of the regular expressions. Throws if there is none. */
+export async function matchingGroups(client: KafkaClient, expressions: readonly string[]): Promise<string[]> {
+  const patterns = expressions.map(parseExpression)
+  const names = (await listGroups(client)).map(({ group }) => group)
+  const found = names.filter(name => patterns.some(pattern => pattern.test(name)))
+  if (found.length === 0) throw new InputError(`no group matches ${expressions.join(' or ')}`)
+  return found
+}
+
+/**
+ * Returns these partitions and all others of their topics, in order. A group that reads a topic has to read
+ * all of it, also the partitions in which it has not committed an offset yet.
+ */
+export async function wholeTopics(
+  client: KafkaClient,
+  some: readonly TopicPartition[],
+): Promise<TopicPartition[]> {
+  const topics = await client.refresh([...new Set(some.map(({ topic }) => topic))])
+  const all = [...some, ...partitionsOf(topics)].map(({ topic, partition }) => ({ topic, partition }))
+  return inOrder(new Map(all.map(one => [keyOf(one), one])).values())
 }

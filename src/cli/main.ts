@@ -40,6 +40,7 @@ const verbs: Record<string, Verb> = {
   group: { group: 'records', load: () => import('./commands/group.ts') },
   kv: { group: 'records', load: () => import('./commands/kv.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
+  transaction: { group: 'cluster', load: () => import('./commands/transaction.ts') },
   config: { group: 'cluster', load: () => import('./commands/config.ts') },
   quota: { group: 'cluster', load: () => import('./commands/quota.ts') },
   user: { group: 'cluster', load: () => import('./commands/user.ts') },

@@ -1,10 +1,12 @@
-/** Finds the topics named on a command line, by name or by regular expression. */
+/** Finds the topics and partitions named on a command line, by name or by regular expression. */
 
+import type { Command } from 'commander'
 import { suggestion } from '../base/close-names.ts'
-import type { TopicView } from '../client/cluster-view.ts'
+import type { PartitionView, TopicView } from '../client/cluster-view.ts'
 import { topicErrorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { InputError, UsageError } from './failure.ts'
+import { parseList } from './numbers.ts'
 
 /** Returns the topics sorted by name. Internal topics are included only if `internal` is true. */
 export async function listTopics(client: KafkaClient, { internal = false } = {}): Promise<TopicView[]> {
@@ -44,6 +46,42 @@ export async function requireTopics(
   throw new InputError(`there is no topic ${missing.name}${close}${next}`)
 }
 
+/** The value of the option `--partitions`, as typed. */
+export interface PartitionsOption {
+  partitions?: string
+}
+
+export function withPartitionsOption(command: Command): Command {
+  return command.option('-p, --partitions <numbers>', 'only these partitions, separated by commas')
+}
+
+/**
+ * Returns the partitions of the named topics, or those of them that `--partitions` lists. Without names,
+ * returns the partitions of all topics, also of the internal ones. Throws if a topic or a partition is
+ * missing.
+ */
+export async function requirePartitions(
+  client: KafkaClient,
+  names: readonly string[],
+  { partitions }: PartitionsOption = {},
+): Promise<(PartitionView & { readonly topic: string })[]> {
+  if (names.length === 0) {
+    if (partitions !== undefined) throw new UsageError('--partitions needs the name of a topic')
+    return partitionsOf(await listTopics(client, { internal: true }))
+  }
+  const numbers = partitions === undefined ? undefined : parseList(partitions, '--partitions')
+  const topics = await requireTopics(client, names)
+  for (const { name, partitions } of topics) {
+    const missing = numbers?.find(number => number >= partitions.length)
+    if (missing !== undefined) throw new InputError(`topic ${name} has no partition ${missing}`)
+  }
+  return partitionsOf(topics).filter(({ partition }) => numbers?.includes(partition) ?? true)
+}
+
+export function partitionsOf(topics: readonly TopicView[]): (PartitionView & { readonly topic: string })[] {
+  return topics.flatMap(({ name: topic, partitions }) => partitions.map(one => ({ topic, ...one })))
+}
+
 /**
  * Returns the topics whose names match any of the expressions. Internal topics are included only if an
  * expression contains `__`.
@@ -54,7 +92,7 @@ async function matchingTopics(client: KafkaClient, expressions: readonly string[
   return topics.filter(({ name }) => patterns.some(pattern => pattern.test(name)))
 }
 
-function parseExpression(text: string): RegExp {
+export function parseExpression(text: string): RegExp {
   try {
     return new RegExp(text)
   } catch (error) {

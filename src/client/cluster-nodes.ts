@@ -1,17 +1,19 @@
 /**
- * Lists the nodes of a cluster, also those that cannot be reached, and reads how far each follows the
- * metadata.
+ * Lists the nodes of a cluster, also those that cannot be reached, reads how far each follows the
+ * metadata, and unregisters nodes.
  *
  * Metadata responses name only the brokers that work. DescribeCluster names the others too, since Kafka 4.0.
  * In older clusters they are known only from the replicas that they have.
  */
+
 import { KafkaError } from '../protocol/errors.ts'
 import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
 import { DescribeQuorum } from '../protocol/messages/describe-quorum.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
+import { UnregisterBroker } from '../protocol/messages/unregister-broker.ts'
 import type { TopicView } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
-import { requireSuccess } from './error-response.ts'
+import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 export interface ClusterNode {
@@ -69,12 +71,28 @@ export async function nodesSeenBy(
   }
 }
 
+/** Lets the cluster forget a broker. Returns the error, if any. */
+export async function unregisterNode(client: KafkaClient, brokerId: number): Promise<KafkaError | undefined> {
+  const controller = await client.toController()
+  const { errorCode, errorMessage } = await controller.request(UnregisterBroker, { brokerId })
+  return errorOf(errorCode, errorMessage)
+}
+
 /** The nodes that replicate the metadata. */
 export interface QuorumView {
   /** Id of the controller, which leads the metadata log. */
   readonly leader: number
-  /** For each node, since when its log has lacked records, in milliseconds; 0 if it lacks none. */
-  readonly lagMs: ReadonlyMap<number, number>
+  readonly leaderEpoch: number
+  readonly highWatermark: number
+  /** The nodes, sorted by id. */
+  readonly nodes: readonly {
+    readonly id: number
+    readonly role: 'leader' | 'follower' | 'observer'
+    /** The end of the node's log, or null if the controller has not heard from the node. */
+    readonly endOffset: number | null
+    /** Since when its log has lacked records, in milliseconds; 0 if it lacks none, or if that is unknown. */
+    readonly lagMs: number
+  }[]
 }
 
 const METADATA_TOPIC = '__cluster_metadata'
@@ -82,27 +100,36 @@ const METADATA_TOPIC = '__cluster_metadata'
 /** Returns undefined if the cluster does not say it, because it has no controller or is too old. */
 export async function readQuorum(client: KafkaClient): Promise<QuorumView | undefined> {
   if (client.view.controllerId < 0) return undefined
-  const connection = await client.toAny()
-  if (!connection.supports(DescribeQuorum)) return undefined
+  if (!(await client.toAny()).supports(DescribeQuorum)) return undefined
   try {
-    const answer = await connection.request(DescribeQuorum, {
-      topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }],
-    })
-    requireSuccess(answer.errorCode)
-    const quorum = answer.topics[0]!.partitions[0]!
-    requireSuccess(quorum.errorCode)
-    const replicas = [...quorum.currentVoters, ...quorum.observers]
-    const now = replicas.find(({ replicaId }) => replicaId === quorum.leaderId)?.lastCaughtUpTimestamp ?? -1
-    const lagOf = (endOffset: number, caughtUpAt: number) =>
-      endOffset >= quorum.highWatermark || caughtUpAt < 0 || now < 0 ? 0 : Math.max(0, now - caughtUpAt)
-    return {
-      leader: quorum.leaderId,
-      lagMs: new Map(
-        replicas.map(one => [one.replicaId, lagOf(one.logEndOffset, one.lastCaughtUpTimestamp)]),
-      ),
-    }
+    return await describeQuorum(client)
   } catch (error) {
     if (error instanceof KafkaError) return undefined
     throw error
   }
+}
+
+/** Like `readQuorum`, but throws the error of the cluster. */
+export async function describeQuorum(client: KafkaClient): Promise<QuorumView> {
+  const connection = await client.toAny()
+  const answer = await connection.request(DescribeQuorum, {
+    topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }],
+  })
+  requireSuccess(answer.errorCode, answer.errorMessage)
+  const quorum = answer.topics[0]!.partitions[0]!
+  requireSuccess(quorum.errorCode, quorum.errorMessage)
+  const { leaderId: leader, leaderEpoch, highWatermark, currentVoters, observers } = quorum
+  const replicas = [...currentVoters, ...observers].sort((a, b) => a.replicaId - b.replicaId)
+  const now = replicas.find(({ replicaId }) => replicaId === leader)?.lastCaughtUpTimestamp ?? -1
+  const nodes = replicas.map((replica): QuorumView['nodes'][number] => {
+    const { replicaId: id, logEndOffset, lastCaughtUpTimestamp: caughtUpAt } = replica
+    const isLate = logEndOffset < highWatermark && caughtUpAt >= 0 && now >= 0
+    return {
+      id,
+      role: id === leader ? 'leader' : observers.includes(replica) ? 'observer' : 'follower',
+      endOffset: logEndOffset < 0 ? null : logEndOffset,
+      lagMs: isLate ? Math.max(0, now - caughtUpAt) : 0,
+    }
+  })
+  return { leader, leaderEpoch, highWatermark, nodes }
 }

@@ -1,11 +1,15 @@
-/** Reads and commits the offsets of a group, either as one of its members or from outside the group. */
+/**
+ * Reads, commits and deletes the offsets of a group, either as one of its members or from outside the group.
+ */
+
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { OffsetCommit } from '../protocol/messages/offset-commit.ts'
+import { OffsetDelete } from '../protocol/messages/offset-delete.ts'
 import { OffsetFetch } from '../protocol/messages/offset-fetch.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import { byTopic, type TopicPartition } from './topic-partition.ts'
+import { byTopic, type PartitionOutcome, type TopicPartition } from './topic-partition.ts'
 
 export interface PartitionOffset extends TopicPartition {
   readonly offset: number
@@ -130,5 +134,26 @@ async function commit(
         .flatMap(({ partitions }) => partitions)
         .map(({ errorCode }) => errorOf(errorCode))
         .find(error => error !== undefined),
+  )
+}
+
+/** Deletes committed offsets. The coordinator refuses those of topics to which members subscribe. */
+export async function deleteOffsets(
+  client: KafkaClient,
+  group: string,
+  partitions: readonly TopicPartition[],
+): Promise<PartitionOutcome[]> {
+  const topics = Array.from(byTopic(partitions), ([name, some]) => ({
+    name,
+    partitions: some.map(({ partition }) => ({ partitionIndex: partition })),
+  }))
+  const answer = await client.askCoordinator(
+    group,
+    OffsetDelete,
+    { groupId: group, topics },
+    ({ errorCode }) => errorOf(errorCode),
+  )
+  return answer.topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map(one => ({ topic, partition: one.partitionIndex, error: errorOf(one.errorCode) })),
   )
 }

@@ -43,8 +43,12 @@ export interface ClientOptions {
 /** The address of a broker, with its id if the cluster has named it. */
 type BrokerAddress = Address & { readonly nodeId?: number }
 
+/** The subject of a coordinator: a group, by its id, or a transactional id. */
+type Coordinated = string | { readonly transactionalId: string }
+
 const TIMEOUT_MS = 10_000
 const GROUP_KEY = 0
+const TRANSACTION_KEY = 1
 /** Problems that another attempt does not solve. */
 const lastingProblems: ReadonlySet<string> = new Set<TlsProblem | 'tls-required' | 'login-required'>([
   'tls-required',
@@ -135,12 +139,12 @@ export class KafkaClient {
   }
 
   /**
-   * Sends a request to the coordinator of a group. If the group has moved to another coordinator, the client
-   * finds it and repeats the request. `errorOfAnswer` extracts the error, if any, from a response. The client
-   * throws this error if a retry cannot help, or if the timeout has passed.
+   * Sends a request to the coordinator of a group or of a transactional id. If the coordinator has changed,
+   * the client finds the new one and repeats the request. `errorOfAnswer` extracts the error, if any, from a
+   * response. The client throws this error if a retry cannot help, or if the timeout has passed.
    */
   askCoordinator<Request extends Fields, Response extends Fields>(
-    groupId: string,
+    subject: Coordinated,
     api: Api<Request, Response>,
     body: Encodable<Request>,
     errorOfAnswer: (answer: Decoded<Response>) => KafkaError | undefined,
@@ -148,21 +152,21 @@ export class KafkaClient {
   ): Promise<Decoded<Response>> {
     return this.retry(async () => {
       try {
-        const coordinator = await this.#toCoordinator(groupId)
+        const coordinator = await this.#toCoordinator(subject)
         const answer = await coordinator.request(api, body, options)
         const error = errorOfAnswer(answer)
         if (error) throw error
         return answer
       } catch (error) {
-        if (isTemporary(error)) this.#coordinators.delete(groupId)
+        if (isTemporary(error)) this.#coordinators.delete(JSON.stringify(subject))
         throw error
       }
     })
   }
 
-  /** Returns the id of the broker that coordinates a group. */
-  async findCoordinator(groupId: string): Promise<number> {
-    const { nodeId } = await this.retry(() => this.#askForCoordinator(groupId))
+  /** Returns the id of the broker that coordinates a group or a transactional id. */
+  async findCoordinator(subject: Coordinated): Promise<number> {
+    const { nodeId } = await this.retry(() => this.#askForCoordinator(subject))
     return nodeId
   }
 
@@ -261,23 +265,22 @@ export class KafkaClient {
     }
   }
 
-  async #toCoordinator(groupId: string): Promise<BrokerConnection> {
-    let address = this.#coordinators.get(groupId)
+  async #toCoordinator(subject: Coordinated): Promise<BrokerConnection> {
+    const key = JSON.stringify(subject)
+    let address = this.#coordinators.get(key)
     if (!address) {
-      const { nodeId, host, port } = await this.#askForCoordinator(groupId)
+      const { nodeId, host, port } = await this.#askForCoordinator(subject)
       address = { nodeId, host, port }
-      this.#coordinators.set(groupId, address)
+      this.#coordinators.set(key, address)
     }
     return this.#connect(address)
   }
 
-  async #askForCoordinator(groupId: string): Promise<{ nodeId: number; host: string; port: number }> {
+  async #askForCoordinator(subject: Coordinated): Promise<{ nodeId: number; host: string; port: number }> {
     const connection = await this.toAny()
-    const answer = await connection.request(FindCoordinator, {
-      key: groupId,
-      keyType: GROUP_KEY,
-      coordinatorKeys: [groupId],
-    })
+    const [key, keyType] =
+      typeof subject === 'string' ? [subject, GROUP_KEY] : [subject.transactionalId, TRANSACTION_KEY]
+    const answer = await connection.request(FindCoordinator, { key, keyType, coordinatorKeys: [key] })
     const found = answer.coordinators[0] ?? answer
     requireSuccess(found.errorCode, found.errorMessage)
     return found

@@ -1,8 +1,14 @@
 /** Identifies partitions by topic and number, and groups and sorts them. */
+import type { KafkaError } from '../protocol/errors.ts'
 
 export interface TopicPartition {
   readonly topic: string
   readonly partition: number
+}
+
+/** The result of a change for one partition. `error` is undefined on success. */
+export interface PartitionOutcome extends TopicPartition {
+  readonly error: KafkaError | undefined
 }
 
 /**
@@ -21,6 +27,13 @@ export function byTopic<Item extends { readonly topic: string }>(items: Iterable
     else topics.set(item.topic, [item])
   }
   return topics
+}
+
+/** Returns the partition numbers of each topic, as many requests list them. */
+export function numbersByTopic(
+  partitions: Iterable<TopicPartition>,
+): [topic: string, partitions: number[]][] {
+  return Array.from(byTopic(partitions), ([topic, some]) => [topic, some.map(({ partition }) => partition)])
 }
 
 /** Sorts by topic, then by partition number. */

@@ -12,6 +12,8 @@ export interface CommandResult {
 
 export interface CommandOptions {
   input?: string | Buffer | AsyncIterable<Buffer>
+  /** Whether a user types the input on a terminal. */
+  isTyped?: boolean
   env?: Record<string, string>
   /** The answers to the questions for passwords. The questions are then among the notes. */
   secrets?: readonly string[]
@@ -37,7 +39,7 @@ export async function runCommand(
     command: 'loggerhead',
     input: typeof input === 'string' || Buffer.isBuffer(input) ? oneChunk(Buffer.from(input)) : input,
     closeInput() {},
-    isTyped: options.secrets !== undefined && options.input === undefined,
+    isTyped: options.isTyped ?? (options.secrets !== undefined && options.input === undefined),
     showsResults: false,
     write(result) {
       written.push(Buffer.from(result))

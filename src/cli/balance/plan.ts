@@ -33,6 +33,17 @@ export function planBalance(partitions: readonly PlacedPartition[], { brokers, f
   return evenLeaders(placement)
 }
 
+/**
+ * Like `planBalance`, but replaces only the replicas that are on none of the given brokers. A partition gets
+ * fewer replicas if there are too few brokers.
+ */
+export function planDrain(partitions: readonly PlacedPartition[], brokers: readonly Broker[]): number[][] {
+  const placement = new Placement(partitions, brokers)
+  for (const [index, { replicas }] of partitions.entries())
+    changeCount(placement, index, Math.min(replicas.length, brokers.length))
+  return placement.replicas
+}
+
 /** Adds or removes replicas of a partition until it has the wanted number. */
 function changeCount(placement: Placement, index: number, wanted: number): void {
   while (placement.replicas[index]!.length > wanted) {

@@ -1,7 +1,9 @@
 /** `loggerhead acl …`: creates, lists and deletes access rules. */
+
 import type { Command } from 'commander'
 import { createAcls, deleteAcls, findAcls } from '../../client/admin/acls.ts'
 import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { asksAboutMatches, isConfirmed } from '../confirm.ts'
 import { withClient, withClusterOptions } from '../connect/cluster-options.ts'
 import { kafkaText, UsageError } from '../failure.ts'
 import { printResult } from '../output/results.ts'
@@ -13,6 +15,7 @@ import { type AclOptions, filtersFrom, newRulesFrom, selectsAll, wordFor } from 
 interface DeleteOptions extends AclOptions {
   all?: boolean
   dry?: boolean
+  yes?: boolean
 }
 
 const examples = `
@@ -40,9 +43,10 @@ export function register(program: Command, terminal: Terminal): void {
   withSelection(list).action((options: AclOptions) => listRules(terminal, options))
   const remove = acl
     .command('delete')
-    .description('delete the rules that match the options')
+    .description('delete the rules that match the options; on a terminal, show them and ask')
     .option('--all', 'delete all rules')
     .option('-d, --dry', 'only show the rules')
+    .option('--yes', 'do not ask')
   withSelection(remove).action((options: DeleteOptions) => removeRules(terminal, options))
 }
 
@@ -98,14 +102,28 @@ async function removeRules(terminal: Terminal, options: DeleteOptions): Promise<
   const filters = filtersFrom(options)
   if (selectsAll(filters) && !options.all)
     throw new UsageError('acl delete needs an option that selects rules, or --all')
-  const act = options.dry ? findAcls : deleteAcls
-  await printRules(terminal, options, await withClient(options, terminal, client => act(client, filters)))
+  await withClient(options, terminal, async client => {
+    if (options.dry) return printRules(terminal, options, await findAcls(client, filters))
+    if (!asksAboutMatches(terminal, options))
+      return printRules(terminal, options, await deleteAcls(client, filters))
+    const shown = await findAcls(client, filters)
+    if (shown.length === 0) return printRules(terminal, options, [])
+    const question = shown.length === 1 ? 'Delete this rule?' : `Delete these ${shown.length} rules?`
+    if (!(await isConfirmed(terminal, options, tableLines(headings, inOrder(shown).map(cellsOf)), question)))
+      return
+    // Each rule is a filter for itself alone. So a rule stays that somebody has created in the meantime.
+    await printRules(terminal, options, await deleteAcls(client, shown))
+  })
 }
 
 async function printRules(terminal: Terminal, options: AclOptions, acls: readonly Acl[]): Promise<void> {
-  const keyOf = (acl: Acl) => cellsOf(acl).join('\0')
-  const sorted = acls.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+  const sorted = inOrder(acls)
   await printResult(terminal, options, sorted.map(jsonOf), () => tableLines(headings, sorted.map(cellsOf)))
+}
+
+function inOrder(acls: readonly Acl[]): Acl[] {
+  const keyOf = (acl: Acl) => cellsOf(acl).join('\0')
+  return acls.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
 }
 
 const headings = ['PRINCIPAL', 'HOST', 'RESOURCE', 'NAME', 'PATTERN', 'OPERATION', 'PERMISSION']

@@ -1,4 +1,7 @@
-/** `loggerhead cluster …`: shows the brokers of a cluster and checks its health. */
+/**
+ * `loggerhead cluster …`: shows the brokers of a cluster and checks its health. Other verbs are in
+ * `cluster/`.
+ */
 
 import type { Command } from 'commander'
 import { pause } from '../../base/clock.ts'
@@ -20,7 +23,12 @@ import { bytesText, type Cell, namesText, pairLines, tableLines } from '../outpu
 import { printWarnings } from '../replica-warnings.ts'
 import type { Terminal } from '../terminal.ts'
 import { registerBalance } from './cluster/balance.ts'
+import { registerElect } from './cluster/elect.ts'
+import { registerLogDirs } from './cluster/log-dirs.ts'
+import { registerQuorum } from './cluster/quorum.ts'
+import { registerReassign } from './cluster/reassign.ts'
 import { registerRecover } from './cluster/recover.ts'
+import { registerRemoval } from './cluster/remove.ts'
 import { registerUpgrade } from './cluster/upgrade.ts'
 
 interface HealthOptions extends ClusterOptions {
@@ -38,7 +46,7 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const cluster = program
     .command('cluster')
-    .description('show brokers and check their health')
+    .description('show brokers, check their health, move partitions, remove brokers')
     .addHelpText('after', examples)
   withClusterOptions(
     cluster
@@ -56,7 +64,12 @@ export function register(program: Command, terminal: Terminal): void {
       )
       .option('-e, --exit-when-healthy', 'wait until the cluster is healthy'),
   ).action((options: HealthOptions) => showHealth(terminal, options))
+  registerQuorum(cluster, terminal)
   registerBalance(cluster, terminal)
+  registerReassign(cluster, terminal)
+  registerElect(cluster, terminal)
+  registerLogDirs(cluster, terminal)
+  registerRemoval(cluster, terminal)
   registerRecover(cluster, terminal)
   registerUpgrade(cluster, terminal)
 }

@@ -14,3 +14,59 @@ test('does not count deleted records in the lag of a group', async () => {
     { totalLag: 1, partitions: [{ committedOffset: 0, logStartOffset: 2, endOffset: 3, lag: 1 }] },
   ])
 })
+
+/**
+ * Starts a broker whose topic has two records in each of two partitions. The group has committed only 0:1.
+ */
+async function startWithOneOffset() {
+  const { broker } = await startLiveBroker({ topics: [{ name: 'orders', partitions: 2 }] })
+  const cli = (line: string) => runCommand(['group', ...line.split(' '), '-b', broker.address])
+  const json = async (line: string) => JSON.parse((await cli(`${line} --json`)).lines[0]!)
+  await broker.produce(
+    'orders',
+    [0, 0, 1, 1].map(partition => ({ value: 'a', partition })),
+  )
+  await cli('seek billing --to 1 --topics orders')
+  expect(await json('delete-offsets billing --topics orders -p 1')).toEqual([
+    { topic: 'orders', partition: 1, error: null },
+  ])
+  return { broker, cli, json }
+}
+
+test('all records of a partition without a committed offset count as lag', async () => {
+  const { broker, json } = await startWithOneOffset()
+  const partitions = [
+    { committedOffset: 1, lag: 1 },
+    { committedOffset: null, lag: 2 },
+  ]
+  expect(await json('describe billing')).toMatchObject([{ totalLag: 3, partitions }])
+  expect(await broker.group('billing')).toMatchObject({ lag: 3 })
+})
+
+test.each([
+  ['end', 2],
+  ['start', 0],
+  ['-1', 1],
+  ['@2020-01-01', 0],
+])('seek --to %s also moves a partition without a committed offset', async (to, offset) => {
+  const { json } = await startWithOneOffset()
+  expect(await json(`seek billing --to ${to}`)).toMatchObject([
+    { partition: 0, priorOffset: 1, offset },
+    { partition: 1, priorOffset: null, offset },
+  ])
+})
+
+test('seek --to-group names the partitions for which the other group has no offset', async () => {
+  const { cli } = await startWithOneOffset()
+  expect((await cli('seek audit --to-group billing')).notes).toEqual([
+    'not moved, because billing has no offset there: orders-1',
+  ])
+})
+
+test('delete-offsets fails if there is no such offset', async () => {
+  const { cli } = await startWithOneOffset()
+  expect(await cli('delete-offsets billing --topics orders -p 1')).toMatchObject({
+    code: 1,
+    notes: [expect.stringMatching(/^group billing has no offsets for these partitions/)],
+  })
+})

@@ -1,5 +1,6 @@
 /** `loggerhead group …`: shows groups, moves their offsets, and deletes groups. */
 import type { Command } from 'commander'
+import { withDeleteOptions } from '../confirm.ts'
 import {
   type ClusterOptions,
   clusterAction,
@@ -7,8 +8,10 @@ import {
   withClusterOptions,
 } from '../connect/cluster-options.ts'
 import type { Terminal } from '../terminal.ts'
+import { withPartitionsOption } from '../topic-names.ts'
+import { removeGroups, removeOffsets } from './group/delete.ts'
 import { describeGroups } from './group/describe.ts'
-import { listAll, removeGroups } from './group/list.ts'
+import { listAll } from './group/list.ts'
 import { seekGroup } from './group/seek.ts'
 
 const examples = `
@@ -18,6 +21,7 @@ Examples:
   loggerhead group seek readers --to start
   loggerhead group seek readers --to @2026-03-01T12:00:00Z --topics greetings --dry
   loggerhead group seek readers --to-file offsets.txt         with lines such as greetings:0:47
+  loggerhead group delete-offsets readers --topics greetings -p 0
   loggerhead group delete readers`
 
 export function register(program: Command, terminal: Terminal): void {
@@ -43,16 +47,32 @@ export function register(program: Command, terminal: Terminal): void {
       .option('--to <offset>', 'start, end, 47, +10 (10 after the start), -10 (10 before the end) or @TIME')
       .option('--to-group <group>', 'copy the offsets of another group')
       .option('--to-file <path>', 'read the offsets from a file with lines topic:partition:offset')
-      .option('--topics <names>', 'only these topics, separated by commas (default: all with offsets)')
+      .option(
+        '--topics <names>',
+        'only these topics, separated by commas (default: all in which it has an offset)',
+      )
       .option('--dry', 'show the changes without making them'),
     seekGroup,
   )
   clusterAction(
     terminal,
-    group
-      .command('delete')
-      .description('delete groups without members, and their offsets')
-      .argument('<groups...>', 'groups'),
+    withPartitionsOption(
+      group
+        .command('delete-offsets')
+        .description('delete the offsets of a group for topics that its members do not read')
+        .argument('<group>', 'the group')
+        .requiredOption('--topics <names>', 'the topics, separated by commas'),
+    ),
+    removeOffsets,
+  )
+  clusterAction(
+    terminal,
+    withDeleteOptions(
+      group
+        .command('delete')
+        .description('delete groups without members, and their offsets')
+        .argument('<groups...>', 'groups, or regular expressions with --regex'),
+    ),
     removeGroups,
   )
 }

@@ -1,9 +1,12 @@
 /** `loggerhead topic …`: creates, shows, changes and deletes topics. */
+
 import type { Command } from 'commander'
 import { withChangeOptions } from '../config-changes.ts'
+import { withDeleteOptions } from '../confirm.ts'
 import { clusterAction } from '../connect/cluster-options.ts'
 import { collect } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
+import { withPartitionsOption } from '../topic-names.ts'
 import { alterTopics } from './topic/alter.ts'
 import { createTopic } from './topic/create.ts'
 import { describeTopics } from './topic/describe.ts'
@@ -79,21 +82,23 @@ export function register(program: Command, terminal: Terminal): void {
   )
   clusterAction(
     terminal,
-    topic
-      .command('trim')
-      .description('delete the oldest records of a topic')
-      .argument('<topic>', 'the topic')
-      .requiredOption('-o, --offset <offset>', 'the first offset to keep: a number, end, or @TIME')
-      .option('-p, --partitions <numbers>', 'only these partitions, separated by commas'),
+    withPartitionsOption(
+      topic
+        .command('trim')
+        .description('delete the oldest records of a topic')
+        .argument('<topic>', 'the topic')
+        .requiredOption('-o, --offset <offset>', 'the first offset to keep: a number, end, or @TIME'),
+    ),
     trimTopic,
   )
   clusterAction(
     terminal,
-    topic
-      .command('delete')
-      .description('delete topics with all their records')
-      .argument('<topics...>', 'topics, or regular expressions with --regex')
-      .option('-r, --regex', 'the names are regular expressions'),
+    withDeleteOptions(
+      topic
+        .command('delete')
+        .description('delete topics with all their records')
+        .argument('<topics...>', 'topics, or regular expressions with --regex'),
+    ),
     removeTopics,
   )
 }

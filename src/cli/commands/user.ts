@@ -1,4 +1,5 @@
 /** `loggerhead user …`: creates, lists and deletes users who log in with a password. */
+
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { deleteUser, listUsers, setPassword } from '../../client/admin/users.ts'
@@ -17,6 +18,7 @@ import { printOutcomes } from '../output/outcomes.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
+import { registerToken } from './user/token.ts'
 
 interface CreateOptions extends ClusterOptions {
   replace?: boolean
@@ -32,7 +34,7 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const user = program
     .command('user')
-    .description('create, list and delete users who log in with a password')
+    .description('manage users who log in with a password, and their delegation tokens')
     .addHelpText('after', examples)
   clusterAction(
     terminal,
@@ -54,6 +56,7 @@ export function register(program: Command, terminal: Terminal): void {
       .argument('<names...>', 'the names of the users'),
     deleteUsers,
   )
+  registerToken(user, terminal)
 }
 
 async function createUser(

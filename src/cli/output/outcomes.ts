@@ -2,6 +2,7 @@
  * Reports the results of a command that handles several topics, groups or other things. Prints one line for
  * each of them, and sets the exit code to 1 if any of them failed.
  */
+import type { PartitionOutcome } from '../../client/topic-partition.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { kafkaText } from '../failure.ts'
 import { withOwnCommand } from '../own-command.ts'
@@ -14,7 +15,7 @@ import { tableLines } from './table.ts'
  * success.
  */
 export interface NamedOutcome {
-  readonly name: string
+  readonly name: string | number
   readonly error: KafkaError | undefined
 }
 
@@ -26,21 +27,43 @@ export async function printOutcomes(
   terminal: Terminal,
   options: { json?: boolean },
   outcomes: readonly NamedOutcome[],
-  { kind, done }: { kind: string; done: string },
+  { kind, heading = kind.toUpperCase(), done }: { kind: string; heading?: string; done: string },
 ): Promise<void> {
-  const values = outcomes.map(({ name, error }) => ({
-    [kind]: name,
+  const rows = outcomes.map(({ name, error }) => ({ subject: { [kind]: name }, error }))
+  await printRows(terminal, options, [heading], rows, done)
+}
+
+/** Like `printOutcomes`, for partitions. The JSON form is `[{"topic", "partition", "error", "message"}]`. */
+export async function printPartitionOutcomes(
+  terminal: Terminal,
+  options: { json?: boolean },
+  outcomes: readonly PartitionOutcome[],
+  done = 'OK',
+): Promise<void> {
+  const rows = outcomes.map(({ topic, partition, error }) => ({ subject: { topic, partition }, error }))
+  await printRows(terminal, options, ['TOPIC', 'PARTITION'], rows, done)
+}
+
+async function printRows(
+  terminal: Terminal,
+  options: { json?: boolean },
+  headings: readonly string[],
+  rows: readonly { subject: Record<string, string | number>; error: KafkaError | undefined }[],
+  done: string,
+): Promise<void> {
+  const values = rows.map(({ subject, error }) => ({
+    ...subject,
     error: error?.error ?? null,
     ...(error && { message: error.message }),
   }))
   await printResult(terminal, options, values, () =>
     tableLines(
-      [kind.toUpperCase(), 'STATUS'],
-      outcomes.map(({ name, error }) => [
-        name,
+      [...headings, 'STATUS'],
+      rows.map(({ subject, error }) => [
+        ...Object.values(subject),
         error ? withOwnCommand(kafkaText(error), terminal.command) : done,
       ]),
     ),
   )
-  if (outcomes.some(({ error }) => error)) terminal.exit(1)
+  if (rows.some(({ error }) => error)) terminal.exit(1)
 }

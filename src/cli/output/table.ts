@@ -4,6 +4,7 @@
  * A cell can be an alert, which is red. `printResult` removes the colour if the result does not go to a
  * terminal, so the text of an alert must say the same.
  */
+import type { TopicPartition } from '../../client/topic-partition.ts'
 
 export type Cell = string | number | boolean | null | undefined | Alert
 
@@ -92,6 +93,16 @@ const NAMES_MAX = 10
 export function namesText(names: readonly (string | number)[]): string {
   const shown = names.slice(0, NAMES_MAX).join(', ')
   return names.length > NAMES_MAX ? `${shown} and ${names.length - NAMES_MAX} more` : shown
+}
+
+/** Formats a time in milliseconds since 1970 as `2026-03-01T12:00:00Z`. */
+export function timeText(ms: number | null): string | null {
+  // Producers choose timestamps, and no date has the largest ones.
+  return ms === null ? null : (new Date(ms).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? String(ms))
+}
+
+export function partitionName({ topic, partition }: TopicPartition): string {
+  return `${topic}-${partition}`
 }
 
 export function partitionsText(count: number): string {

@@ -1,9 +1,8 @@
 /** Asks the cluster to elect leaders. */
-import type { KafkaError } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { byTopic, type TopicPartition } from '../topic-partition.ts'
+import { numbersByTopic, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
 
 /** Kafka's numbers for the kinds of elections. */
 export const ElectionType = {
@@ -22,14 +21,10 @@ export async function electLeaders(
   client: KafkaClient,
   electionType: (typeof ElectionType)[keyof typeof ElectionType],
   partitions: readonly TopicPartition[] | null,
-): Promise<(TopicPartition & { readonly error: KafkaError | undefined })[]> {
+): Promise<PartitionOutcome[]> {
   const controller = await client.toController()
   const topicPartitions =
-    partitions &&
-    Array.from(byTopic(partitions), ([topic, some]) => ({
-      topic,
-      partitions: some.map(one => one.partition),
-    }))
+    partitions && numbersByTopic(partitions).map(([topic, partitions]) => ({ topic, partitions }))
   const answer = await controller.request(ElectLeaders, {
     electionType,
     topicPartitions,

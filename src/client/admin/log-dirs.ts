@@ -1,10 +1,22 @@
-/** Asks brokers for the sizes of partitions, and for the keys in them. */
+/**
+ * Asks brokers for their log directories, the sizes of partitions and the keys in them. Moves replicas
+ * between directories.
+ */
+
 import { HyperLogLog } from '../../base/hyper-log-log.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
+import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
-import { requireSuccess } from '../error-response.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { byTopic, keyOf, type TopicPartition } from '../topic-partition.ts'
+import {
+  inOrder,
+  keyOf,
+  numbersByTopic,
+  type PartitionOutcome,
+  type TopicPartition,
+} from '../topic-partition.ts'
 
 /** An estimate of how many different record keys a topic has. */
 export interface KeyEstimate {
@@ -59,13 +71,59 @@ export async function sizesOn(
 ): Promise<ReadonlyMap<string, number>> {
   const connection = await client.toBroker(nodeId)
   if (!connection.supports(DescribeLogDirs)) return new Map()
-  const topics = Array.from(byTopic(partitions), ([topic, some]) => ({
-    topic,
-    partitions: some.map(({ partition }) => partition),
-  }))
+  const topics = numbersByTopic(partitions).map(([topic, partitions]) => ({ topic, partitions }))
   const answer = await connection.request(DescribeLogDirs, { topics, keysTimeoutMs: 0 })
   requireSuccess(answer.errorCode)
   return sizesOf(answer.results.flatMap(directory => directory.topics))
+}
+
+/** A log directory of a broker. */
+export interface LogDir {
+  readonly broker: number
+  readonly path: string
+  /** The free space of its disk, or null if the broker does not report it. */
+  readonly usableBytes: number | null
+  /** The replicas. A future replica is a copy that is arriving from another directory. */
+  readonly replicas: readonly (TopicPartition & { readonly bytes: number; readonly isFuture: boolean })[]
+  readonly error: KafkaError | undefined
+}
+
+/** Returns the log directories of all running brokers, sorted by broker. */
+export async function listLogDirs(client: KafkaClient): Promise<LogDir[]> {
+  await client.refresh([])
+  const brokers = [...client.view.brokers.keys()].sort((a, b) => a - b)
+  const answers = brokers.map(async broker => {
+    const connection = await client.toBroker(broker)
+    const answer = await connection.request(DescribeLogDirs, { topics: null, keysTimeoutMs: 0 })
+    requireSuccess(answer.errorCode)
+    return answer.results.map(({ logDir: path, usableBytes, topics, errorCode }) => {
+      const replicas = topics.flatMap(({ name: topic, partitions }) =>
+        partitions.map(({ partitionIndex: partition, partitionSize: bytes, isFutureKey: isFuture }) => {
+          return { topic, partition, bytes, isFuture }
+        }),
+      )
+      const usable = usableBytes < 0 ? null : usableBytes
+      return { broker, path, usableBytes: usable, replicas: inOrder(replicas), error: errorOf(errorCode) }
+    })
+  })
+  return (await Promise.all(answers)).flat()
+}
+
+/** Begins to move the replicas that a broker has of these partitions to one of its log directories. */
+export async function moveToLogDir(
+  client: KafkaClient,
+  nodeId: number,
+  partitions: readonly TopicPartition[],
+  path: string,
+): Promise<PartitionOutcome[]> {
+  const connection = await client.toBroker(nodeId)
+  const topics = numbersByTopic(partitions).map(([name, partitions]) => ({ name, partitions }))
+  const { results } = await connection.request(AlterReplicaLogDirs, { dirs: [{ path, topics }] })
+  return inOrder(
+    results.flatMap(({ topicName: topic, partitions }) =>
+      partitions.map(one => ({ topic, partition: one.partitionIndex, error: errorOf(one.errorCode) })),
+    ),
+  )
 }
 
 function sizesOf(described: readonly DescribedTopic[]): Map<string, number> {

@@ -1,10 +1,9 @@
 /** Moves partitions to other brokers. */
-import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { errorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import type { TopicPartition } from '../topic-partition.ts'
+import type { PartitionOutcome, TopicPartition } from '../topic-partition.ts'
 
 /** The brokers that shall have a partition, the preferred leader first. Null cancels a move. */
 export interface Reassignment extends TopicPartition {
@@ -13,6 +12,8 @@ export interface Reassignment extends TopicPartition {
 
 /** A partition that is moving. */
 export interface MovingPartition extends TopicPartition {
+  /** The old and the new brokers together. */
+  readonly replicas: readonly number[]
   readonly adding: readonly number[]
   readonly removing: readonly number[]
 }
@@ -21,7 +22,7 @@ export interface MovingPartition extends TopicPartition {
 export async function reassignPartitions(
   client: KafkaClient,
   moves: readonly Reassignment[],
-): Promise<(TopicPartition & { readonly error: KafkaError | undefined })[]> {
+): Promise<PartitionOutcome[]> {
   const controller = await client.toController()
   const topics = [...Map.groupBy(moves, ({ topic }) => topic)].map(([name, some]) => ({
     name,
@@ -51,8 +52,8 @@ export async function findMoving(client: KafkaClient): Promise<MovingPartition[]
   const refusal = errorOf(answer.errorCode, answer.errorMessage)
   if (refusal) throw refusal
   return answer.topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partitionIndex, addingReplicas: adding, removingReplicas: removing }) => {
-      return { topic: name, partition: partitionIndex, adding, removing }
+    partitions.map(({ partitionIndex, replicas, addingReplicas: adding, removingReplicas: removing }) => {
+      return { topic: name, partition: partitionIndex, replicas, adding, removing }
     }),
   )
 }

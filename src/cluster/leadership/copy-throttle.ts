@@ -1,7 +1,7 @@
 /**
  * Limits how fast this broker fills new replicas on other brokers.
  *
- * `kafka-reassign-partitions --throttle` sets the same rate for the leaders and for the brokers that get
+ * `cluster reassign start --throttle` sets the same rate for the leaders and for the brokers that get
  * replicas. It also lists the replicas to which the rate applies, in settings of their topics. A leader keeps
  * to its own rate and to that of the other broker. If several leaders fill the same broker, each of them may
  * use its whole rate.

@@ -11,7 +11,7 @@ import type { TopicView } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
-import { carryOut, copiesOf, type Move } from '../../balance/carry-out.ts'
+import { carryOut, copiesOf, type Move, type Moved } from '../../balance/carry-out.ts'
 import type { Broker, PlacedPartition } from '../../balance/placement.ts'
 import { planBalance } from '../../balance/plan.ts'
 import { linesOf, summaryOf } from '../../balance/summary.ts'
@@ -27,12 +27,15 @@ import { collect } from '../../repeated.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
-interface BalanceOptions extends ClusterOptions {
+export interface PlanOptions extends ClusterOptions {
+  dry?: boolean
+  yes?: boolean
+}
+
+interface BalanceOptions extends PlanOptions {
   replicas?: string
   without?: string
   topic: string[]
-  dry?: boolean
-  yes?: boolean
 }
 
 const examples = `
@@ -43,7 +46,7 @@ Examples:
   loggerhead cluster balance --dry           show what would move
   loggerhead cluster balance --replicas 3    after a single broker has become a cluster
   loggerhead cluster balance                 after a broker was added
-  loggerhead cluster balance --without 3     before broker 3 is removed`
+  loggerhead cluster balance --replicas 3 --topic orders     change the replication factor of one topic`
 
 export function registerBalance(cluster: Command, terminal: Terminal): void {
   withClusterOptions(
@@ -70,7 +73,21 @@ async function balance(client: KafkaClient, terminal: Terminal, options: Balance
   const partitions = await readPlaces(client, topics)
   const brokers = await findBrokers(client, topics, without)
   requireEnough(partitions, brokers, factor)
-  const moves = planBalance(partitions, { brokers, factor }).flatMap((to, index): Move[] => {
+  await followPlan(client, terminal, options, partitions, planBalance(partitions, { brokers, factor }))
+}
+
+/**
+ * Shows a plan, asks, and moves the partitions. `planned` has the new brokers of each partition. Returns
+ * whether all partitions are there now.
+ */
+export async function followPlan(
+  client: KafkaClient,
+  terminal: Terminal,
+  options: PlanOptions,
+  partitions: readonly PlacedPartition[],
+  planned: readonly (readonly number[])[],
+): Promise<boolean> {
+  const moves = planned.flatMap((to, index): Move[] => {
     const { topic, partition, replicas: from } = partitions[index]!
     return to.join() === from.join() ? [] : [{ topic, partition, from, to }]
   })
@@ -82,17 +99,25 @@ async function balance(client: KafkaClient, terminal: Terminal, options: Balance
   if (options.dry) {
     const each = moves.map(({ topic, partition, from, to }) => [`${topic}-${partition}`, `${from}`, `${to}`])
     const lines = () => [...linesOf(plan), '', ...tableLines(['PARTITION', 'FROM', 'TO'], each)]
-    return printResult(terminal, options, value(false), moves.length > 0 ? lines : () => linesOf(plan))
+    await printResult(terminal, options, value(false), moves.length > 0 ? lines : () => linesOf(plan))
+    return false
   }
-  if (moves.length > 0 && !(await isConfirmed(terminal, options, linesOf(plan), 'Move them?'))) return
-  if (!(await move(client, terminal, moves))) return
+  if (moves.length > 0 && !(await isConfirmed(terminal, options, linesOf(plan), 'Move them?'))) return false
+  const { left, blocked, failures } = await move(client, terminal, moves)
+  // The preferred leaders would take over by themselves, but some minutes later.
+  if (left === blocked.length) await electLeaders(client, ElectionType.PREFERRED, null)
+  if (left > 0 || failures.length > 0) return false
   await printResult(terminal, options, value(true), () => [
     moves.length > 0 ? `${partitionsText(moves.length)} moved.` : linesOf(plan)[0]!,
   ])
+  return true
 }
 
 /** Returns where the partitions are, or where they will be when all present moves have ended. */
-async function readPlaces(client: KafkaClient, topics: readonly TopicView[]): Promise<PlacedPartition[]> {
+export async function readPlaces(
+  client: KafkaClient,
+  topics: readonly TopicView[],
+): Promise<PlacedPartition[]> {
   const moving = new Map((await findMoving(client)).map(one => [keyOf(one), one]))
   return topics.flatMap(({ name: topic, partitions }) =>
     partitions.map(({ partition, replicas }) => {
@@ -104,7 +129,7 @@ async function readPlaces(client: KafkaClient, topics: readonly TopicView[]): Pr
 }
 
 /** Returns all topics except the internal ones that are on every broker. */
-async function findTopics(client: KafkaClient): Promise<TopicView[]> {
+export async function findTopics(client: KafkaClient): Promise<TopicView[]> {
   return (await client.refresh(null)).filter(({ name }) => !isOnEveryBroker(name))
 }
 
@@ -143,8 +168,11 @@ function requireEnough(
     )
 }
 
-/** Moves partitions, and shows the progress. Returns false if not all of them have moved. */
-async function move(client: KafkaClient, terminal: Terminal, moves: readonly Move[]): Promise<boolean> {
+/**
+ * Moves partitions, waits for all moves in the cluster, and shows the progress. Sets the exit code to 1 if
+ * not all have moved.
+ */
+export async function move(client: KafkaClient, terminal: Terminal, moves: readonly Move[]): Promise<Moved> {
   const progress = new Progress(terminal, client.clock)
   const watcher = {
     isStopped: false,
@@ -162,11 +190,8 @@ async function move(client: KafkaClient, terminal: Terminal, moves: readonly Mov
   if (blocked.length > 0) noteBlocked(terminal, blocked)
   if (left > blocked.length)
     terminal.note(`${partitionsText(left)} left. The same command continues. Moves that have begun go on.`)
-  // The preferred leaders would take over by themselves, but some minutes later.
-  else await electLeaders(client, ElectionType.PREFERRED, null)
-  if (left === 0 && failures.length === 0) return true
-  terminal.exit(1)
-  return false
+  if (left > 0 || failures.length > 0) terminal.exit(1)
+  return { left, blocked, failures }
 }
 
 function noteBlocked(terminal: Terminal, blocked: readonly TopicPartition[]): void {

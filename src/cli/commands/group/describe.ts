@@ -3,10 +3,10 @@ import { fetchCommitted } from '../../../client/group-offsets.ts'
 import type { DescribedGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../../client/offsets.ts'
-import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
-import { requireGroup } from '../../group-names.ts'
+import { requireGroup, wholeTopics } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
 import { pairLines, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -52,7 +52,7 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
     group.members.flatMap(member => member.assigned.map(one => [keyOf(one), member] as const)),
   )
   const assigned = group.members.flatMap(member => member.assigned)
-  const all = inOrder(new Map([...committed, ...assigned].map(one => [keyOf(one), one])).values())
+  const all = await wholeTopics(client, [...committed, ...assigned])
   const starts = await offsetsOf(client, all, Place.START)
   const ends = await offsetsOf(client, all, Place.END)
   const partitions = all.map(({ topic, partition }, at) => {
@@ -77,7 +77,8 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
 
 /**
  * Returns the lag of a group in a partition: the number of offsets from the committed offset to the log end.
- * Offsets of deleted records do not count. Returns null if the log end is unknown.
+ * Without a committed offset, all records count. Offsets of deleted records do not count. Returns null if the
+ * log end is unknown.
  */
 function lagOf(offset: number | null, start: number | null, end: number | null): number | null {
   if (end === null) return null

@@ -1,8 +1,7 @@
-/** `loggerhead group list` lists groups, and `loggerhead group delete` deletes them. */
-import { deleteGroup, listGroups } from '../../../client/groups.ts'
+/** `loggerhead group list`: lists the groups of all brokers. */
+import { listGroups } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
-import { type NamedOutcome, printOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -25,15 +24,4 @@ export async function listAll(
       ]),
     ),
   )
-}
-
-export async function removeGroups(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ClusterOptions,
-): Promise<void> {
-  const outcomes: NamedOutcome[] = []
-  for (const name of names) outcomes.push({ name, error: await deleteGroup(client, name) })
-  await printOutcomes(terminal, options, outcomes, { kind: 'group', done: 'OK' })
 }

@@ -6,13 +6,13 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { InputError, UsageError } from '../../failure.ts'
-import { findGroup, unknownGroup } from '../../group-names.ts'
+import { findGroup, unknownGroup, wholeTopics } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
-import { tableLines } from '../../output/table.ts'
+import { namesText, partitionName, tableLines } from '../../output/table.ts'
 import { offsetsAt, readBounds } from '../../records/offset-places.ts'
 import { type OffsetPlace, parseOffsetRange } from '../../records/offset-range.ts'
 import type { Terminal } from '../../terminal.ts'
-import { requireTopics } from '../../topic-names.ts'
+import { requirePartitions, requireTopics } from '../../topic-names.ts'
 
 interface SeekOptions extends ClusterOptions {
   to?: string
@@ -41,6 +41,7 @@ export async function seekGroup(
     ? await offsetsOf(client, await partitionsFrom(client, name, options, before), place)
     : await offsetsFrom(client, options)
   const offsets = inOrder(await withinBounds(client, terminal, onlyTopics(wanted, options)))
+  if (options.toGroup !== undefined) await noteSkipped(client, terminal, options.toGroup, offsets)
   if (!options.dry) await commitOffsets(client, name, offsets)
   await printMoves(terminal, options, before, offsets)
 }
@@ -64,13 +65,10 @@ async function partitionsFrom(
   committed: readonly PartitionOffset[],
 ): Promise<readonly TopicPartition[]> {
   if (topics === undefined) {
-    if (committed.length > 0) return committed
+    if (committed.length > 0) return wholeTopics(client, committed)
     throw new InputError(`group ${name} has no offsets: name the topics with --topics`)
   }
-  const views = await requireTopics(client, topics.split(','))
-  return views.flatMap(({ name, partitions }) =>
-    partitions.map(({ partition }) => ({ topic: name, partition })),
-  )
+  return requirePartitions(client, topics.split(','))
 }
 
 async function offsetsOf(
@@ -141,6 +139,19 @@ async function withinBounds(
       )
     return { topic, partition, offset: inside }
   })
+}
+
+/** Names the partitions that cannot be moved, because the other group has no offset to copy. */
+async function noteSkipped(
+  client: KafkaClient,
+  terminal: Terminal,
+  other: string,
+  offsets: readonly PartitionOffset[],
+): Promise<void> {
+  const copied = new Set(offsets.map(keyOf))
+  const skipped = (await wholeTopics(client, offsets)).filter(one => !copied.has(keyOf(one)))
+  if (skipped.length > 0)
+    terminal.note(`not moved, because ${other} has no offset there: ${namesText(skipped.map(partitionName))}`)
 }
 
 async function printMoves(

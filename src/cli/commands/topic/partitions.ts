@@ -1,10 +1,12 @@
 /** Implements `loggerhead topic add-partitions`, `loggerhead topic delete` and `loggerhead topic trim`. */
+
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { type DeleteOptions, mayDeleteNames } from '../../confirm.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
-import { InputError, kafkaText, UsageError } from '../../failure.ts'
-import { parseCount, parseList } from '../../numbers.ts'
+import { kafkaText, UsageError } from '../../failure.ts'
+import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
@@ -12,7 +14,7 @@ import { withOwnCommand } from '../../own-command.ts'
 import { offsetsAt, readBounds } from '../../records/offset-places.ts'
 import { parseOffsetRange } from '../../records/offset-range.ts'
 import type { Terminal } from '../../terminal.ts'
-import { requireTopics } from '../../topic-names.ts'
+import { type PartitionsOption, requirePartitions, requireTopics } from '../../topic-names.ts'
 
 export async function addPartitions(
   client: KafkaClient,
@@ -34,13 +36,12 @@ export async function removeTopics(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions & { regex?: boolean },
+  options: ClusterOptions & DeleteOptions,
 ): Promise<void> {
   const topics = await requireTopics(client, names, { regex: options.regex })
-  const removed = await deleteTopics(
-    client,
-    topics.map(({ name }) => name),
-  )
+  const found = topics.map(({ name }) => name)
+  if (!(await mayDeleteNames(terminal, options, 'topic', found))) return
+  const removed = await deleteTopics(client, found)
   const done = removed.filter(({ error }) => !error).map(({ topic }) => topic)
   await settle(client, done, ({ errorCode }) => errorCode !== 0)
   const outcomes = removed.map(({ topic, error }) => ({ name: topic, error }))
@@ -51,25 +52,17 @@ export async function trimTopic(
   client: KafkaClient,
   terminal: Terminal,
   name: string,
-  options: ClusterOptions & { offset: string; partitions?: string },
+  options: ClusterOptions & PartitionsOption & { offset: string },
 ): Promise<void> {
   const { from, until } = parseOffsetRange(options.offset, client.clock.wall())
   if (until) throw new UsageError(`--offset ${options.offset}: must be one offset, the first one to keep`)
-  const [topic] = await requireTopics(client, [name])
-  const numbers = topic!.partitions.map(({ partition }) => partition)
-  const chosen = options.partitions === undefined ? numbers : parseList(options.partitions, '--partitions')
-  const missing = chosen.find(number => !numbers.includes(number))
-  if (missing !== undefined) throw new InputError(`topic ${name} has no partition ${missing}`)
-  const bounds = await readBounds(
-    client,
-    chosen.map(partition => ({ topic: name, partition })),
-  )
+  const bounds = await readBounds(client, await requirePartitions(client, [name], options))
   const offsets = await offsetsAt(client, bounds, from)
   const trims = bounds.map(({ topic, partition }, at) => ({ topic, partition, offset: offsets[at]! }))
   const outcomes = await trimPartitions(client, trims)
   const rows = outcomes.map((outcome, at) => ({
     topic: name,
-    partition: chosen[at]!,
+    partition: bounds[at]!.partition,
     ...(outcome instanceof KafkaError
       ? {
           logStartOffset: null,

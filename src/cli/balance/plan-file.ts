@@ -1,0 +1,43 @@
+/**
+ * Reads a plan of reassignments in the JSON format of Apache Kafka, which other planners write too:
+ * `{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}]}`.
+ */
+import { readWhole } from '../../base/disk.ts'
+import { NodeDisk } from '../../base/node/node-disk.ts'
+import { keyOf } from '../../client/topic-partition.ts'
+import { InputError } from '../failure.ts'
+import type { PlacedPartition } from './placement.ts'
+
+const EXAMPLE = '{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}'
+
+/** Returns the partitions of a plan. There is at least one, and none is there twice. */
+export async function readPlanFile(path: string): Promise<PlacedPartition[]> {
+  const entries = parseJson((await readWhole(new NodeDisk(), path)).toString('utf8'), path)?.partitions
+  if (!Array.isArray(entries) || entries.length === 0)
+    throw new InputError(`${path}: must have the form {"partitions": [${EXAMPLE}]}`)
+  const seen = new Set<string>()
+  return entries.map((entry, at) => {
+    const refusal = (text: string) => new InputError(`${path}: entry ${at + 1} ${text}`)
+    const { topic, partition, replicas, log_dirs: dirs = [] } = entry ?? {}
+    const hasBrokers = Array.isArray(replicas) && replicas.length > 0 && replicas.every(isId)
+    if (typeof topic !== 'string' || !isId(partition) || !hasBrokers)
+      throw refusal(`must have the form ${EXAMPLE}`)
+    if (!Array.isArray(dirs) || dirs.some(dir => dir !== 'any'))
+      throw refusal('names log directories: leave them out, and use loggerhead cluster log-dirs move')
+    if (seen.has(keyOf({ topic, partition }))) throw refusal(`repeats ${topic}-${partition}`)
+    seen.add(keyOf({ topic, partition }))
+    return { topic, partition, replicas }
+  })
+}
+
+function parseJson(text: string, path: string): { partitions?: unknown } | null {
+  try {
+    return JSON.parse(text)
+  } catch (error) {
+    throw new InputError(`${path} is not JSON: ${(error as Error).message}`)
+  }
+}
+
+function isId(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value < 2 ** 31
+}

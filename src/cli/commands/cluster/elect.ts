@@ -1,0 +1,62 @@
+/** `loggerhead cluster elect`: lets preferred leaders take over, or elects leaders that may lack records. */
+import type { Command } from 'commander'
+import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { inOrder } from '../../../client/topic-partition.ts'
+import { isConfirmed } from '../../confirm.ts'
+import { type ClusterOptions, clusterAction } from '../../connect/cluster-options.ts'
+import { printPartitionOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { namesText, partitionName, partitionsText } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+import { type PartitionsOption, requirePartitions, withPartitionsOption } from '../../topic-names.ts'
+
+interface ElectOptions extends ClusterOptions, PartitionsOption {
+  unclean?: boolean
+  yes?: boolean
+}
+
+const examples = `
+The preferred leader of a partition is the first broker in its list of replicas.
+
+Examples:
+  loggerhead cluster elect                         after a broker has come back
+  loggerhead cluster elect orders -p 0 --unclean   accept the loss of records to get a leader`
+
+export function registerElect(cluster: Command, terminal: Terminal): void {
+  const command = cluster
+    .command('elect')
+    .description('let the preferred leaders of partitions take over')
+    .argument('[topics...]', 'only these topics')
+    .option('--unclean', 'for partitions without a leader: elect a replica that may lack records')
+    .option('--yes', 'do not ask before an unclean election')
+    .addHelpText('after', examples)
+  clusterAction(terminal, withPartitionsOption(command), elect)
+}
+
+async function elect(
+  client: KafkaClient,
+  terminal: Terminal,
+  topics: readonly string[],
+  options: ElectOptions,
+): Promise<void> {
+  const { unclean } = options
+  const chosen = await requirePartitions(client, topics, options)
+  const due = chosen.filter(({ leader, replicas }) => (unclean ? leader < 0 : leader !== replicas[0]))
+  if (due.length === 0)
+    return printResult(terminal, options, [], () => [
+      unclean ? 'These partitions all have a leader.' : 'These partitions all have their preferred leader.',
+    ])
+  const notes = [
+    `Without a leader: ${namesText(due.map(partitionName))}`,
+    'Records that the new leader lacks are gone after that, even if producers got an answer.',
+  ]
+  const question = `Elect leaders for ${partitionsText(due.length)}?`
+  if (unclean && !(await isConfirmed(terminal, options, notes, question))) return
+  const results = await electLeaders(client, unclean ? ElectionType.UNCLEAN : ElectionType.PREFERRED, due)
+  // The cluster may have held the election by itself in the meantime.
+  const outcomes = results.map(one =>
+    one.error?.error === 'ELECTION_NOT_NEEDED' ? { ...one, error: undefined } : one,
+  )
+  await printPartitionOutcomes(terminal, options, inOrder(outcomes))
+}

@@ -1,0 +1,78 @@
+/** `loggerhead cluster log-dirs …`: shows the log directories of brokers, and moves replicas between them. */
+import type { Command } from 'commander'
+import { listLogDirs, moveToLogDir } from '../../../client/admin/log-dirs.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../../connect/cluster-options.ts'
+import { InputError, kafkaText } from '../../failure.ts'
+import { parseWhole } from '../../numbers.ts'
+import { printPartitionOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, namesText, partitionName, tableLines } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+import { type PartitionsOption, requirePartitions, withPartitionsOption } from '../../topic-names.ts'
+
+const examples = `
+Examples:
+  loggerhead cluster log-dirs list
+  loggerhead cluster log-dirs move orders -p 0 --broker 1 --to /disk2/loggerhead`
+
+export function registerLogDirs(cluster: Command, terminal: Terminal): void {
+  const logDirs = cluster
+    .command('log-dirs')
+    .description('show the log directories of brokers, and move replicas between them')
+    .addHelpText('after', examples)
+  withClusterOptions(
+    logDirs.command('list').description('show the size and the free space of each log directory'),
+  ).action((options: ClusterOptions) =>
+    withClient(options, terminal, client => list(client, terminal, options)),
+  )
+  const command = logDirs
+    .command('move')
+    .description('begin to move replicas to another log directory of their broker')
+    .argument('<topics...>', 'topics')
+    .requiredOption('--broker <id>', 'the broker')
+    .requiredOption('--to <dir>', 'one of its log directories')
+  clusterAction(terminal, withPartitionsOption(command), move)
+}
+
+async function list(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+  const found = await listLogDirs(client)
+  const values = found.map(one => ({ ...one, error: one.error?.error ?? null }))
+  await printResult(terminal, options, values, () =>
+    tableLines(
+      ['BROKER', 'DIRECTORY', 'REPLICAS', 'SIZE', 'FREE', 'ARRIVING', 'STATUS'],
+      found.map(({ broker, path, replicas, usableBytes, error }) => [
+        broker,
+        path,
+        replicas.filter(({ isFuture }) => !isFuture).length,
+        bytesText(replicas.reduce((sum, { bytes }) => sum + bytes, 0)),
+        usableBytes === null ? null : bytesText(usableBytes),
+        namesText(replicas.filter(({ isFuture }) => isFuture).map(partitionName)),
+        error ? { alert: kafkaText(error) } : 'OK',
+      ]),
+    ),
+  )
+}
+
+async function move(
+  client: KafkaClient,
+  terminal: Terminal,
+  topics: readonly string[],
+  options: ClusterOptions & PartitionsOption & { broker: string; to: string },
+): Promise<void> {
+  const broker = parseWhole(options.broker, '--broker')
+  const chosen = await requirePartitions(client, topics, options)
+  const held = chosen.filter(({ replicas }) => replicas.includes(broker))
+  if (held.length === 0) throw new InputError(`broker ${broker} has no replica of these partitions`)
+  await printPartitionOutcomes(
+    terminal,
+    options,
+    await moveToLogDir(client, broker, held, options.to),
+    'moving',
+  )
+}

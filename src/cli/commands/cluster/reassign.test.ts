@@ -1,0 +1,163 @@
+import { writeFileSync } from 'node:fs'
+import { expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../../../test/support/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../../test/support/live-broker.ts'
+import { type ClusterOptions, createCluster } from '../../../index.ts'
+
+function commandsFor(brokers: string) {
+  const cli = (line: string, input = '') => runCommand([...line.split(' '), '-b', brokers], { input })
+  const json = async (line: string) => JSON.parse((await cli(`${line} --json`)).lines[0]!)
+  const places = async (topic: string): Promise<number[][]> =>
+    (await json(`topic describe ${topic}`))[0].partitions.map(
+      ({ replicas }: { replicas: number[] }) => replicas,
+    )
+  return { cli, json, places }
+}
+
+async function startCluster(options: ClusterOptions) {
+  const cluster = await createCluster(options)
+  onTestFinished(() => cluster.close())
+  const commands = commandsFor(cluster.brokers.join())
+  /** Creates a topic with one partition on these brokers. */
+  const place = async (topic: string, brokers: number[]) => {
+    await commands.cli(`topic create ${topic} -p 1 -r 1`)
+    await commands.cli(`cluster reassign start ${topic} --to ${brokers}`)
+    await commands.cli('cluster reassign wait')
+  }
+  return { cluster, place, ...commands }
+}
+
+test('a throttled move is listed, can be cancelled, and leaves no throttle', { tags: 'system' }, async () => {
+  const { cluster, cli, json, places, place } = await startCluster({})
+  await place('orders', [1])
+  for (let i = 0; i < 3; i++) await cluster.produce('orders', [{ value: Buffer.alloc(900_000) }])
+  const throttles = async () => {
+    const all = [
+      ...(await json('config get topic orders --changed')),
+      ...(await json('config get broker 2 --changed')),
+    ]
+    return all.filter(({ name }) => name.includes('throttled')).map(({ name, value }) => `${name}=${value}`)
+  }
+  expect((await cli('cluster reassign start orders --to 2 --throttle 1000')).code).toBe(0)
+  await expect
+    .poll(throttles)
+    .toEqual([
+      'follower.replication.throttled.replicas=0:2',
+      'leader.replication.throttled.replicas=0:1',
+      'follower.replication.throttled.rate=1000',
+      'leader.replication.throttled.rate=1000',
+    ])
+  expect(await json('cluster reassign list')).toMatchObject([{ topic: 'orders', adding: [2], removing: [1] }])
+  expect(await cli('cluster reassign cancel orders')).toMatchObject({
+    lines: ['TOPIC   PARTITION  STATUS', 'orders          0  cancelled'],
+    notes: ['the throttle is removed'],
+  })
+  await expect.poll(() => places('orders')).toEqual([[1]])
+
+  const file = `${await temporaryFolder()}/plan.json`
+  const entry = { topic: 'orders', partition: 0, replicas: [3, 2, 1], log_dirs: ['any', 'any', 'any'] }
+  writeFileSync(file, JSON.stringify({ version: 1, partitions: [entry] }))
+  expect((await cli(`cluster reassign start --file ${file} --throttle 1000000000`)).code).toBe(0)
+  expect(await cli('cluster reassign wait')).toMatchObject({ code: 0, notes: ['the throttle is removed'] })
+  await expect.poll(() => places('orders')).toEqual([[3, 2, 1]])
+  await expect.poll(throttles).toEqual([])
+})
+
+test('elect lets a preferred leader take over, and asks before an unclean election', {
+  tags: 'system',
+}, async () => {
+  const { cluster, cli, json, place } = await startCluster({
+    config: { 'auto.leader.rebalance.enable': false },
+  })
+  await place('orders', [1, 2])
+  await cli('cluster elect orders')
+  await cli('cluster reassign start orders --to 2,1')
+  await expect.poll(async () => (await json('cluster elect orders')).length).toBe(1)
+  expect(cluster.leaderOf('orders', 0)).toBe(2)
+  await expect.poll(() => json('cluster elect orders')).toEqual([])
+  expect(await json('cluster elect --unclean')).toEqual([])
+
+  await cluster.kill(2)
+  const question = async () => (await cli('cluster elect orders --unclean', 'n\n')).notes[0]
+  await expect.poll(question, { timeout: 20_000 }).toBe('Without a leader: orders-0')
+  const forced = async () => (await cli('cluster elect orders --unclean --yes')).code
+  await expect.poll(forced, { timeout: 20_000 }).toBe(0)
+  expect(cluster.leaderOf('orders', 0)).toBe(1)
+})
+
+test('a broker is unregistered only after it is drained and stopped', { tags: 'system' }, async () => {
+  const { cluster, cli, json, places, place } = await startCluster({})
+  await place('wide', [3, 2, 1])
+  await place('small', [3])
+  await place('other', [1])
+  const refusal = async (line: string) => (await cli(`cluster ${line} --yes`)).notes.join()
+  expect(await refusal('unregister 3')).toBe(
+    'broker 3 still has 2 partitions (wide-0, small-0): first run loggerhead cluster drain 3',
+  )
+  expect(await refusal('drain 3')).toMatch(
+    /^topic wide has 3 replicas, and could keep only 2: .*--fewer-replicas$/,
+  )
+  expect((await cli('cluster drain 3 --fewer-replicas', 'y\n')).lines).toEqual(['2 partitions moved.'])
+  await expect
+    .poll(() => Promise.all(['wide', 'small', 'other'].map(places)))
+    .toEqual([[[2, 1]], [[2]], [[1]]])
+  expect(await refusal('unregister 3')).toMatch(/^broker 3 is running/)
+
+  await cluster.stop(3)
+  await expect.poll(async () => (await cli('cluster unregister 3', 'y\n')).code, { timeout: 20_000 }).toBe(0)
+  const voters = async () => (await json('cluster quorum')).nodes.map(({ id }: { id: number }) => id)
+  await expect.poll(voters).toEqual([1, 2])
+  await expect.poll(async () => (await cli('cluster health')).code, { timeout: 20_000 }).toBe(0)
+})
+
+test('a command that cannot be carried out says what to do, and changes nothing', async () => {
+  const { broker } = await startLiveBroker({ topics: ['orders'] })
+  const { cli } = commandsFor(broker.address)
+  const said = async (line: string) => {
+    const { code, lines, notes } = await cli(`cluster ${line}`)
+    return `${code}: ${[...lines.slice(1), ...notes].join()}`
+  }
+  expect(await said('reassign start orders')).toMatch(/^2: .*either topics and --to, or only --file/)
+  expect(await said('reassign start orders --to 7')).toMatch(/^1: .*INVALID_REPLICA_ASSIGNMENT/)
+  expect(await said('reassign start orders --to 7 --dry')).toMatch(/^0: orders +0 +1 +7$/)
+  expect(await said('reassign cancel')).toMatch(/^2: .*either topics or --all/)
+  expect(await said('elect -p 0')).toBe('2: --partitions needs the name of a topic')
+  expect(await said('drain 1')).toMatch(/^1: no other broker is running/)
+  expect(await said('drain 7')).toMatch(/^1: there is no broker 7/)
+  expect(await said('unregister 7 --yes')).toMatch(/^1: .*BROKER_ID_NOT_REGISTERED/)
+  const file = `${await temporaryFolder()}/plan.json`
+  const entry = { topic: 'orders', partition: 0, replicas: [1] }
+  for (const [partitions, reason] of [
+    [[], 'must have the form'],
+    [[{ ...entry, replicas: ['1'] }], 'entry 1 must have the form'],
+    [[entry, entry], 'entry 2 repeats orders-0'],
+    [[{ ...entry, log_dirs: ['/disk'] }], 'use loggerhead cluster log-dirs move'],
+    [[{ ...entry, partition: 1 }], 'topic orders has no partition 1'],
+  ] as const) {
+    writeFileSync(file, JSON.stringify({ partitions }))
+    expect(await said(`reassign start --file ${file}`)).toContain(reason)
+  }
+})
+
+test('log-dirs moves a replica to another directory of its broker', async () => {
+  const dirs = [await temporaryFolder(), await temporaryFolder()]
+  const { broker } = await startLiveBroker({
+    dataDir: dirs[0]!,
+    config: { 'log.dirs': dirs.join() },
+    topics: ['orders'],
+  })
+  const { cli, json } = commandsFor(broker.address)
+  const holders = async () => {
+    const found: { path: string; replicas: { topic: string }[] }[] = await json('cluster log-dirs list')
+    return found
+      .filter(({ replicas }) => replicas.some(({ topic }) => topic === 'orders'))
+      .map(({ path }) => path)
+  }
+  const [before] = await holders()
+  const other = dirs.find(dir => dir !== before)
+  expect((await cli(`cluster log-dirs move orders --broker 1 --to ${other}`)).code).toBe(0)
+  await expect.poll(holders).toEqual([other])
+  expect((await cli('cluster log-dirs move orders --broker 1 --to /none')).lines[1]).toContain(
+    'log-dirs list shows',
+  )
+})

@@ -1,0 +1,171 @@
+/** `loggerhead cluster reassign …`: moves partitions to the brokers that the user names. */
+import type { Command } from 'commander'
+import { findMoving, reassignPartitions } from '../../../client/admin/reassignments.ts'
+import { removeThrottle, setThrottle } from '../../../client/admin/throttle.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { inOrder, keyOf } from '../../../client/topic-partition.ts'
+import { copiesOf, type Move } from '../../balance/carry-out.ts'
+import { readPlanFile } from '../../balance/plan-file.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../../connect/cluster-options.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { parseCount, parseList } from '../../numbers.ts'
+import { printPartitionOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { tableLines } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+import { type PartitionsOption, requirePartitions, withPartitionsOption } from '../../topic-names.ts'
+import { move } from './balance.ts'
+
+interface StartOptions extends ClusterOptions, PartitionsOption {
+  to?: string
+  file?: string
+  throttle?: string
+  dry?: boolean
+}
+
+interface EndOptions extends ClusterOptions {
+  keepThrottle?: boolean
+}
+
+const examples = `
+To let Loggerhead choose the brokers, use loggerhead cluster balance. With --replicas, it
+changes the replication factor.
+
+Examples:
+  loggerhead cluster reassign start orders -p 0 --to 2,3,4
+  loggerhead cluster reassign start --file plan.json --throttle 50000000
+  loggerhead cluster reassign list
+  loggerhead cluster reassign wait
+  loggerhead cluster reassign cancel orders`
+
+const keepThrottle = ['--keep-throttle', 'do not remove the throttle when nothing moves any more'] as const
+
+export function registerReassign(cluster: Command, terminal: Terminal): void {
+  const reassign = cluster
+    .command('reassign')
+    .description('move partitions to the brokers that you name')
+    .addHelpText('after', examples)
+  const starting = reassign
+    .command('start')
+    .description('begin to move partitions; the number of brokers is the new replication factor')
+    .argument('[topics...]', 'topics, with --to')
+    .option('--to <ids>', 'the brokers, separated by commas; the first is the preferred leader')
+    .option('--file <path>', 'a plan in the JSON format of Apache Kafka, in place of topics')
+    .option('--throttle <bytes>', 'fill new replicas with at most this number of bytes per second')
+    .option('--dry', 'show what would move without moving it')
+  clusterAction(terminal, withPartitionsOption(starting), start)
+  withClusterOptions(reassign.command('list').description('list the partitions that are moving')).action(
+    (options: ClusterOptions) => withClient(options, terminal, client => list(client, terminal, options)),
+  )
+  withClusterOptions(
+    reassign
+      .command('wait')
+      .description('wait until no partition is moving, and remove the throttle')
+      .option(...keepThrottle),
+  ).action((options: EndOptions) => withClient(options, terminal, client => wait(client, terminal, options)))
+  const cancelling = reassign
+    .command('cancel')
+    .description('leave moving partitions on the brokers that they had')
+    .argument('[topics...]', 'topics')
+    .option('--all', 'cancel the moves of all topics')
+    .option(...keepThrottle)
+  clusterAction(terminal, withPartitionsOption(cancelling), cancel)
+}
+
+async function start(
+  client: KafkaClient,
+  terminal: Terminal,
+  topics: readonly string[],
+  options: StartOptions,
+): Promise<void> {
+  const rate = options.throttle === undefined ? undefined : parseCount(options.throttle, '--throttle')
+  const moves = await movesFrom(client, topics, options)
+  if (options.dry)
+    return printResult(terminal, options, moves, () =>
+      tableLines(
+        ['TOPIC', 'PARTITION', 'FROM', 'TO'],
+        moves.map(({ topic, partition, from, to }) => [topic, partition, `${from}`, `${to}`]),
+      ),
+    )
+  if (rate !== undefined) {
+    const copies = moves.map(one => ({ ...one, senders: one.from, receivers: copiesOf(one) }))
+    await setThrottle(
+      client,
+      copies.filter(({ receivers }) => receivers.length > 0),
+      rate,
+    )
+  }
+  const wanted = moves.map(({ topic, partition, to }) => ({ topic, partition, nodes: to }))
+  await printPartitionOutcomes(terminal, options, inOrder(await reassignPartitions(client, wanted)), 'moving')
+  if (rate !== undefined)
+    terminal.note('the throttle stays until loggerhead cluster reassign wait removes it')
+}
+
+async function movesFrom(
+  client: KafkaClient,
+  topics: readonly string[],
+  options: StartOptions,
+): Promise<Move[]> {
+  const { to, file, partitions } = options
+  if (to !== undefined && topics.length > 0 && file === undefined) {
+    const brokers = parseList(to, '--to')
+    const chosen = await requirePartitions(client, topics, options)
+    return chosen.map(({ topic, partition, replicas: from }) => ({ topic, partition, from, to: brokers }))
+  }
+  if (file === undefined || to !== undefined || partitions !== undefined || topics.length > 0)
+    throw new UsageError('cluster reassign start needs either topics and --to, or only --file')
+  const plan = await readPlanFile(file)
+  const names = plan.map(({ topic }) => topic)
+  const present = new Map((await requirePartitions(client, names)).map(one => [keyOf(one), one.replicas]))
+  return inOrder(plan).map(({ topic, partition, replicas }) => {
+    const from = present.get(keyOf({ topic, partition }))
+    if (!from) throw new InputError(`topic ${topic} has no partition ${partition}`)
+    return { topic, partition, from, to: replicas }
+  })
+}
+
+async function list(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+  const moving = inOrder(await findMoving(client))
+  await printResult(terminal, options, moving, () =>
+    tableLines(
+      ['TOPIC', 'PARTITION', 'REPLICAS', 'ADDING', 'REMOVING'],
+      moving.map(one => [one.topic, one.partition, `${one.replicas}`, `${one.adding}`, `${one.removing}`]),
+    ),
+  )
+}
+
+async function wait(client: KafkaClient, terminal: Terminal, options: EndOptions): Promise<void> {
+  const { left } = await move(client, terminal, [])
+  if (left === 0) await endThrottle(client, terminal, options)
+  await printResult(terminal, options, { left }, () => (left === 0 ? ['No partition is moving.'] : []))
+}
+
+async function cancel(
+  client: KafkaClient,
+  terminal: Terminal,
+  topics: readonly string[],
+  options: EndOptions & PartitionsOption & { all?: boolean },
+): Promise<void> {
+  if (topics.length > 0 === Boolean(options.all))
+    throw new UsageError('cluster reassign cancel needs either topics or --all')
+  const chosen = new Set((await requirePartitions(client, topics, options)).map(keyOf))
+  const moving = (await findMoving(client)).filter(one => chosen.has(keyOf(one)))
+  const undone = moving.map(({ topic, partition }) => ({ topic, partition, nodes: null }))
+  await printPartitionOutcomes(
+    terminal,
+    options,
+    inOrder(await reassignPartitions(client, undone)),
+    'cancelled',
+  )
+  const others = (await findMoving(client)).filter(one => !chosen.has(keyOf(one)))
+  if (others.length === 0) await endThrottle(client, terminal, options)
+}
+
+async function endThrottle(client: KafkaClient, terminal: Terminal, options: EndOptions): Promise<void> {
+  if (!options.keepThrottle && (await removeThrottle(client))) terminal.note('the throttle is removed')
+}

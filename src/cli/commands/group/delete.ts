@@ -1,0 +1,42 @@
+/** `loggerhead group delete` deletes groups, and `loggerhead group delete-offsets` some of their offsets. */
+import { deleteOffsets, fetchCommitted } from '../../../client/group-offsets.ts'
+import { deleteGroup } from '../../../client/groups.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { inOrder, keyOf } from '../../../client/topic-partition.ts'
+import { type DeleteOptions, mayDeleteNames } from '../../confirm.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { InputError } from '../../failure.ts'
+import { matchingGroups, requireGroup } from '../../group-names.ts'
+import { type NamedOutcome, printOutcomes, printPartitionOutcomes } from '../../output/outcomes.ts'
+import type { Terminal } from '../../terminal.ts'
+import { type PartitionsOption, requirePartitions } from '../../topic-names.ts'
+
+export async function removeGroups(
+  client: KafkaClient,
+  terminal: Terminal,
+  given: readonly string[],
+  options: ClusterOptions & DeleteOptions,
+): Promise<void> {
+  const names = options.regex ? await matchingGroups(client, given) : given
+  if (options.dry && !options.regex) for (const name of names) await requireGroup(client, name)
+  if (!(await mayDeleteNames(terminal, options, 'group', names))) return
+  const outcomes: NamedOutcome[] = []
+  for (const name of names) outcomes.push({ name, error: await deleteGroup(client, name) })
+  await printOutcomes(terminal, options, outcomes, { kind: 'group', done: 'OK' })
+}
+
+export async function removeOffsets(
+  client: KafkaClient,
+  terminal: Terminal,
+  group: string,
+  options: ClusterOptions & PartitionsOption & { topics: string },
+): Promise<void> {
+  await requireGroup(client, group)
+  const chosen = new Set((await requirePartitions(client, options.topics.split(','), options)).map(keyOf))
+  const offsets = (await fetchCommitted(client, group)).filter(one => chosen.has(keyOf(one)))
+  if (offsets.length === 0)
+    throw new InputError(
+      `group ${group} has no offsets for these partitions: see loggerhead group describe ${group}`,
+    )
+  await printPartitionOutcomes(terminal, options, inOrder(await deleteOffsets(client, group, offsets)))
+}

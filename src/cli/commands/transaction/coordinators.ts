@@ -1,0 +1,94 @@
+/** `loggerhead transaction list`, `describe` and `terminate`: the verbs that ask transaction coordinators. */
+import { suggestion } from '../../../base/close-names.ts'
+import {
+  type DescribedTransaction,
+  describeTransaction,
+  fenceProducer,
+  listTransactions,
+} from '../../../client/admin/transactions.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { statuses } from '../../../coordinator/transactions/transaction.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { isConfirmed } from '../../confirm.ts'
+import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { printOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { namesText, pairLines, partitionName, tableLines, timeText } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+
+export interface ListOptions extends ClusterOptions {
+  state?: string
+}
+
+export async function listAll(client: KafkaClient, terminal: Terminal, options: ListOptions): Promise<void> {
+  const found = await listTransactions(client, { states: options.state?.split(',').map(parseState) ?? [] })
+  await printResult(terminal, options, found, () =>
+    tableLines(
+      ['TRANSACTIONAL ID', 'STATE', 'PRODUCER', 'COORDINATOR'],
+      found.map(one => [one.transactionalId, one.state, one.producerId, one.coordinator]),
+    ),
+  )
+}
+
+function parseState(text: string): string {
+  const state = statuses.find(name => name.toLowerCase() === text.toLowerCase())
+  if (!state) throw new UsageError(`--state ${text}: must be one of ${statuses.join(', ')}`)
+  return state
+}
+
+export async function describeAll(
+  client: KafkaClient,
+  terminal: Terminal,
+  ids: readonly string[],
+  options: ClusterOptions,
+): Promise<void> {
+  const found: DescribedTransaction[] = []
+  for (const id of ids) found.push(await requireTransaction(client, id))
+  await printResult(terminal, options, found, () =>
+    found.flatMap((one, at) => [...(at > 0 ? [''] : []), ...linesOf(one)]),
+  )
+}
+
+export async function terminate(
+  client: KafkaClient,
+  terminal: Terminal,
+  id: string,
+  options: ClusterOptions & { yes?: boolean },
+): Promise<void> {
+  // Fencing an unknown id would create it.
+  const transaction = await requireTransaction(client, id)
+  const notes = [
+    ...linesOf(transaction),
+    '',
+    'An open transaction is aborted. If the producer still runs, it fails, and has to be started again.',
+  ]
+  if (!(await isConfirmed(terminal, options, notes, 'Fence this producer?'))) return
+  await fenceProducer(client, transaction)
+  const words = { kind: 'transactionalId', heading: 'TRANSACTIONAL ID', done: 'OK' }
+  await printOutcomes(terminal, options, [{ name: id, error: undefined }], words)
+}
+
+/** Returns a transaction, or throws an error that suggests similar ids. */
+async function requireTransaction(client: KafkaClient, id: string): Promise<DescribedTransaction> {
+  try {
+    return await describeTransaction(client, id)
+  } catch (error) {
+    if (!(error instanceof KafkaError) || error.error !== 'TRANSACTIONAL_ID_NOT_FOUND') throw error
+    const ids = (await listTransactions(client)).map(({ transactionalId }) => transactionalId)
+    throw new InputError(`there is no transactional id ${id}${suggestion(id, ids)}`)
+  }
+}
+
+function linesOf(transaction: DescribedTransaction): string[] {
+  return pairLines([
+    ['TRANSACTIONAL ID', transaction.transactionalId],
+    ['STATE', transaction.state],
+    ['PRODUCER', transaction.producerId],
+    ['EPOCH', transaction.producerEpoch],
+    ['COORDINATOR', transaction.coordinator],
+    ['STARTED', timeText(transaction.startTimestamp)],
+    ['TIMEOUT', `${transaction.timeoutMs / 1_000} s`],
+    ['PARTITIONS', namesText(transaction.partitions.map(partitionName))],
+  ])
+}

@@ -1,0 +1,125 @@
+/** `loggerhead user token …`: creates, lists, renews and expires delegation tokens. */
+import type { Command } from 'commander'
+import {
+  createToken,
+  type DelegationToken,
+  expireToken,
+  listTokens,
+  renewToken,
+} from '../../../client/admin/delegation-tokens.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../../connect/cluster-options.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { printOutcomes } from '../../output/outcomes.ts'
+import { printResult } from '../../output/results.ts'
+import { pairLines, tableLines, timeText } from '../../output/table.ts'
+import { parseDuration } from '../../records/time-text.ts'
+import { collect } from '../../repeated.ts'
+import type { Terminal } from '../../terminal.ts'
+
+interface CreateOptions extends ClusterOptions {
+  owner?: string
+  renewer: string[]
+  maxLifetime?: string
+}
+
+const examples = `
+Examples:
+  loggerhead user token create --user alice --renewer scheduler
+  loggerhead user token list --user alice
+  loggerhead user token renew --user scheduler --for 12h -- ID
+  loggerhead user token expire --user alice -- ID`
+
+export function registerToken(user: Command, terminal: Terminal): void {
+  const token = user
+    .command('token')
+    .description('create, list, renew and expire delegation tokens')
+    .addHelpText('after', examples)
+  withClusterOptions(
+    token
+      .command('create')
+      .description('create a token, and print its id and its HMAC, which is its password')
+      .option('--owner <user>', 'the user whose rights the token has (default: the one who logs in)')
+      .option('--renewer <user>', 'another user who may renew and expire it; may be repeated', collect, [])
+      .option('--max-lifetime <duration>', "when it ends at the latest, such as 7d (default: the broker's)"),
+  ).action((options: CreateOptions) =>
+    withClient(options, terminal, client => create(client, terminal, options)),
+  )
+  withClusterOptions(token.command('list').description('list tokens, without their HMACs')).action(
+    (options: ClusterOptions) =>
+      withClient(options, terminal, async client => printTokens(terminal, options, await listTokens(client))),
+  )
+  clusterAction(
+    terminal,
+    token
+      .command('renew')
+      .description('let a token expire after a new period')
+      .argument('<id>', 'the id of the token')
+      .option('--for <duration>', 'such as 12h (default and maximum: delegation.token.expiry.time.ms)'),
+    renew,
+  )
+  clusterAction(
+    terminal,
+    token.command('expire').description('end a token at once').argument('<id>', 'the id of the token'),
+    expire,
+  )
+}
+
+async function create(client: KafkaClient, terminal: Terminal, options: CreateOptions): Promise<void> {
+  const nameOf = (user: string) => user.replace(/^User:/, '')
+  const token = await createToken(client, {
+    owner: options.owner && nameOf(options.owner),
+    renewers: options.renewer.map(nameOf),
+    maxLifetimeMs: durationFrom(options.maxLifetime, '--max-lifetime'),
+  })
+  const hmac = token.hmac.toString('base64')
+  const cells = cellsOf(token)
+  await printResult(terminal, options, { ...token, hmac }, () =>
+    pairLines([...headings.map((heading, at) => [heading, cells[at]] as const), ['HMAC', hmac]]),
+  )
+}
+
+async function renew(
+  client: KafkaClient,
+  terminal: Terminal,
+  id: string,
+  options: ClusterOptions & { for?: string },
+): Promise<void> {
+  const periodMs = durationFrom(options.for, '--for')
+  await printTokens(terminal, options, [await renewToken(client, await requireToken(client, id), periodMs)])
+}
+
+async function expire(client: KafkaClient, terminal: Terminal, id: string, options: ClusterOptions) {
+  await expireToken(client, await requireToken(client, id))
+  await printOutcomes(terminal, options, [{ name: id, error: undefined }], { kind: 'token', done: 'OK' })
+}
+
+/** Finds a token by its id, so that its secret never has to be on a command line. */
+async function requireToken(client: KafkaClient, id: string): Promise<DelegationToken> {
+  const token = (await listTokens(client)).find(({ tokenId }) => tokenId === id)
+  if (token) return token
+  throw new InputError(`there is no token ${id} that this user may see: see loggerhead user token list`)
+}
+
+function durationFrom(text: string | undefined, option: string): number | undefined {
+  if (text === undefined) return undefined
+  const ms = parseDuration(text)
+  if (!ms) throw new UsageError(`${option} ${text}: must be a duration such as 90s, 15m, 12h or 7d`)
+  return ms
+}
+
+function printTokens(terminal: Terminal, options: ClusterOptions, tokens: readonly DelegationToken[]) {
+  const values = tokens.map(({ hmac: _, ...token }) => token)
+  return printResult(terminal, options, values, () => tableLines(headings, tokens.map(cellsOf)))
+}
+
+const headings = ['TOKEN', 'OWNER', 'RENEWERS', 'EXPIRES', 'ENDS AT THE LATEST']
+
+function cellsOf({ tokenId, owner, renewers, expiryTimestamp, maxTimestamp }: DelegationToken) {
+  return [tokenId, owner, renewers.join(', '), timeText(expiryTimestamp), timeText(maxTimestamp)]
+}

@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest'
+import { runCommand } from '../../test/support/command-line.ts'
+import { startLiveBroker } from '../../test/support/live-broker.ts'
+
+const config = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+
+test.each([
+  ['topic', 'topic create NAME', 'topic delete -r ^test-'],
+  ['group', 'group seek NAME --to end --topics orders', 'group delete -r ^test-'],
+  ['acl', 'acl create --allow-principal NAME --operation read --topic t', 'acl delete --topic t'],
+])('deleting by pattern shows every %s and asks, but only on a terminal', async (kind, create, remove) => {
+  const { broker } = await startLiveBroker({ config, topics: ['orders'] })
+  const cli = (line: string, typed?: string) =>
+    runCommand([...line.split(' '), '-b', broker.address], {
+      input: typed ?? '',
+      isTyped: typed !== undefined,
+    })
+  const named = (lines: string[]) => lines.join().match(/test-\d/g) ?? []
+  const left = async () => named((await cli(`${kind} list`)).lines)
+  for (const name of ['test-1', 'test-2']) await cli(create.replace('NAME', name))
+
+  const refused = await cli(remove, 'n\n')
+  expect([refused.code, named(refused.notes)]).toEqual([1, ['test-1', 'test-2']])
+  expect(named((await cli(`${remove} --dry`)).lines)).toEqual(['test-1', 'test-2'])
+  expect(await left()).toEqual(['test-1', 'test-2'])
+  expect((await cli(remove, 'y\n')).code).toBe(0)
+  expect(await left()).toEqual([])
+
+  for (const unasked of [() => cli(`${remove} --yes`, 'n\n'), () => cli(remove)]) {
+    await cli(create.replace('NAME', 'test-3'))
+    const { code, lines, notes } = await unasked()
+    expect([code, named(lines), notes]).toEqual([0, ['test-3'], []])
+    expect(await left()).toEqual([])
+  }
+})

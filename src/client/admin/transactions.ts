@@ -1,0 +1,91 @@
+/** Asks transaction coordinators about their transactional ids, and lets them end a transaction (KIP-664). */
+import { DescribeTransactions } from '../../protocol/messages/describe-transactions.ts'
+import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
+import { ListTransactions } from '../../protocol/messages/list-transactions.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
+import { inOrder, type TopicPartition } from '../topic-partition.ts'
+
+export interface ListedTransaction {
+  readonly transactionalId: string
+  /** Kafka's name for the state, such as `Ongoing` or `CompleteCommit`. */
+  readonly state: string
+  readonly producerId: number
+  readonly coordinator: number
+}
+
+export interface DescribedTransaction extends ListedTransaction {
+  readonly producerEpoch: number
+  readonly timeoutMs: number
+  /** When the latest transaction began, in milliseconds since 1970. Null if there has been none. */
+  readonly startTimestamp: number | null
+  /** The partitions in which the transaction has not ended yet. */
+  readonly partitions: readonly TopicPartition[]
+}
+
+/** Selects transactional ids. A missing or empty list selects all. */
+export interface TransactionFilter {
+  readonly states?: readonly string[]
+  readonly producerIds?: readonly number[]
+}
+
+/** Returns the transactional ids that the user may describe, from all running brokers, sorted by id. */
+export async function listTransactions(
+  client: KafkaClient,
+  { states = [], producerIds = [] }: TransactionFilter = {},
+): Promise<ListedTransaction[]> {
+  await client.refresh([])
+  const ask = async (coordinator: number) => {
+    const connection = await client.toBroker(coordinator)
+    const request = { stateFilters: states, producerIdFilters: producerIds }
+    const answer = await connection.request(ListTransactions, request)
+    requireSuccess(answer.errorCode)
+    return answer.transactionStates.map(({ transactionalId, transactionState: state, producerId }) => {
+      return { transactionalId, state, producerId, coordinator }
+    })
+  }
+  const found = await Promise.all([...client.view.brokers.keys()].map(id => client.retry(() => ask(id))))
+  return found.flat().sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
+}
+
+/** Describes a transactional id. Throws TRANSACTIONAL_ID_NOT_FOUND if its coordinator does not know it. */
+export async function describeTransaction(
+  client: KafkaClient,
+  transactionalId: string,
+): Promise<DescribedTransaction> {
+  const answer = await client.askCoordinator(
+    { transactionalId },
+    DescribeTransactions,
+    { transactionalIds: [transactionalId] },
+    ({ transactionStates }) => errorOf(transactionStates[0]?.errorCode ?? 0),
+  )
+  const found = answer.transactionStates[0]!
+  return {
+    transactionalId,
+    state: found.transactionState,
+    producerId: found.producerId,
+    coordinator: await client.findCoordinator({ transactionalId }),
+    producerEpoch: found.producerEpoch,
+    timeoutMs: found.transactionTimeoutMs,
+    startTimestamp: found.transactionStartTimeMs < 0 ? null : found.transactionStartTimeMs,
+    partitions: inOrder(
+      found.topics.flatMap(({ topic, partitions }) => partitions.map(partition => ({ topic, partition }))),
+    ),
+  }
+}
+
+/**
+ * Takes over a transactional id, as a new producer would. The coordinator aborts the open transaction in all
+ * its partitions, and refuses further requests of the old producer.
+ */
+export async function fenceProducer(
+  client: KafkaClient,
+  { transactionalId, timeoutMs: transactionTimeoutMs }: DescribedTransaction,
+): Promise<void> {
+  await client.askCoordinator(
+    { transactionalId },
+    InitProducerId,
+    { transactionalId, transactionTimeoutMs },
+    ({ errorCode }) => errorOf(errorCode),
+  )
+}
