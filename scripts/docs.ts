@@ -110,7 +110,7 @@ its value, where it was set, and the allowed values. A name that neither Kafka n
 
 ## Changing settings while the broker runs
 
-IncrementalAlterConfigs and AlterConfigs (\`kafka-configs.sh --alter\`) change the settings of topics, groups and client metrics, the levels of
+IncrementalAlterConfigs and AlterConfigs (\`loggerhead config set\`) change the settings of topics, groups and client metrics, the levels of
 loggers, and the broker settings marked "running" below: for one broker by its id, or for all brokers by the empty name
 (\`--entity-default\`). A change is in force when the response arrives. It is stored in the metadata log and survives a restart, except for the
 levels of loggers. The order of precedence is: the topic, this broker, all brokers, the settings at the start, the default. Changes to other

@@ -45,6 +45,34 @@ test.each(guides)('$name begins with a program, after a few sentences', ({ intro
   expect(introduction.split(/\s+/).length).toBeLessThan(70)
 })
 
+test("no page and no message sends the reader to Kafka's tools, which need a JVM", () => {
+  const tool =
+    /\bkafka-(?:[a-z-]+\.sh|topics|configs|acls|features|transactions|metadata-quorum|cluster (?:unregister|cluster-id)|(?:console|consumer|reassign|leader|delegation|log|client|delete|dump|get)-[a-z]+)\b/
+  /** The lines that may name a tool, and why. */
+  const allowed: [page: RegExp, line: RegExp][] = [
+    // Records of decisions, and of changes, compare with Apache Kafka.
+    [/^docs\/decisions\/|^CHANGELOG/, /./],
+    // The reader comes from Apache Kafka, and has it.
+    [/^docs\/guides\/(?:import|mirror[a-z-]*)\.md$/, /./],
+    [/^docs\/formats\/record-batch\.md$/, /--bootstrap-server OLD:/],
+    [/^docs\/reference\/performance\.md$/, /^- \*\*Kafka\*\* runs/],
+    // These lines only say that the tools, or their names, work too.
+    [/^docs\/guides\/authorization\.md$/, /ACLs are the same as in Apache Kafka/],
+    [/^docs\/reference\/docker\.md$/, /^Health checks and start scripts find/],
+  ]
+  const findings = listFiles()
+    .filter(path => /\.md$|^src\/.*(?<!\.test)\.ts$/.test(path) && !/^compat-tests\/|\/testdata\//.test(path))
+    .flatMap(path =>
+      read(path)
+        .split('\n')
+        .filter(
+          line => tool.test(line) && !allowed.some(([page, text]) => page.test(path) && text.test(line)),
+        )
+        .map(line => `${path}: ${line}`),
+    )
+  expect(findings).toEqual([])
+})
+
 test('links between pages lead somewhere', () => {
   const findings = listFiles()
     .filter(path => path.endsWith('.md') && !path.includes('/testdata/'))

@@ -26,8 +26,8 @@ all nodes.`,
   },
   {
     title: 'As kafka_exporter',
-    text: `These have the names of [kafka_exporter](https://github.com/danielqsj/kafka_exporter). Grafana's dashboard 7589 and \`strimzi-kafka-exporter\` work without it. A group has one
-series for each partition in which it has committed an offset.`,
+    text: `These have the names of [kafka_exporter](https://github.com/danielqsj/kafka_exporter). Grafana's dashboard 7589 and \`strimzi-kafka-exporter\` work without it. A group has a
+lag for all partitions of the topics in which it has committed an offset. kafka_exporter reports -1 for a partition without a committed offset, and leaves it out of the sum. Here all its records count.`,
     has: isExporter,
   },
   {
@@ -88,10 +88,10 @@ scrape.
 Clients with KIP-714 (the Java client since 3.7, librdkafka) push their own metrics when a subscription asks for them. They appear on \`/metrics\` as \`kafka_client_*\`:
 \`org.apache.kafka.producer.record.send.total\` becomes \`kafka_client_producer_record_send_total\`. The labels are \`client_id\`, \`client_instance_id\`,
 \`client_software_name\`, \`client_software_version\`, and those that the client adds (\`topic\`, \`partition\`, \`node_id\`, \`group_id\` …). The metrics of a client disappear when it
-has been silent for three of its intervals. Subscriptions are created with Kafka's tools:
+has been silent for three of its intervals. Create a subscription by giving it settings:
 
 \`\`\`sh
-kafka-client-metrics.sh --bootstrap-server localhost:9092 --alter --name all --metrics '*' --interval 10000 --match 'client_id=.*'
+loggerhead config set client-metrics all 'metrics=*' interval.ms=10000 'match=client_id=.*'
 \`\`\`
 
 The broker offers telemetry to clients only while a subscription exists. A client that connected before the first subscription pushes metrics after it has reconnected.
