@@ -1,23 +1,30 @@
 /**
- * Runs a program of `examples/`, as in `npm run example transaction`.
+ * Runs a program of `examples/`, as in `npm run example transaction`, or the tests of a project in
+ * `examples/projects/`, as in `npm run example nestjs`.
  *
  * The examples import `loggerhead` by its name. So the script copies the current build into their
- * `node_modules`, where Node and vitest find it as they find an installed package.
+ * `node_modules`, where Node and the test runners find it as they find an installed package.
  */
 import { spawnSync } from 'node:child_process'
-import { cpSync, readdirSync, rmSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { cpSync, globSync, readdirSync, rmSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
+import { installConfluentBinding } from '../compat-tests/support/confluent-binding.ts'
 import { currentBuild } from './current-build.mjs'
 import { installLocked } from './install-locked.mjs'
+import { npm } from './npm.mjs'
 
 const root = dirname(import.meta.dirname)
 const folder = join(root, 'examples')
+const projectsFolder = join(folder, 'projects')
 
 const files = readdirSync(folder).filter(name => name.endsWith('.ts'))
+const projects = globSync('*/package.json', { cwd: projectsFolder }).map(dirname).sort()
 const nameOf = (file: string) => file.split('.')[0]
-const file = files.find(one => [one, nameOf(one)].includes(process.argv[2]))
-if (!file) {
-  console.error(`usage: npm run example NAME\nThe examples are: ${files.map(nameOf).join(', ')}`)
+const chosen = [...files, ...projects].find(one => [one, nameOf(one)].includes(process.argv[2]))
+if (!chosen) {
+  console.error(`usage: npm run example NAME
+The programs are: ${files.map(nameOf).join(', ')}
+The projects are: ${projects.join(', ')}`)
   process.exit(2)
 }
 
@@ -26,8 +33,24 @@ const installed = join(folder, 'node_modules', 'loggerhead')
 rmSync(installed, { recursive: true, force: true })
 cpSync(dirname(currentBuild()), installed, { recursive: true })
 
-const runner = file.endsWith('.test.ts') ? [join(root, 'node_modules', 'vitest', 'vitest.mjs'), 'run'] : []
 // kafkajs sets timers with negative delays, and Node warns of them.
-const env = { ...process.env, NODE_OPTIONS: '--disable-warning=TimeoutNegativeWarning' }
-const { status } = spawnSync(process.execPath, [...runner, file], { cwd: folder, env, stdio: 'inherit' })
-process.exitCode = status ?? 1
+process.env.NODE_OPTIONS = '--disable-warning=TimeoutNegativeWarning'
+process.exitCode = (files.includes(chosen) ? runProgram(chosen) : await testProject(chosen)) ?? 1
+
+function runProgram(file: string): number | null {
+  const runner = file.endsWith('.test.ts') ? [join(root, 'node_modules', 'vitest', 'vitest.mjs'), 'run'] : []
+  return spawnSync(process.execPath, [...runner, file], { cwd: folder, stdio: 'inherit' }).status
+}
+
+async function testProject(name: string): Promise<number | null> {
+  // Only Confluent's client has an install script that matters. It may compile librdkafka for many minutes.
+  if (!installLocked(projectsFolder, 'examples: installing the projects (once)', ['--ignore-scripts']))
+    return 1
+  const missing = name === 'confluent' && (await installConfluentBinding(projectsFolder))
+  if (missing) {
+    console.error(`Confluent's client cannot run here: ${missing}`)
+    return 1
+  }
+  process.env.PATH = dirname(process.execPath) + delimiter + process.env.PATH
+  return npm(['test'], { cwd: join(projectsFolder, name), stdio: 'inherit' }).status
+}

@@ -1,6 +1,6 @@
 /**
  * Runs every program of `examples/` as a reader does, and checks what it prints. `package.test.ts` checks
- * their types.
+ * their types. `compat-tests/examples` runs the projects in `examples/projects/`.
  *
  * @module-tag system
  */
@@ -49,7 +49,7 @@ const outputs: Record<string, string | RegExp> = {
 }
 
 const examples = listFiles('examples')
-  .filter(path => path.endsWith('.ts'))
+  .filter(path => /^examples\/[^/]+\.ts$/.test(path))
   .map(path => basename(path))
 
 function runExample(name: string) {

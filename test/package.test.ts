@@ -374,7 +374,7 @@ test.each([
 })
 
 test('the programs of examples/ and the examples in docstrings have no type errors', () => {
-  const programs = listFiles('examples').filter(path => path.endsWith('.ts'))
+  const programs = listFiles('examples').filter(path => /^examples\/[^/]+\.ts$/.test(path))
   const files = new Map([
     // Under its own name, vitest would find `orders.test.ts` in the tests below.
     ...programs.map(
