@@ -55,6 +55,7 @@ export const leadingOptions: readonly string[] = [
 const commands: readonly Habit[] = [
   { in: TOP, typed: ['topics'], runs: 'topic', orElse: 'list' },
   { in: TOP, typed: ['groups', 'consumer-groups'], runs: 'group', orElse: 'list' },
+  { in: TOP, typed: ['transactions', 'txn'], runs: 'transaction', orElse: 'list' },
   { in: TOP, typed: ['users'], runs: 'user', orElse: 'list' },
   { in: TOP, typed: ['acls', 'security acl'], runs: 'acl', orElse: 'list' },
   { in: TOP, typed: ['profiles', 'context'], runs: 'profile', orElse: 'list' },
@@ -85,7 +86,11 @@ const commands: readonly Habit[] = [
   },
   { in: /^cluster$/, typed: ['quotas'], runs: 'quota' },
   { in: /^cluster$/, typed: ['describe', 'status'], runs: 'cluster info' },
-  { in: /^(?:topic|group|user|acl|profile|transaction)$/, typed: ['ls', '--list'], runs: '{} list' },
+  {
+    in: /^(?:topic|group|user|acl|profile|transaction|cluster (?:reassign|log-dirs))$/,
+    typed: ['ls', '--list'],
+    runs: '{} list',
+  },
   { in: /^(?:topic|group|user|acl|profile)$/, typed: ['rm', 'del', 'remove'], runs: '{} delete' },
   { in: /^(?:topic|group)$/, typed: ['--delete'], runs: '{} delete' },
   { in: /^(?:topic|group)$/, typed: ['--describe', 'show', 'info'], runs: '{} describe' },
@@ -96,6 +101,8 @@ const commands: readonly Habit[] = [
     typed: ['--reset-offsets', 'reset', 'reset-offsets'],
     hint: 'use loggerhead group seek NAME --to start; it acts at once, unless you add --dry',
   },
+  { in: /^group$/, typed: ['--delete-offsets', 'offset-delete'], runs: 'group delete-offsets' },
+  { in: /^transaction$/, typed: ['describe-producers'], runs: 'transaction producers' },
   { in: /^acl$/, typed: ['--add'], runs: 'acl create' },
   { in: /^acl$/, typed: ['--remove'], hint: 'use loggerhead acl delete; --dry shows what it would delete' },
   { in: /^quota$/, typed: ['describe', 'list', 'ls'], runs: 'quota get' },
@@ -153,9 +160,14 @@ const connection: readonly Habit[] = [
 ]
 
 const topicsAndGroups: readonly Habit[] = [
-  { in: /^(?:topic .*|consume|produce)$/, typed: ['--topic', '-t'], means: '{}' },
+  {
+    in: /^(?:topic .*|consume|produce|cluster elect|transaction (?:producers|find-hanging|abort))$/,
+    typed: ['--topic', '-t'],
+    means: '{}',
+  },
   { in: /^group (?!list)/, typed: ['--group', '-g'], means: '{}' },
-  { in: /^group seek$/, typed: ['--topic', '-t'], means: '--topics {}' },
+  { in: /^group /, typed: ['--topic', '-t'], means: '--topics {}' },
+  { in: /^transaction (?:describe|terminate)$/, typed: ['--transactional-id'], means: '{}' },
   { in: /^group seek$/, typed: ['--to-earliest', '--to earliest', '--to oldest'], means: '--to start' },
   { in: /^group seek$/, typed: ['--to-latest', '--to latest', '--to newest'], means: '--to end' },
   { in: /^group seek$/, typed: ['--to-offset'], means: '--to {}' },
@@ -164,6 +176,7 @@ const topicsAndGroups: readonly Habit[] = [
     typed: ['--all-groups'],
     hint: 'name the groups; loggerhead group list shows them',
   },
+  { in: CONNECTING, typed: ['--partition'], means: '--partitions {}' },
   { in: /^topic create$/, typed: ['--replication-factor'], means: '--replicas {}' },
   { in: /^topic create$/, typed: ['--config'], means: '--topic-config {}' },
 ]
@@ -177,7 +190,6 @@ const records: readonly Habit[] = [
   { in: CONSUME, typed: ['--offset latest', '--offset newest'], means: '--offset end' },
   { in: CONSUME, typed: ['--tail'], means: '--offset -{}' },
   { in: CONSUME, typed: ['--max-messages', '--limit-messages', '-c'], means: '--num {}' },
-  { in: CONSUME, typed: ['--partition'], means: '--partitions {}' },
   { in: CONSUME, typed: ['-G', ...properties('group.id=')], means: '--group {}' },
   {
     in: CONSUME,

@@ -42,6 +42,8 @@ test.each([
   ['-b a:1 -C -t t -o beginning -c 1 -J', 'consume t -b a:1 --offset start --num 1 --json'],
   ['-P @file -t t', 'produce t @file'],
   ['topic produce t -X brokers=a:1 -X user=$&', 'produce t --brokers a:1 -X sasl.username=$&'],
+  ['group --delete-offsets --group g --topic t', 'group delete-offsets g --topics t'],
+  ['transactions describe-producers --topic t --partition 0', 'transaction producers t --partitions 0'],
   ['describe topic t -o json', 'topic describe t --json'],
   ['group seek g --topic t --to-earliest --dry-run', 'group seek g --topics t --to start --dry'],
 ])('%s means %s', async (typed, ours) => {
