@@ -59,7 +59,10 @@ async function move(shop: Shop, running: { stopProducer: Stop; stopGroup: Stop }
   const stopMirrorMaker = guide.startMirrorMaker()
   await untilBilled(shop, 100)
 
-  await until('the group to have little lag', async () => (await groupIn(to)).lag < 60, patienceMs, 1_000)
+  // `poll` also tries again after an error: a new cluster first loads its coordinators, and kafkajs gives up.
+  await expect
+    .poll(async () => (await groupIn(to)).lag, { timeout: patienceMs, interval: 1_000 })
+    .toBeLessThan(60)
   await running.stopGroup()
   await untilOffsetsRest(to)
   expect(await guide.type('group describe')).toContain(topic)
