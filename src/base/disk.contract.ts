@@ -163,6 +163,7 @@ export function describeDisk(name: string, open: () => Promise<Subject>): void {
       await file.sync()
       await file.close()
       await disk.syncDirectory(subject.folder)
+      if (process.platform === 'win32') return // it syncs no folder, so it misses none
       await expect(disk.syncDirectory(inside('missing'))).rejects.toMatchObject({ code: 'ENOENT' })
     })
 

@@ -63,3 +63,15 @@ test('tries again to open a file after an error', async () => {
   await expect(handles.use('/missing', 'read', nothing)).rejects.toThrow(/ENOENT/)
   expect(handles.open).toBe(1)
 })
+
+test('a file is not open while it is replaced, and a reader who comes meanwhile gets the new one', async () => {
+  const disk = await diskWith('/a', '/b')
+  const handles = new FileHandles(disk)
+  await handles.use('/a', 'write', file => file.write(0, [Buffer.from('old')]))
+  const openAtRename: number[] = []
+  disk.beforeChange = () => openAtRename.push(disk.openFiles.size)
+  const replaced = handles.replace('/a', '/b')
+  expect(await handles.use('/a', 'read', file => file.size())).toBe(0)
+  await replaced
+  expect(openAtRename).toEqual([0])
+})

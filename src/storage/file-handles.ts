@@ -26,6 +26,8 @@ export class FileHandles {
   readonly #disk: Disk
   readonly max: number
   readonly #handles = new Map<string, Handle>()
+  /** The files that are being replaced, with promises for the end of that. They never reject. */
+  readonly #replacing = new Map<string, Promise<unknown>>()
   /** Number of files closed to make room for others. */
   timesFull = 0
 
@@ -72,6 +74,19 @@ export class FileHandles {
     if (handle.users === 0) await closeQuietly(handle)
   }
 
+  /**
+   * Renames another file to `path`. Windows refuses this while `path` is open. So the file is closed first,
+   * and new calls of `use` wait until they can open the new one.
+   */
+  async replace(path: string, by: string): Promise<void> {
+    const replaced = this.close(path).then(() => this.#disk.rename(by, path))
+    this.#replacing.set(
+      path,
+      replaced.catch(() => {}),
+    )
+    await replaced.finally(() => this.#replacing.delete(path))
+  }
+
   /** Closes the files whose paths begin with `prefix`. */
   async closeAll(prefix = ''): Promise<void> {
     const paths = [...this.#handles.keys()].filter(path => path.startsWith(prefix))
@@ -85,7 +100,8 @@ export class FileHandles {
     } else {
       // The file is opened for writing even if the caller only reads, so that readers and writers share one
       // handle. The mode `write` does not create a missing file.
-      const file = this.#disk.open(path, { mode: mode === 'read' ? 'write' : mode })
+      const open = () => this.#disk.open(path, { mode: mode === 'read' ? 'write' : mode })
+      const file = this.#replacing.get(path)?.then(open) ?? open()
       handle = { path, file, opened: undefined, users: 0, closeWhenIdle: false }
       const created = handle
       file.then(

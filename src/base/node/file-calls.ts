@@ -1,13 +1,40 @@
 /**
- * Contains functions that both implementations of an open file use: `node-file.ts` and `blocking-file.ts`.
+ * Contains calls of the file system that several files of this folder need, and the handling of their errors.
  */
 import { readSync, writeSync } from 'node:fs'
+import { type Clock, pause } from '../clock.ts'
+import { NodeClock } from './node-clock.ts'
 
 /**
  * Largest number of bytes that are read or written with one call. Node refuses calls with more than 2^31−1
  * bytes.
  */
 export const CALL_BYTES_MAX = 2 ** 30
+
+/** The codes with which Windows refuses a call while another program has the file open. */
+const IN_USE = new Set(['EPERM', 'EBUSY', 'EACCES', 'ENOTEMPTY'])
+const RETRY_MS_MAX = 5_000
+const PAUSE_MS_MAX = 200
+
+/**
+ * Returns a function that makes a call which opens, renames or removes a file. On Windows, virus scanners and
+ * indexers open each new file for a moment, and such calls fail meanwhile. So there, the function repeats a
+ * refused call for five seconds, and then rejects with the last error. A refused call has changed nothing.
+ */
+export function retryingOn(platform: NodeJS.Platform, clock: Clock = new NodeClock({ keepsAlive: true })) {
+  if (platform !== 'win32') return <T>(call: () => Promise<T>) => call()
+  return async <T>(call: () => Promise<T>): Promise<T> => {
+    const end = clock.mono() + RETRY_MS_MAX
+    for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+      try {
+        return await call()
+      } catch (error) {
+        if (!IN_USE.has((error as NodeJS.ErrnoException).code ?? '') || clock.mono() >= end) throw error
+      }
+      await pause(clock, pauseMs, 'file-in-use')
+    }
+  }
+}
 
 /**
  * Reads synchronously, which blocks the thread. Returns the number of bytes read, which is smaller than the

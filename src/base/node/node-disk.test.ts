@@ -1,14 +1,14 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, promises } from 'node:fs'
 import { chmod, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { describeDisk } from '../disk.contract.ts'
-import { LockedError, UnlockableError } from '../disk.ts'
+import { type Disk, LockedError, UnlockableError } from '../disk.ts'
 import { MemoryDisk } from '../memory-disk.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withoutFirst } from './node-file.ts'
@@ -27,6 +27,39 @@ describe.each([false, true])('with isBlocking: %s,', isBlocking => {
     const folder = await temporaryFolder()
     return { disk: new NodeDisk({ isBlocking }), folder, close: () => rm(folder, { recursive: true }) }
   })
+})
+
+describe('with the rules of Windows,', () => {
+  test('a folder is not opened for a sync, and no creation time is trusted', async () => {
+    const disk = new NodeDisk({ platform: 'win32' })
+    await expect(disk.syncDirectory('/no/such/folder')).resolves.toBeUndefined()
+    expect(await disk.birthOf(import.meta.filename)).toBeUndefined()
+  })
+
+  test.each([
+    ['rename', (disk: Disk, path: string) => disk.rename(path, `${path}.new`)],
+    ['unlink', (disk: Disk, path: string) => disk.remove(path)],
+    ['rm', (disk: Disk, path: string) => disk.removeDirectory(path)],
+  ] as const)('%s is repeated while a virus scanner has the file open', async (name, change) => {
+    const folder = await temporaryFolder()
+    const path = join(folder, 'scanned')
+    await writeFile(path, '')
+    const call = vi.spyOn(promises, name).mockRejectedValueOnce(Object.assign(new Error(), { code: 'EPERM' }))
+    await change(new NodeDisk({ platform: 'win32' }), path).finally(() => call.mockRestore())
+    expect(existsSync(path)).toBe(false)
+    await rm(folder, { recursive: true })
+  })
+})
+
+test('where O_DSYNC is not enough, as on macOS, a sync follows each write', async () => {
+  const folder = await temporaryFolder()
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const disk = new NodeDisk({ platform: 'darwin' })
+  const file = await disk.open(join(folder, 'journal'), { mode: 'create', dsync: true })
+  const sync = vi.spyOn(file, 'sync')
+  await file.write(0, [Buffer.from('a')])
+  await file.close()
+  expect(sync).toHaveBeenCalledOnce()
 })
 
 /** Locks a folder for broker 7, and removes the files of the lock. */

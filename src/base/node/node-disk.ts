@@ -13,6 +13,7 @@ import type {
 } from '../disk.ts'
 import { GuardedDisk } from '../guarded-disk.ts'
 import { BlockingFile } from './blocking-file.ts'
+import { retryingOn } from './file-calls.ts'
 import { lockFolder } from './folder-lock.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeFile } from './node-file.ts'
@@ -28,22 +29,25 @@ const FLAGS: Record<OpenOptions['mode'], number> = {
   exclusive: O_RDWR | O_CREAT | O_EXCL,
 }
 
-/**
- * Whether O_DSYNC makes writes durable. On systems other than Linux, O_DSYNC does not exist or writes only to
- * the drive's cache. On these systems, each write is followed by a sync.
- */
-const HAS_DSYNC = process.platform === 'linux'
-
 export class NodeDisk implements Disk {
   readonly #syncs: { underWay: number }
   readonly #isBlocking: boolean
   readonly #thread: TaskThread
+  readonly #platform: NodeJS.Platform
+  readonly #retrying: ReturnType<typeof retryingOn>
 
   /**
    * Creates a disk. `syncs` counts the syncs in progress, and several threads can share this counter. If
-   * `isBlocking` is true, calls on open files block the thread.
+   * `isBlocking` is true, calls on open files block the thread. Only tests name another `platform`.
    */
-  constructor({ syncs = { underWay: 0 }, isBlocking = false, thread = new TaskThread() } = {}) {
+  constructor({
+    syncs = { underWay: 0 },
+    isBlocking = false,
+    thread = new TaskThread(),
+    platform = process.platform,
+  } = {}) {
+    this.#platform = platform
+    this.#retrying = retryingOn(platform)
     this.#syncs = syncs
     this.#isBlocking = isBlocking
     this.#thread = thread
@@ -58,28 +62,34 @@ export class NodeDisk implements Disk {
   }
 
   async open(path: string, options: OpenOptions): Promise<File> {
-    const flags = FLAGS[options.mode] | (options.dsync && HAS_DSYNC ? O_DSYNC : 0)
-    const descriptor = await new Promise<number>((resolve, reject) => {
-      fs.open(path, flags, (error, opened) => (error ? reject(error) : resolve(opened)))
-    })
+    // On other systems, O_DSYNC does not exist or writes only to the drive's cache. A sync follows each
+    // write.
+    const hasDsync = this.#platform === 'linux'
+    const flags = FLAGS[options.mode] | (options.dsync && hasDsync ? O_DSYNC : 0)
+    const descriptor = await this.#retrying(
+      () =>
+        new Promise<number>((resolve, reject) => {
+          fs.open(path, flags, (error, opened) => (error ? reject(error) : resolve(opened)))
+        }),
+    )
     if (this.#isBlocking && !options.dsync) return new BlockingFile(path, descriptor, this.#syncs)
     return new NodeFile(path, descriptor, {
       ...options,
-      syncAfterWrite: options.dsync === true && !HAS_DSYNC,
+      syncAfterWrite: options.dsync === true && !hasDsync,
       syncs: this.#syncs,
     })
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await fs.promises.rename(from, to)
+    await this.#retrying(() => fs.promises.rename(from, to))
   }
 
   async remove(path: string): Promise<void> {
-    await fs.promises.unlink(path)
+    await this.#retrying(() => fs.promises.unlink(path))
   }
 
   async removeDirectory(path: string): Promise<void> {
-    await fs.promises.rm(path, { recursive: true, force: true })
+    await this.#retrying(() => fs.promises.rm(path, { recursive: true, force: true }))
   }
 
   async list(path: string): Promise<string[]> {
@@ -106,7 +116,7 @@ export class NodeDisk implements Disk {
    * the creation time of a deleted file with the same name.
    */
   async birthOf(path: string): Promise<string | undefined> {
-    if (process.platform === 'win32') return undefined
+    if (this.#platform === 'win32') return undefined
     const [file, folder] = await Promise.all(
       [path, dirname(path)].map(one => fs.promises.stat(one, { bigint: true })),
     )
@@ -120,7 +130,7 @@ export class NodeDisk implements Disk {
 
   async syncDirectory(path: string): Promise<void> {
     // Windows cannot sync a folder. Its file systems protect file names with a journal instead.
-    if (process.platform === 'win32') return
+    if (this.#platform === 'win32') return
     const folder = await fs.promises.open(path, O_RDONLY | fs.constants.O_DIRECTORY)
     this.#syncs.underWay++
     try {

@@ -13,3 +13,11 @@ test('returns integers in range, and different bytes each time', () => {
   expect(random.bytes(16)).toHaveLength(16)
   expect(random.bytes(16).equals(random.fork().bytes(16))).toBe(false)
 })
+
+test.each([
+  ['is missing', { device: '/no/such/device' }],
+  ['has too few bytes', { device: '/dev/null' }],
+  ['would be an ordinary file, as on Windows', { device: '/dev/zero', platform: 'win32' }],
+] as const)('takes its bytes from node:crypto if the device %s', (_, options) => {
+  expect(new NodeRandom(options).bytes(16)).not.toEqual(Buffer.alloc(16))
+})

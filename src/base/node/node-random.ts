@@ -9,9 +9,14 @@ import type * as Crypto from 'node:crypto'
 import { closeSync, openSync, readSync } from 'node:fs'
 import type { Random } from '../random.ts'
 
-const DEVICE = '/dev/urandom'
-
 export class NodeRandom implements Random {
+  readonly #device: string | undefined
+
+  /** On Windows, `/dev/urandom` would be an ordinary file, which any user may create and fill. */
+  constructor({ platform = process.platform, device = '/dev/urandom' } = {}) {
+    this.#device = platform === 'win32' ? undefined : device
+  }
+
   u32(): number {
     return this.bytes(4).readUInt32BE(0)
   }
@@ -21,7 +26,7 @@ export class NodeRandom implements Random {
   }
 
   bytes(length: number): Buffer {
-    return readDevice(length) ?? crypto().randomBytes(length)
+    return readDevice(this.#device, length) ?? crypto().randomBytes(length)
   }
 
   fork(): Random {
@@ -30,14 +35,15 @@ export class NodeRandom implements Random {
 }
 
 /**
- * Reads random bytes from `/dev/urandom`. Returns undefined if this device does not exist, or if it returns
+ * Reads random bytes from a device. Returns undefined if it does not exist, or if it returns
  * too few bytes.
  */
-function readDevice(length: number): Buffer | undefined {
+function readDevice(device: string | undefined, length: number): Buffer | undefined {
+  if (device === undefined) return undefined
   const bytes = Buffer.alloc(length)
   let descriptor: number | undefined
   try {
-    descriptor = openSync(DEVICE, 'r')
+    descriptor = openSync(device, 'r')
     return readSync(descriptor, bytes, 0, length, null) === length ? bytes : undefined
   } catch {
     return undefined

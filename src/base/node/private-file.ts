@@ -1,5 +1,8 @@
 /** Writes files that contain secrets. */
 import { rename, rm, writeFile } from 'node:fs/promises'
+import { retryingOn } from './file-calls.ts'
+
+const retrying = retryingOn(process.platform)
 
 /**
  * Replaces a file atomically. Only the owner can read the new file, even while it is being written. On
@@ -11,12 +14,12 @@ export async function writePrivateFile(
 ): Promise<void> {
   const aside = `${path}.tmp`
   // The mode has no effect on a file that exists already.
-  await rm(aside, { force: true })
+  await retrying(() => rm(aside, { force: true }))
   try {
     await writeFile(aside, contents, { mode: 0o600, flush: true })
-    await rename(aside, path)
+    await retrying(() => rename(aside, path))
   } catch (error) {
-    await rm(aside, { force: true })
+    await retrying(() => rm(aside, { force: true }))
     throw error
   }
 }

@@ -125,8 +125,7 @@ class SegmentPatch {
     if (result.batches === 0) return result
     this.#requirePresent()
     await this.#log.whileReplacing(async () => {
-      await disk.rename(this.#copyPath, segment.path)
-      await handles.close(segment.path)
+      await handles.replace(segment.path, this.#copyPath)
       await disk.syncDirectory(this.#log.path)
     })
     // The start may have taken timestamps from the damaged bytes.
