@@ -18,7 +18,8 @@ function run() {
   // Calls to the disk run in libuv's thread pool. The size of the pool is set here, because libuv reads it
   // only once, when it first uses the pool.
   if (!process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '8'
-  require('node:module').enableCompileCache()
+  const { enableCompileCache } = require('node:module')
+  if (enableCompileCache) enableCompileCache() // Deno has a cache of its own
   const path = require('node:path')
   const { existsSync } = require('node:fs')
   const root = path.join(__dirname, '..')

@@ -10,6 +10,11 @@ test('recognizes errors and promises of another realm', () => {
   expect(isPromise(runInNewContext('Promise.resolve(1)'))).toBe(true)
 })
 
+test('recognizes an error without a stack, and the reason of an aborted signal', () => {
+  expect(hasCode(Object.assign(new Error(), { code: 'ENOENT', stack: undefined }), 'ENOENT')).toBe(true)
+  expect(isError(AbortSignal.abort().reason)).toBe(true)
+})
+
 test('recognizes nothing else as an error or promise', () => {
   for (const value of [undefined, null, 1, 'ENOENT', {}, { code: 'ENOENT' }, Buffer.of(1), () => 1]) {
     expect(isError(value)).toBe(false)

@@ -1,13 +1,15 @@
 /**
- * Recognizes errors and promises by their properties instead of their classes.
+ * Recognizes errors and promises without their classes.
  *
  * Test runners such as jest run a broker in a separate realm, with its own `Error`, `Promise` and `Object`.
  * Objects that Node creates belong to another realm, so `instanceof` returns false for them.
  * test/architecture.test.ts forbids `instanceof` with built-in classes.
  */
 
+/** Recognizes errors without a stack too. Bun's errors of asynchronous calls have none. */
 export function isError(value: unknown): value is Error {
-  return typeof (value as Error | null | undefined)?.stack === 'string'
+  if (typeof (value as Error | null | undefined)?.stack === 'string') return true
+  return Object.prototype.toString.call(value) === '[object Error]'
 }
 
 export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {

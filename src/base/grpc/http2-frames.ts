@@ -108,7 +108,7 @@ export class FrameReader {
     const from = this.#prefaceBytes
     const length = Math.min(received.length, PREFACE.length - from)
     if (length === 0) return 0
-    if (received.compare(PREFACE, from, from + length, 0, length) !== 0)
+    if (!received.subarray(0, length).equals(PREFACE.subarray(from, from + length)))
       throw new ConnectionError(Http2Error.PROTOCOL_ERROR)
     this.#prefaceBytes += length
     return length

@@ -26,8 +26,9 @@ import { pause } from '../clock.ts'
 import { type DirectoryLock, hasCode, LockedError, type LockOptions, UnlockableError } from '../disk.ts'
 import { NodeClock, nodeClock } from './node-clock.ts'
 
-const SQLITE_BUSY = 5
-const SQLITE_READONLY = 8
+/** SQLite's fixed texts for two of its errors. Deno does not report their numbers. */
+const SQLITE_BUSY = 'database is locked'
+const SQLITE_READONLY = 'readonly database'
 /**
  * Time in milliseconds for which a broker waits before it locks a folder whose file `.lock` was removed. If
  * another broker still holds the lock, it notices the removal within this time, and locks a new file.
@@ -164,10 +165,11 @@ function takeLock(
     return database
   } catch (error) {
     database?.close()
-    const { errcode, message } = error as Error & { errcode?: number }
-    if (errcode === SQLITE_BUSY) throw new LockedError(path, readHolder(path) || 'another process')
-    if (errcode !== SQLITE_READONLY) requireWritable(file)
-    throw new UnlockableError(path, file, errcode === SQLITE_READONLY ? 'it is not writable' : message)
+    const { message } = error as Error
+    const isReadOnly = message.includes(SQLITE_READONLY)
+    if (message.includes(SQLITE_BUSY)) throw new LockedError(path, readHolder(path) || 'another process')
+    if (!isReadOnly) requireWritable(file)
+    throw new UnlockableError(path, file, isReadOnly ? 'it is not writable' : message)
   }
 }
 

@@ -98,6 +98,8 @@ export class Http1Server {
     server.on('request', begin(false)).on('checkContinue', begin(true)).setTimeout(stalledMs)
     // Node begins to check the time limits of requests when a server listens, which this one never does.
     server.emit('listening')
+    // Deno closes each connection after one response unless the server says that it listens.
+    Object.defineProperty(server, 'listening', { value: true })
     return server
   }
 

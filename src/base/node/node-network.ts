@@ -6,7 +6,7 @@
  * each read, which causes a garbage collection for every 30 MB received
  * (docs/decisions/0004-one-read-buffer.md).
  */
-import { createServer, connect as dial, Socket, type SocketConstructorOpts } from 'node:net'
+import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
 import type { TlsClient, TlsServer } from '../tls.ts'
@@ -14,6 +14,7 @@ import { bindAddressOf, DIAL_OPTIONS } from './name-cache.ts'
 import { addressesOf } from './node-address.ts'
 import { NodeClock } from './node-clock.ts'
 import { onFirstByte } from './plain-or-tls.ts'
+import { readInto } from './read-into.ts'
 import { areTicksFaked } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { dialWithTls, tlsErrorOf } from './tls-client.ts'
@@ -125,13 +126,6 @@ export class NodeNetwork implements Network {
       adoptSecured(accepted as TLSSocket, accept)
       return
     }
-    const { _handle: handle } = accepted as Socket & {
-      _handle?: { readStop(): void; reading: boolean } | null
-    }
-    if (handle?.reading) {
-      handle.readStop()
-      handle.reading = false // otherwise the new socket would not begin to read
-    }
     // Without a length, newer versions of Node return only the first chunk.
     const first: Buffer | null = accepted.read(accepted.readableLength || undefined)
     this.#begin(accepted, connection => {
@@ -154,29 +148,6 @@ export class NodeNetwork implements Network {
     // `accept` may have paused the connection already.
     if (!socket.isPaused()) socket.resume()
   }
-}
-
-/**
- * Returns a socket for the accepted connection that reads into the given buffer. Node supports this
- * (`onread`) only for outgoing connections. So this function creates a new socket, and moves the handle of
- * the accepted socket to the new one. If the accepted socket has no handle, it is used as it is.
- */
-function readInto(accepted: Socket, buffer: Buffer, deliver: (bytes: Buffer) => void): Socket {
-  const holder = accepted as unknown as { _handle: object | null }
-  const handle = holder._handle
-  if (!handle) {
-    accepted.on('data', deliver)
-    return accepted
-  }
-  const callback = (length: number) => {
-    deliver(buffer.subarray(0, length))
-    return true
-  }
-  const options = { handle, onread: { buffer, callback }, readable: true, writable: true, manualStart: true }
-  const socket = new Socket(options as SocketConstructorOpts)
-  holder._handle = null
-  accepted.destroy()
-  return socket
 }
 
 class NodeConnection implements Connection {

@@ -2,35 +2,71 @@
  * Makes sockets read into one buffer that all of them share. Otherwise Node allocates a new buffer for each
  * read. With TLS, that would be one for each 16 KiB, and take half of the time for receiving them.
  *
- * Node offers this (`onread`) only for outgoing connections without TLS, so its internal fields are set here.
+ * Node offers this (`onread`) only for outgoing connections without TLS, so its internals are used here.
+ * Bun and Deno have internals of the same names that behave differently. They get ordinary sockets.
  */
-import { Socket } from 'node:net'
+import { Socket, type SocketConstructorOpts } from 'node:net'
 
 const BUFFER_BYTES = 64 << 10
 
 type Callback = (length: number) => boolean
 interface Internals {
   [field: symbol]: Buffer | Callback
-  readonly _handle?: { useUserBuffer?: (buffer: Buffer) => void } | null
+  _handle?: Partial<Handle> | null
+}
+interface Handle {
+  reading: boolean
+  readStop(): void
+  useUserBuffer(buffer: Buffer): void
 }
 
 let shared: { readonly buffer: Buffer; readonly field: symbol; readonly callbackField: symbol } | undefined
 
+/** Returns the handle of a socket, if it is one of Node's that can read into a given buffer. */
+function handleOf(socket: Socket): Handle | undefined {
+  const { _handle: handle } = socket as unknown as Internals
+  const isNode = !('bun' in process.versions || 'deno' in process.versions)
+  return isNode && handle?.useUserBuffer ? (handle as Handle) : undefined
+}
+
+/**
+ * Returns a socket for an accepted connection without TLS that reads into `buffer`. It is a new socket with
+ * the handle of the accepted one, or else the accepted one itself. In both cases, it is not paused.
+ */
+export function readInto(accepted: Socket, buffer: Buffer, receive: (bytes: Buffer) => void): Socket {
+  const handle = handleOf(accepted)
+  if (!handle) return accepted.on('data', receive).resume()
+  if (handle.reading) {
+    handle.readStop()
+    handle.reading = false // otherwise the new socket would not begin to read
+  }
+  const callback = (length: number) => {
+    receive(buffer.subarray(0, length))
+    return true
+  }
+  const options = { handle, onread: { buffer, callback }, readable: true, writable: true, manualStart: true }
+  const socket = new Socket(options as unknown as SocketConstructorOpts)
+  ;(accepted as unknown as Internals)._handle = null
+  accepted.destroy()
+  return socket
+}
+
 /**
  * Lets a socket pass the bytes that it reads to `receive`, even if it has just been paused. They are valid
- * only during the call. Returns false if this version of Node cannot do that.
+ * only during the call. Returns false if this runtime cannot do that.
  */
 export function readIntoShared(socket: Socket, receive: (bytes: Buffer) => void): boolean {
   const internals = socket as unknown as Internals
+  const handle = handleOf(socket)
   shared ??= findFields()
-  if (!shared || !internals._handle?.useUserBuffer) return false
+  if (!shared || !handle) return false
   const { buffer, field, callbackField } = shared
   internals[field] = buffer
   internals[callbackField] = length => {
     receive(buffer.subarray(0, length))
     return true
   }
-  internals._handle.useUserBuffer(buffer)
+  handle.useUserBuffer(buffer)
   return true
 }
 

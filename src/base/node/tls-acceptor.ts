@@ -17,7 +17,7 @@ const SESSIONS = 'loggerhead'
 /** A socket with the parts that Node's types leave out. */
 type ServerSocket = Tls.TLSSocket & {
   /** The socket's own half in OpenSSL. */
-  readonly _handle: { verifyError(): (Error & { code?: string }) | null } | null
+  readonly _handle: { verifyError?(): (Error & { code?: string }) | null } | null
   /** Makes the socket report errors after the handshake like any other socket. */
   _releaseControl(): void
 }
@@ -112,10 +112,19 @@ export class TlsAcceptor {
       return clientCertificates === 'required'
         ? { code: '', reason: 'the client has no certificate' }
         : undefined
-    const error = socket._handle?.verifyError()
+    const error = verdictOn(socket)
     if (!error) return undefined
     return { code: error.code ?? '', reason: `the client's certificate is not accepted: ${error.message}` }
   }
+}
+
+/**
+ * Returns why the client's certificate is not trusted. Node tells only the handle, and Bun only the socket.
+ */
+function verdictOn(socket: ServerSocket): { code?: string; message: string } | null {
+  if (socket._handle?.verifyError) return socket._handle.verifyError()
+  const code = String(socket.authorizationError ?? 'it could not be checked')
+  return socket.authorized ? null : { code, message: code }
 }
 
 function secureContextOf({

@@ -23,7 +23,7 @@ export function compareRanges(
   bEnd: number,
 ): number {
   const length = Math.min(aEnd - aStart, bEnd - bStart)
-  if (length > LOOP_BYTES_MAX) return a.compare(b, bStart, bEnd, aStart, aEnd)
+  if (length > LOOP_BYTES_MAX) return compareNatively(a, aStart, aEnd, b, bStart, bEnd)
   for (let i = 0; i < length; i++) {
     const difference = a[aStart + i]! - b[bStart + i]!
     if (difference !== 0) return difference
@@ -63,7 +63,7 @@ export function isSameKey(
   const length = aEnd - aStart
   if (length !== bEnd - bStart) return false
   if (length > LOOP_BYTES_MAX && a[aEnd - 1] === b[bEnd - 1])
-    return a.compare(b, bStart, bEnd, aStart, aEnd) === 0
+    return compareNatively(a, aStart, aEnd, b, bStart, bEnd) === 0
   for (let i = length - 1; i >= 0; i--) if (a[aStart + i] !== b[bStart + i]) return false
   return true
 }
@@ -94,4 +94,18 @@ export function successorOf(key: Buffer): Buffer {
   const next = Buffer.alloc(key.length + 1)
   next.set(key)
   return next
+}
+
+/** Calls `compare` on the buffer that is long enough for both ends. Deno refuses the call otherwise. */
+function compareNatively(
+  a: Buffer,
+  aStart: number,
+  aEnd: number,
+  b: Buffer,
+  bStart: number,
+  bEnd: number,
+): number {
+  return bEnd <= a.length
+    ? a.compare(b, bStart, bEnd, aStart, aEnd)
+    : 0 - b.compare(a, aStart, aEnd, bStart, bEnd)
 }

@@ -90,7 +90,10 @@ function schedulerTimers(): TimerSource<AbortController> {
   }
 }
 
-/** Takes `now` from the class, because a spy is a property of the object. A fake object has no class. */
+/**
+ * Takes `now` from the class, because a spy is a property of the object. In a fake, and in Bun, it is not
+ * there.
+ */
 function findMono(performance: object): () => number {
   const now: (() => number) | undefined = Object.getPrototypeOf(performance)?.now
   return now && !isFake(now, 'now') ? now.bind(performance) : () => process.uptime() * 1_000
