@@ -25,6 +25,8 @@ const options = {
   cwd: root,
   platform: 'node',
   external: Object.keys({ ...dependencies, ...peerDependencies }),
+  // A busy machine must not fail the build with a warning that the plugin was slow.
+  checks: { bundlerTimings: false },
   // A warning points at a mistake in the sources, such as an import on demand that cannot save anything.
   onLog(level, log) {
     if (level === 'warn') throw new Error(log.message)
@@ -101,6 +103,24 @@ function commonjsTypes({ name, exports }) {
   return [`export type * from ${place} ${options.replace('with:', 'with')}`, ...lines, ''].join('\n')
 }
 
+/**
+ * Keeps what a test does to jest's module registry away from the CommonJS files.
+ *
+ * - After `jest.resetModules()`, a file that is loaded on demand would get second copies of the other files,
+ *   whose classes match no existing object. So each realm keeps its files in a registry of our own.
+ * - `jest.mock('fs')` replaces what `require` returns, but not what `process.getBuiltinModule` returns.
+ */
+const beyondModuleMocks = {
+  name: 'beyond-module-mocks',
+  renderChunk: code =>
+    code
+      .replaceAll(/\brequire\(("node:[\w/]+")\)/g, 'process.getBuiltinModule($1)')
+      .replaceAll(
+        /\brequire\(("\.\/[\w.-]+")\)/g,
+        '((globalThis[Symbol.for(__dirname)] ??= {})[$1] ??= require($1))',
+      ),
+}
+
 export async function bundle(folder) {
   const modules = {
     input: sourcesOf([...imported, ...programs, 'node-version']),
@@ -125,6 +145,7 @@ export async function bundle(folder) {
       chunkFileNames: '[name].cjs',
       // jest supports `import()` only if Node runs with `--experimental-vm-modules`.
       dynamicImportInCjs: false,
+      plugins: [beyondModuleMocks],
     },
   }
   const [{ output }] = await Promise.all([
@@ -234,4 +255,12 @@ function reachable(entries, graph) {
   for (const id of found)
     for (const imported of graph.getModuleInfo(id)?.importedIds ?? []) found.add(imported)
   return found
+}
+
+// current-build.mjs runs this file as a program, with the folder as its argument.
+if (import.meta.main) {
+  bundle(process.argv[2]).catch(error => {
+    console.error(error.message)
+    process.exitCode = 1
+  })
 }

@@ -14,7 +14,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -84,10 +84,7 @@ function create(build) {
   try {
     fs.copyFileSync(join(root, 'package.json'), join(partial, 'package.json'))
     // The bundler has a process of its own. Otherwise the broker would keep the bundler's memory.
-    const bundler = pathToFileURL(join(root, 'scripts', 'bundle.mjs'))
-    const script = `import(process.argv[1]).then(({ bundle }) => bundle(process.argv[2]))
-      .catch(error => { console.error(error.message); process.exitCode = 1 })`
-    const args = ['--eval', script, bundler.href, join(partial, 'dist')]
+    const args = [join(root, 'scripts', 'bundle.mjs'), join(partial, 'dist')]
     // A module that NODE_OPTIONS preloads may ask for the build itself, and would start the next bundler.
     const env = { ...process.env, NODE_OPTIONS: '' }
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })

@@ -144,6 +144,71 @@ test('jest with --experimental-vm-modules runs a complete broker loaded by impor
 })
 
 /**
+ * Source text of two tests, which call `disturb` before the first import and after a start. A cluster needs
+ * timers for its elections, and loads the key-value store on demand.
+ */
+const disturbedTests = `
+test('a cluster starts and answers', async () => {
+  disturb()
+  const cluster = await require('loggerhead').createCluster({ topics: ['t'] })
+  disturb()
+  await cluster.produce('t', { value: 'x' })
+  await cluster.kv.put('k', 'v')
+  const [{ timestamp }] = await cluster.records('t')
+  if (timestamp < 1e12) throw new Error('the broker has the fake time')
+  await cluster.close()
+}, 30_000)
+test('a store opens its folder', async () => {
+  const { openStore, StoreError } = require('loggerhead/store')
+  disturb()
+  const store = await openStore(__filename + '.store')
+  await store.put('k', 'v')
+  await store.close()
+  const error = await store.get('k').catch(error => error)
+  if (!(error instanceof StoreError)) throw error
+}, 30_000)`
+
+test('nothing that jest fakes, mocks or resets stops a broker', async () => {
+  const project = newProject({ jest: { fakeTimers: { enableGlobally: true, now: 0 } } })
+  const disturbances = {
+    settings: 'const disturb = () => jest.runAllTimers()',
+    legacy: 'jest.useRealTimers(); const disturb = () => jest.useFakeTimers({ legacyFakeTimers: true })',
+    mocks: `jest.mock('fs'); jest.mock('net'); const disturb = () => jest.spyOn(Math, 'random').mockReturnValue(0)`,
+    reset: `const disturb = () => jest.resetModules()
+      test('errors keep their class', async () => {
+        const broker = await require('loggerhead').createBroker()
+        disturb()
+        const other = await require('loggerhead').createBroker()
+        const errors = await Promise.all([broker, other].map(one => one.createTopic('').catch(error => error)))
+        await Promise.all([broker.close(), other.close()])
+        expect(errors[0].constructor).toBe(errors[1].constructor)
+      }, 30_000)`,
+  }
+  for (const [name, head] of Object.entries(disturbances))
+    writeFileSync(join(project, `${name}.test.js`), head + disturbedTests)
+  expect(await jest(project, [])).toEqual({ passed: 9, errors: [] })
+})
+
+// jest has installed the fake timers of sinon. Here they work on the real `process` and `node:timers`.
+test.each([
+  ['node:test', "require('node:test').mock.timers.enable()"],
+  ['sinon', "require('@sinonjs/fake-timers').install({ toNotFake: ['nextTick'] })"],
+])('the fake timers of %s do not stop a broker', async (_, fake) => {
+  const head = `${fake}
+    const disturb = () => {}
+    const test = (name, run) => run().then(() => console.log('ok'))`
+  const cwd = newProject({})
+  writeFileSync(join(cwd, 'program.js'), head + disturbedTests)
+  expect(await runOrThrow(brokerNode(), ['program.js'], { cwd })).toBe('ok\nok\n')
+})
+
+test('a start says what to change if the real process.nextTick is faked', async () => {
+  const program = `const clock = require('@sinonjs/fake-timers').install()
+    require('loggerhead').createBroker().catch(error => (clock.uninstall(), console.log(error.message)))`
+  expect(await runOrThrow(brokerNode(), ['--eval', program], { cwd: folder })).toContain('toNotFake')
+})
+
+/**
  * Creates a project in a subfolder of the folder where the packages are installed, so that it can import
  * them.
  */
@@ -153,10 +218,6 @@ function newProject(settings: object): string {
   return project
 }
 
-/**
- * Runs jest and returns its report. If a test has failed or there is no report, the result also has jest's
- * output.
- */
 /** Runs jest, and returns the number of tests that have passed, and the errors of the others. */
 async function jest(project: string, nodeFlags: readonly string[]): Promise<Outcome> {
   const bin = join(folder, 'node_modules', 'jest', 'bin', 'jest.js')
