@@ -130,7 +130,7 @@ ${all
 The most important difference is \`log.flush.interval.messages\`: every acknowledged record is on disk. Other counts have the same meaning as in
 Kafka. With 2^63−1, or with only a timer, records would be acknowledged before they are on disk. This takes effect only with
 \`loggerhead.unsynced.acks=true\` or \`--dev\`; otherwise it is logged and ignored. In a cluster, every
-acknowledged record is on disk, whatever the settings say.
+acknowledged record is on disk, whatever the settings say. Only [a local cluster in development mode](performance.md#on-macos) skips its syncs.
 
 ## Settings of Loggerhead
 

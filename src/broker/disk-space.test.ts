@@ -32,6 +32,7 @@ async function watch(more: Partial<DiskSpaceOptions> = {}, totalBytes = 100 * GI
     reserveBytes: GIB,
     reserveRatio: 0.05,
     alertRatio: 0.8,
+    alertBytes: 100 * GIB,
     onReserve: () => void calls.push('reserve'),
     ...more,
   })
@@ -100,6 +101,23 @@ test('the alert is logged once at 80 %, and again only after it has ended', asyn
   expect(alerting()).toEqual([false])
   await free(19 * GIB)
   expect(events).toEqual(['disk-nearly-full', 'disk-nearly-full'])
+})
+
+test('a large disk that is 80 % full raises the alert only when few bytes are free too', async () => {
+  const { events, free } = await watch({ alertBytes: 10 * GIB }, 265 * GIB)
+  await free(53 * GIB)
+  await free(10 * GIB)
+  expect(events).toEqual([])
+  await free(9.9 * GIB)
+  await free(10.5 * GIB)
+  await free(9.9 * GIB)
+  expect(events).toEqual(['disk-nearly-full'])
+})
+
+test('the alert comes before a large reserve slows producers down', async () => {
+  const { events, free } = await watch({ alertBytes: 10 * GIB, reserveBytes: 20 * GIB }, 1000 * GIB)
+  await free(39 * GIB)
+  expect(events).toEqual(['disk-nearly-full'])
 })
 
 test('onReserve is called once when free space falls below the reserve', async () => {
@@ -196,6 +214,7 @@ test('a disk with unknown free space never refuses producers, and is reported on
     reserveBytes: GIB,
     reserveRatio: 0.05,
     alertRatio: 0.8,
+    alertBytes: 100 * GIB,
     onReserve: () => {},
   })
   await space.poll()

@@ -2,7 +2,8 @@
  * Watches the free space of the log directories, and decides whether producers may write.
  *
  *   free space   what happens
- *   < 20 %       a warning is logged once (loggerhead.disk.alert.ratio)
+ *   < 20 %, and  a warning is logged once (loggerhead.disk.alert.ratio and loggerhead.disk.alert.bytes)
+ *   < 20 GiB
  *   < 2 R        producers are slowed down: the less space is left, the longer they wait
  *   < R          producers get KAFKA_STORAGE_ERROR, and retention runs immediately and then every five
  *                seconds; fetches and deletions continue
@@ -31,6 +32,8 @@ export interface DiskSpaceOptions {
   reserveBytes: number
   reserveRatio: number
   alertRatio: number
+  /** While more than this is free, there is no alert, however large the used share is. */
+  alertBytes: number
   /**
    * Called when the free space of a directory falls below its reserve, and then every five seconds until
    * producers may write again. The callback should free space.
@@ -49,6 +52,7 @@ export interface DirectorySpace {
   readonly isRefusing: boolean
 }
 
+const GIB = 2 ** 30
 const POLL_MS = 1_000
 /** Producers are slowed down while the free space is less than the reserve multiplied by this number. */
 const THROTTLE_FROM = 2
@@ -68,7 +72,7 @@ const OWN_SHARE = 1 / 8
 const RESUME_RATIO = 1.1
 const THROTTLE_MS_MAX = 1_000
 /**
- * An alert begins when the used part of the disk reaches `alertRatio`. It ends when the used part has fallen
+ * An alert ends when the used part has fallen
  * below `alertRatio` by more than this margin. 0.02 means 2 % of the disk.
  */
 const ALERT_MARGIN = 0.02
@@ -211,14 +215,17 @@ export class DiskSpace {
 
   #updateAlert(state: State): void {
     const used = state.totalBytes === 0 ? 0 : 1 - state.availableBytes / state.totalBytes
-    const line = this.#options.alertRatio - (state.isAlerting ? ALERT_MARGIN : 0)
+    const { alertRatio, alertBytes } = this.#options
     const wasAlerting = state.isAlerting
-    state.isAlerting = used >= line
+    const line = alertRatio - (wasAlerting ? ALERT_MARGIN : 0)
+    // Producers must not be slowed down without a warning, even if the reserve is large.
+    const bytes = Math.max(alertBytes, state.reserveBytes * THROTTLE_FROM)
+    state.isAlerting = used >= line && isBelow(state.availableBytes, bytes, wasAlerting)
     if (!state.isAlerting || wasAlerting) return
     const { root, availableBytes, totalBytes } = state
     this.#options.logger.warn(
       { event: 'disk-nearly-full', directory: root, availableBytes, totalBytes },
-      `the disk of ${root} is ${Math.round(used * 100)} % full`,
+      `the disk of ${root} is ${Math.round(used * 100)} % full: ${(availableBytes / GIB).toFixed(1)} GiB are free`,
     )
   }
 

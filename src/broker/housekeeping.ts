@@ -57,6 +57,7 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
     directories,
     reserveBytes: config.value('loggerhead.disk.reserve.bytes'),
     reserveRatio: config.value('loggerhead.disk.reserve.ratio'),
+    alertBytes: config.value('loggerhead.disk.alert.bytes'),
     alertRatio: config.value('loggerhead.disk.alert.ratio'),
     onReserve: () => void retention.run({ urgent: true }),
   })

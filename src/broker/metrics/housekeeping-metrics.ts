@@ -18,7 +18,7 @@ export function registerHousekeepingMetrics(metrics: Metrics, { space, ...worker
   )
   metrics.gauge(
     'loggerhead_disk_alert',
-    '1 while more of the disk is used than loggerhead.disk.alert.ratio allows.',
+    '1 while more of the disk is used than loggerhead.disk.alert.ratio allows, and less than loggerhead.disk.alert.bytes is free.',
     ofEach(one => Number(one.isAlerting)),
   )
   metrics.gauge(

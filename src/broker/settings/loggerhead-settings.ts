@@ -53,12 +53,16 @@ export const loggerheadSettings = {
     doc: 'Maximum ratio of decompressed to compressed size, beyond the first MiB.',
   }),
   'loggerhead.dev': boolean(false, {
-    doc: 'Development mode: acks do not wait for syncs (except in a cluster), and groups start immediately, unless set otherwise.',
+    doc: 'Development mode: acks do not wait for syncs (in a cluster, only with --nodes or createCluster), and groups start immediately, unless set otherwise.',
+  }),
+  'loggerhead.disk.alert.bytes': long(21_474_836_480, {
+    min: 0,
+    doc: 'Free space above which the broker does not warn, whatever loggerhead.disk.alert.ratio says.',
   }),
   'loggerhead.disk.alert.ratio': double(0.8, {
     min: 0,
     max: 1,
-    doc: 'Used share of a disk from which the broker warns, and sets the metric loggerhead_disk_alert to 1.',
+    doc: 'Used share of a disk from which the broker warns, and sets the metric loggerhead_disk_alert to 1, if also less than loggerhead.disk.alert.bytes is free.',
   }),
   'loggerhead.disk.reserve.bytes': long(1_073_741_824, {
     min: 0,
