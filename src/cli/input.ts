@@ -14,11 +14,11 @@ export async function* inputLines(convert: (line: string) => string): AsyncGener
 
 const CHUNK_BYTES = 256 << 10
 
-/** Yields the contents of a file in chunks. Each chunk is a new buffer. */
-export async function* fileChunks(disk: Disk, path: string): AsyncGenerator<Buffer> {
+/** Yields the contents of a file in chunks, from a position on. Each chunk is a new buffer. */
+export async function* fileChunks(disk: Disk, path: string, from = 0): AsyncGenerator<Buffer> {
   const file = await disk.open(path, { mode: 'read' })
   try {
-    for (let position = 0; ; ) {
+    for (let position = from; ; ) {
       const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
       const length = await file.read(position, chunk)
       if (length === 0) return
@@ -28,4 +28,10 @@ export async function* fileChunks(disk: Disk, path: string): AsyncGenerator<Buff
   } finally {
     await file.close()
   }
+}
+
+/** Returns the size of a file in bytes. */
+export async function sizeOf(disk: Disk, path: string): Promise<number> {
+  const file = await disk.open(path, { mode: 'read' })
+  return file.size().finally(() => file.close())
 }

@@ -45,7 +45,7 @@ test('the brokers of a local cluster trust the same authority as the clients', (
 test('the log tells clients to log in if the listener demands it', () => {
   const config = loadConfig({ overrides: { ...folder, listeners: 'SASL_PLAINTEXT://:9092' } })
   const { logger, lines } = loggedLines()
-  logTrust({ host: 'localhost', port: 9092 }, config, { logger, isPretty: true, write() {} })
+  logTrust({ host: 'localhost', port: 9092 }, config, { logger, isPretty: true })
   expect(lines[1]).toContain('security.protocol=sasl_ssl')
   expect(lines.at(-1)).toContain('a user and a password')
 })

@@ -27,7 +27,8 @@ const secured: Record<SecurityProtocol, SecurityProtocol> = {
   SASL_SSL: 'SASL_SSL',
 }
 
-function localCertificatesOf(config: Config): LocalCertificates {
+/** Returns where the certificates are. */
+export function localCertificatesOf(config: Config): LocalCertificates {
   return localCertificatesIn(folderOf(config))
 }
 
@@ -73,13 +74,12 @@ export async function keepCertificates(config: Config, clock: Clock, logger: Log
   renewLater()
 }
 
-/** Returns the option with which our own commands trust the broker. */
-export function trustOption(config: Config): string {
-  return ` --tls-ca ${localCertificatesOf(config).authority}`
-}
-
 /** Logs how clients connect. */
-export function logTrust({ host, port }: Address, config: Config, { logger, isPretty }: StartLog): void {
+export function logTrust(
+  { host, port }: Address,
+  config: Config,
+  { logger, isPretty }: Pick<StartLog, 'logger' | 'isPretty'>,
+): void {
   const { authority } = localCertificatesOf(config)
   const text = `clients connect with TLS, and trust ${authority}`
   if (!isPretty) {

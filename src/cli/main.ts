@@ -33,6 +33,8 @@ interface Verb {
 const verbs: Record<string, Verb> = {
   start: { group: 'broker', load: () => import('./commands/start.ts') },
   run: { group: 'broker', load: () => import('./commands/run.ts') },
+  status: { group: 'broker', load: () => import('./commands/status.ts') },
+  stop: { group: 'broker', load: () => import('./commands/stop.ts') },
   etcd: { group: 'broker', load: () => import('./commands/etcd.ts') },
   topic: { group: 'records', load: () => import('./commands/topic.ts') },
   produce: { group: 'records', load: () => import('./commands/produce.ts') },

@@ -2,10 +2,14 @@
 
 import type { LogFields, Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'
-import type { Config } from '../broker/settings/load.ts'
+import type { LocalCertificates } from '../base/node/local-authority.ts'
+import { NodeClock } from '../base/node/node-clock.ts'
+import { type Config, skipsSyncsLocally } from '../broker/settings/load.ts'
 import { allPorts } from '../services/catalogue.ts'
 import { httpScheme } from '../services/endpoints.ts'
 import { portOf } from '../services/port.ts'
+import { connectOptions } from './lifecycle/connect-options.ts'
+import { HeldLines } from './lifecycle/held-lines.ts'
 
 export interface LogOptions {
   pretty?: boolean
@@ -18,9 +22,9 @@ export interface StartLog {
   readonly isPretty: boolean
   /** Writes a line that is formatted already. */
   write(line: string): void
+  /** Keeps the first lines until the caller releases or drops them, or the process ends. */
+  readonly held: HeldLines
 }
-
-const REACHED_BY_LOCALHOST = new Set(['', 'localhost', '127.0.0.1', '::1', '0.0.0.0', '::'])
 
 /** Opens the log on standard output. */
 export async function openLog({ pretty, json }: LogOptions, config: Config): Promise<StartLog> {
@@ -29,19 +33,24 @@ export async function openLog({ pretty, json }: LogOptions, config: Config): Pro
     import('../base/node/log-output.ts'),
   ])
   const isPretty = pretty ?? (!json && process.stdout.isTTY === true)
-  const write = standardOutput()
+  const held = new HeldLines(standardOutput(), new NodeClock())
+  process.once('exit', () => held.release())
+  const write = (line: string) => held.write(line)
   const logger = createLogger({ level: config.value('loggerhead.log.level'), pretty: isPretty, write })
-  return { logger, isPretty, write }
+  return { logger, isPretty, write, held }
 }
 
-/** Logs what the user should know about the settings. */
-export function logNotices(config: Config, logger: Logger): void {
+/** Logs what the user should know about the settings. `hasLocalNodes` is true for `--nodes`. */
+export function logNotices(config: Config, logger: Logger, { hasLocalNodes = false } = {}): void {
   for (const { level, text } of config.notices) logger[level]({ event: 'config' }, text)
-  if (config.value('loggerhead.dev')) logger.warn({ event: 'dev' }, devWarning(config))
+  if (config.value('loggerhead.dev')) logger.warn({ event: 'dev' }, devWarning(config, hasLocalNodes))
 }
 
-function devWarning(config: Config): string {
-  if (config.quorum) return 'development mode: new consumer groups start without a delay'
+function devWarning(config: Config, hasLocalNodes: boolean): string {
+  if (hasLocalNodes && skipsSyncsLocally(config))
+    return 'DEVELOPMENT MODE: writes are NOT synced to disk; a power failure loses acknowledged records, and can make the data folder unusable'
+  if (config.quorum && !hasLocalNodes)
+    return 'development mode: new consumer groups start without a delay; writes are synced to disk because this is a cluster'
   const isUnsynced = config.value('log.flush.interval.messages') === Infinity
   return isUnsynced
     ? 'DEVELOPMENT MODE: writes are NOT synced to disk; a power failure loses acknowledged records'
@@ -64,14 +73,14 @@ export function readyFields({ listeners, http, ports, data }: ReadyPlaces): LogF
 }
 
 /**
- * Returns the text that announces that clients can connect. It ends with a command to try next, which needs
- * `options`.
+ * Returns the text that announces that clients can connect. It ends with a command to try next.
+ * `certificates` are those of `--tls`.
  */
 export function readyText(
   { listeners, http, ports, data }: ReadyPlaces,
   config: Config,
   ownCommand: string,
-  options = '',
+  certificates?: LocalCertificates,
 ): string {
   const parts = [`ready on ${inWords(listeners.map(formatAddress))}`]
   for (const description of allPorts()) {
@@ -81,22 +90,13 @@ export function readyText(
   }
   if (http.length > 0) parts.push(`health and metrics on ${urlsOf(http, httpScheme(config))}`)
   parts.push(`data in ${data.join(', ')}`)
-  return `${parts.join(', ')}; next: ${ownCommand} cluster info${brokersOption(listeners[0]!)}${options}`
+  return `${parts.join(', ')}; next: ${ownCommand} cluster info${connectOptions(listeners[0]!, config, certificates)}`
 }
 
 /** Returns one URL for each port. `localhost` means two addresses with the same port. */
 function urlsOf(addresses: readonly Address[], scheme: string): string {
   const byPort = new Map(addresses.toReversed().map(address => [address.port, address]))
   return inWords([...byPort.values()].toReversed().map(one => `${scheme}://${formatAddress(one)}`))
-}
-
-/**
- * Returns the option with which a command on this machine finds the broker, such as ` -b localhost:19092`.
- * Returns an empty string if the command finds the broker without an option.
- */
-function brokersOption({ host, port }: Address): string {
-  if (!REACHED_BY_LOCALHOST.has(host)) return ` -b ${formatAddress({ host, port })}`
-  return port === 9092 ? '' : ` -b localhost:${port}`
 }
 
 /** Returns a list as it is written in a sentence: `a`, `a and b`, or `a, b and c`. */

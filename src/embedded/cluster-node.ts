@@ -2,10 +2,13 @@
  * One broker of an embedded cluster. It can be killed or stopped, and started again with its data and on the
  * same port.
  */
+
+import { UnsyncedDisk } from '../base/disks/unsynced-disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { MemoryNetwork } from '../base/memory/memory-network.ts'
 import type { World } from '../base/world.ts'
 import type { Config } from '../broker/settings/load.ts'
+import { skipsSyncsLocally } from '../broker/settings/load.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import { type NodePorts, peerHostOf } from './cluster-options.ts'
@@ -118,7 +121,9 @@ export class ClusterNode {
     const start = async () => {
       await world.outlive(this.#ended, () => killed(this.id))
       const peerNetwork = peers.host(peerHostOf(this.id), world.clock)
-      return startServedBroker({ config: configOf(this.#ports), ...world, peerNetwork, logger })
+      const config = configOf(this.#ports)
+      const disk = skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
+      return startServedBroker({ config, ...world, disk, peerNetwork, logger })
     }
     const run: Run = { world, started: world.outlive(start(), () => killed(this.id)) }
     run.started.then(

@@ -1,11 +1,14 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/live-broker.ts'
+import { silentLogger } from '../base/logger.ts'
+import { MemoryDisk } from '../base/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { parseAddress } from '../client/address.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
 import { KafkaClient } from '../client/kafka-client.ts'
 import { Producer } from '../client/producer.ts'
 import { type ClusterOptions, createBroker, createCluster, type EmbeddedCluster } from '../index.ts'
+import { startEmbeddedCluster } from './embedded-cluster.ts'
 
 const open: { close(): Promise<void> }[] = []
 afterEach(async () => {
@@ -148,6 +151,21 @@ describe('a cluster', () => {
     const second = await start({ dataDir, topics: ['orders'] })
     await second.kill(1)
     expect(await valuesOf(second, 'orders')).toEqual(['one', 'two'])
+  })
+
+  test.each([
+    ['skips its syncs in development mode', { dev: true }, false],
+    ['syncs by default', {}, true],
+    [
+      'syncs in development mode if a setting asks for it',
+      { dev: true, config: { 'log.flush.interval.messages': 1 } },
+      true,
+    ],
+  ])('with a data folder, %s', async (_, options, isSynced) => {
+    const disk = new MemoryDisk({ folders: ['/data'] })
+    const world = { ...nodeWorld(), disk, logger: silentLogger }
+    await (await startEmbeddedCluster({ dataDir: '/data', nodes: 2, ...options }, world)).close()
+    expect(await disk.crash().exists('/data/1/meta.properties')).toBe(isSynced)
   })
 
   test('refuses a folder of another kind or size, and says how to open it', async () => {

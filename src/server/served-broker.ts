@@ -23,6 +23,8 @@ import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
 export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
   /** The default is all of them. `config` must have been loaded with their settings. */
   services?: Services
+  /** Called when the broker has locked its data folders, before it recovers them. */
+  onLocked?(): void
 }
 
 /** A running broker with its ports. */
@@ -39,7 +41,7 @@ export interface ServedBroker {
 
 /** Starts a broker with its ports. If the broker cannot start, they are closed again. */
 export async function startServedBroker(options: ServedBrokerOptions): Promise<ServedBroker> {
-  const { services: definitions = SERVICES as Services, ...start } = options
+  const { services: definitions = SERVICES as Services, onLocked, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
   const services = definitions.map(definition => new HostedService(definition, start, started.promise))
@@ -49,6 +51,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     topics: services.flatMap(({ topics }) => topics),
     limits: definitions.flatMap(({ limits = [] }) => limits),
     async onLocked(limiter) {
+      onLocked?.()
       const metrics = healthRoutes(phase)
       const hostNames = hostNamesOf(
         start.config,

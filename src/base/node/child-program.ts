@@ -1,12 +1,14 @@
 /**
- * Runs another copy of the command `loggerhead`, whose life is tied to this process.
+ * Runs another copy of the command `loggerhead`, in the background (`detachOwnCommand`) or with its life tied
+ * to this process (`startOwnCommand`).
  *
- * The two processes are connected by a channel of Node. The child stops gracefully when the channel closes,
- * which also happens if this process is killed, so no child is ever left over. Signals are not used for this,
- * because Windows has none. The child has its own process group. Otherwise Ctrl-C would reach it directly, in
- * addition to this process.
+ * In the second case, the two processes are connected by a channel of Node. The child stops gracefully when
+ * the channel closes, which also happens if this process is killed, so no child is ever left over. Signals
+ * are not used for this, because Windows has none. The child has its own process group. Otherwise Ctrl-C
+ * would reach it directly, in addition to this process.
  */
 import { spawn } from 'node:child_process'
+import { closeSync, fstatSync, openSync } from 'node:fs'
 
 /** How a program has ended. Exactly one of the fields is not null. */
 export interface ProgramEnd {
@@ -63,6 +65,41 @@ export function startOwnCommand(
       if (child.connected) child.disconnect()
     },
     kill: () => void child.kill('SIGKILL'),
+  }
+}
+
+export interface DetachedProgram {
+  readonly pid: number | undefined
+  /** The position in the log file at which the output of the program begins. */
+  readonly logPosition: number
+  /** Resolves with the first message of the program, or with its end. Rejects if it cannot be started. */
+  readonly outcome: Promise<{ readonly message: unknown } | ProgramEnd>
+  /** Lets this process end while the program goes on. */
+  release(): void
+}
+
+/** Starts this command again, without a terminal. All its output is appended to the file `log`. */
+export function detachOwnCommand(args: readonly string[], log: string): DetachedProgram {
+  const output = openSync(log, 'a')
+  const logPosition = fstatSync(output).size
+  const child = spawn(process.execPath, [...process.execArgv, process.argv[1]!, ...args], {
+    stdio: ['ignore', output, output, 'ipc'],
+    detached: true,
+    windowsHide: true,
+  })
+  closeSync(output)
+  return {
+    pid: child.pid,
+    logPosition,
+    outcome: new Promise((resolve, reject) => {
+      child.once('message', message => resolve({ message }))
+      child.once('exit', (code, signal) => resolve({ code, signal }))
+      child.once('error', reject)
+    }),
+    release() {
+      if (child.connected) child.disconnect()
+      child.unref()
+    },
   }
 }
 

@@ -35,6 +35,11 @@ const SQLITE_READONLY = 'readonly database'
  */
 const HANDOVER_MS = 2_000
 /**
+ * Time in milliseconds after which a refused writer tries once more. Commands such as `loggerhead status`
+ * share the lock for a moment to see whether it is free, and that must not make a start fail.
+ */
+const PROBE_MS = 20
+/**
  * Largest number of times that `renew` locks a new file. Some file systems change the inode numbers of files
  * by themselves. On such a file system, `renew` would otherwise add a lock at each call.
  */
@@ -49,10 +54,39 @@ const held = new Set<FolderLock>()
 export async function lockFolder(path: string, holder: string, options: LockOptions): Promise<DirectoryLock> {
   statSync(path)
   const isOrphaned = !existsSync(join(path, '.lock')) && readHolder(path) !== ''
-  if (isOrphaned) await pause(new NodeClock({ keepsAlive: true }), HANDOVER_MS)
-  const lock = new FolderLock(path, holder, options)
-  held.add(lock)
-  return lock
+  const clock = new NodeClock({ keepsAlive: true })
+  if (isOrphaned) await pause(clock, HANDOVER_MS)
+  const take = () => {
+    const lock = new FolderLock(path, holder, options)
+    held.add(lock)
+    return lock
+  }
+  try {
+    return take()
+  } catch (error) {
+    if (!(error instanceof LockedError) || options.isShared) throw error
+    await pause(clock, PROBE_MS)
+    return take()
+  }
+}
+
+/** The process that holds a lock. */
+export interface LockHolder {
+  readonly name: string
+  readonly pid: number
+  readonly host: string
+  /** Whether `host` is the name of this machine. A container has a name of its own. */
+  readonly isLocal: boolean
+  /** The time at which it took the lock, in the format of ISO 8601. */
+  readonly since: string
+}
+
+/** Parses the `holder` of a `LockedError`. Returns undefined if the holder has left no name. */
+export function parseHolder(text: string): LockHolder | undefined {
+  const [, name, pid, host = '', since = ''] = /^(.*), process (\d+) on (.*), since (\S+)$/.exec(text) ?? []
+  return name === undefined
+    ? undefined
+    : { name, pid: Number(pid), host, isLocal: host === hostname(), since }
 }
 
 class FolderLock implements DirectoryLock {

@@ -106,6 +106,15 @@ const devSettings: readonly RawSetting[] = [
   { name: 'group.initial.rebalance.delay.ms', raw: '0', origin: DEVELOPMENT },
 ]
 
+/**
+ * Returns whether a cluster whose nodes all run on one machine may skip its syncs. Only `loggerhead start
+ * --nodes` and `createCluster` know that and ask, so no setting can make any other cluster skip them.
+ */
+export function skipsSyncsLocally(config: Config): boolean {
+  const syncsAreWanted = config.isGiven(SYNCS) && config.value(SYNCS) !== Infinity
+  return config.value('loggerhead.dev') && !syncsAreWanted
+}
+
 /** Reads and checks the settings of all sources. Throws a `ConfigError` that contains all problems. */
 export function loadConfig(sources: ConfigSources = {}): Config {
   const { table = settingsTable } = sources

@@ -10,11 +10,10 @@ import { areAllLocal } from '../../broker/settings/quorum.ts'
 import { allSettings, closedPorts } from '../../services/catalogue.ts'
 import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
 import { settingsOf } from '../etcd/settings.ts'
-import { tellSystemd } from '../etcd/systemd.ts'
 import { tlsSettingsOf, unusedFilesOf } from '../etcd/tls-settings.ts'
 import { upgradeCluster } from '../etcd/upgrade.ts'
 import { UsageError } from '../failure.ts'
-import { StopSignals } from '../stop-signals.ts'
+import { Lifecycle } from '../lifecycle/lifecycle.ts'
 import type { Terminal } from '../terminal.ts'
 
 const [DEFAULT_TOKEN] = FOLLOWED['initial-cluster-token']
@@ -69,14 +68,14 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
     table: allSettings(),
     flags: [...closed, ...settingsOf(read), ...(await tlsSettingsOf(read, new NodeDisk()))],
   })
-  const signals = new StopSignals()
+  const lifecycle = new Lifecycle()
   const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }, { untilStopped }] =
     await Promise.all([
       import('../../base/pino-logger.ts'),
       import('../../base/memory/memory-network.ts'),
       import('../../base/node/node-world.ts'),
       import('../../server/served-broker.ts'),
-      import('../until-stopped.ts'),
+      import('../lifecycle/until-stopped.ts'),
     ])
   const pretty = texts['log-format'] === 'console'
   const level = config.value('loggerhead.log.level')
@@ -91,12 +90,18 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   const world = nodeWorld()
   // Clients of Kafka would connect to this network, but nothing else is in it.
   const network = new MemoryNetwork(world).host('etcd')
-  const served = await startServedBroker({ config, logger, ...world, network, peerNetwork: world.network })
+  const onLocked = () => lifecycle.serve(world, config.logDirs[0]!)
+  const served = await startServedBroker({
+    config,
+    logger,
+    ...world,
+    network,
+    peerNetwork: world.network,
+    onLocked,
+  })
   const places = { clients: served.ports.kv, metrics: served.http, data: config.logDirs }
   let endUpgrade = () => {}
   void served.broker.readiness.whenReady.then(() => {
-    // Scripts wait for these words of etcd.
-    logger.info({ event: 'ready', ...places }, 'ready to serve client requests')
     const { cluster } = served.broker.context
     endUpgrade = upgradeCluster({
       cluster,
@@ -104,9 +109,13 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
       logger,
       isWanted: texts['upgrade-cluster'] === 'true',
     })
-    return tellSystemd(env, logger)
+    // Scripts wait for these words of etcd.
+    const text = 'ready to serve client requests'
+    return lifecycle.ready({ text, http: served.http }, logger, () =>
+      logger.info({ event: 'ready', ...places }, text),
+    )
   })
-  await untilStopped(served, signals, logger).finally(() => endUpgrade())
+  await untilStopped(served, lifecycle, logger).finally(() => endUpgrade())
 }
 
 /** Returns where the log goes. Like etcd, this command logs to standard error unless it is told otherwise. */

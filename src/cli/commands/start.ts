@@ -1,12 +1,12 @@
 /**
- * `loggerhead start`: runs a broker until a signal stops it.
- *
- * SIGTERM and SIGINT stop the broker gracefully. A second signal, or a signal before the broker accepts
- * clients, ends the process immediately. The log goes to standard output, as plain lines on a terminal and
- * otherwise as JSON.
+ * `loggerhead start`: runs a broker until a signal or `loggerhead stop` stops it; `lifecycle/stop-signals`
+ * has the rules. The log goes to standard output, as plain lines on a terminal and otherwise as JSON.
  */
 
 import { type Command, Option } from 'commander'
+import { hasCode, LockedError } from '../../base/disk.ts'
+import { UnsyncedDisk } from '../../base/disks/unsynced-disk.ts'
+import { skipsSyncsLocally } from '../../broker/settings/load.ts'
 import {
   type ConfigOptions,
   collectSetting,
@@ -14,6 +14,9 @@ import {
   withConfigOptions,
   withSettings,
 } from '../config-options.ts'
+import { UsageError } from '../failure.ts'
+import { Lifecycle } from '../lifecycle/lifecycle.ts'
+import { untilStopped } from '../lifecycle/until-stopped.ts'
 import {
   type LogOptions,
   logNotices,
@@ -22,13 +25,18 @@ import {
   readyFields,
   readyText,
 } from '../start-log.ts'
-import { StopSignals } from '../stop-signals.ts'
 import type { Terminal } from '../terminal.ts'
-import { untilStopped } from '../until-stopped.ts'
 
 interface StartOptions extends ConfigOptions, LogOptions {
   nodes?: string
   tls?: boolean
+  detach?: boolean
+  logFile?: string
+  timeout?: string
+  /**
+   * The log file, if `loggerhead start --detach` has started this process and wants to hear when it is ready.
+   */
+  detached?: string
   /** Whether `loggerhead start --nodes` has started this process, and wants to hear when it is ready. */
   supervised?: boolean
   /** Settings that this process has chosen, and not the user. */
@@ -52,6 +60,7 @@ Examples:
   loggerhead start
   loggerhead start --port 19092 --data /var/lib/loggerhead
   loggerhead start --nodes 3 --data cluster
+  loggerhead start --detach && npm test; loggerhead stop
   loggerhead start --tls
   loggerhead start --host 0.0.0.0 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   KAFKA_LOG_RETENTION_HOURS=24 loggerhead start --config server.properties`
@@ -64,12 +73,23 @@ export function register(program: Command, terminal: Terminal): void {
   withConfigOptions(command)
     .option('--nodes <count>', 'run a cluster of this many brokers: ports count up, folders are below --data')
     .option('--tls', "encrypt the connections of Kafka's clients, with a certificate from the data folder")
+    .option('--detach', 'run in the background, and return when clients can connect')
+    .option(
+      '--log-file <file>',
+      'with --detach: where the log goes (default: loggerhead.log in the data folder)',
+    )
+    .option('--timeout <seconds>', 'with --detach: how long to wait (default: 60)')
     .option('--pretty', 'log plain lines (the default on a terminal)')
     .option('--json', 'log JSON lines (the default elsewhere)')
+    .addOption(new Option('--detached <log>').hideHelp())
     .addOption(new Option('--supervised').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
     .action(async (options: StartOptions) => {
-      const { nodes } = options
+      const { nodes, detach, detached, logFile, timeout } = options
+      if (!detach && (logFile ?? timeout) !== undefined)
+        throw new UsageError(`${logFile === undefined ? '--timeout' : '--log-file'} needs --detach`)
+      if (detach && detached === undefined)
+        return (await import('../lifecycle/detach.ts')).startDetached(options, terminal)
       if (nodes === undefined) return start(options, terminal.command)
       const { startCluster } = await import('../local-cluster/start-cluster.ts')
       return startCluster({ ...options, nodes }, terminal)
@@ -78,7 +98,7 @@ export function register(program: Command, terminal: Terminal): void {
 
 async function start(options: StartOptions, ownCommand: string): Promise<void> {
   const isSupervised = options.supervised === true
-  const signals = new StopSignals({ isSupervised })
+  const lifecycle = new Lifecycle({ isSupervised, log: options.detached })
   const defaults = options.default.map(one => ({ ...one, flag: 'default of --nodes', isDefault: true }))
   const given = { ...options, set: [...options.set, ...defaults] }
   const localTls = options.tls ? await import('../local-tls.ts') : undefined
@@ -92,31 +112,33 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     import('../../base/node/node-world.ts'),
     import('../local-cluster/cluster-folder.ts'),
   ])
-  const { logger, isPretty } = log
+  const { logger, isPretty, held } = log
   const world = nodeWorld()
-  await requireNoCluster(world.disk, config.logDirs[0]!)
-  // The process that supervises the nodes logs this once for all of them.
-  if (!isSupervised) logNotices(config, logger)
+  const folder = config.logDirs[0]!
+  await requireNoCluster(world.disk, folder)
+  // The process that supervises the nodes logs this once for all of them, and holds their lines back itself.
+  if (isSupervised) held.release()
+  else logNotices(config, logger)
   await localTls?.keepCertificates(config, world.clock, logger)
-  const served = await startServedBroker({ config, logger, ...world })
+  const disk = isSupervised && skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
+  const onLocked = () => lifecycle.serve(world, folder)
+  const served = await startServedBroker({ config, logger, ...world, disk, onLocked })
+    .catch(error => {
+      if (hasCode(error, 'EADDRINUSE') || error instanceof LockedError) held.drop()
+      throw error
+    })
+    .finally(() => held.release())
   const { broker, http, ports } = served
   const places: ReadyPlaces = { listeners: broker.listeners, http, ports, data: config.logDirs }
   // On a terminal, the text says all of this.
   const fields = isPretty ? {} : { ...readyFields(places), state: kafkaState(config.nodeId) }
+  const text = readyText(places, config, ownCommand, localTls?.localCertificatesOf(config))
   // Scripts wait for this line before they stop the next node.
-  void broker.readiness.whenReady.then(() => {
-    if (isSupervised) tellSupervisor(places)
-    else
-      logger.info(
-        { event: 'ready', ...fields },
-        readyText(places, config, ownCommand, localTls?.trustOption(config)),
-      )
-    localTls?.logTrust(broker.listeners[0]!, config, log)
-  })
-  await untilStopped(served, signals, logger)
-}
-
-function tellSupervisor(places: ReadyPlaces): void {
-  // The supervisor may have closed the channel to stop this node.
-  if (process.connected) process.send?.(places)
+  void broker.readiness.whenReady.then(() =>
+    lifecycle.ready({ ...places, text }, logger, () => {
+      if (!isSupervised) logger.info({ event: 'ready', ...fields }, text)
+      localTls?.logTrust(broker.listeners[0]!, config, log)
+    }),
+  )
+  await untilStopped(served, lifecycle, logger)
 }

@@ -62,11 +62,7 @@ export async function openClusterFolder(
     await writePrivateFile(`${folder}/${CLUSTER_FILE}`, textOf(changed))
     return changed
   }
-  if (await disk.exists(`${folder}/${META_FILE}`)) {
-    throw new InputError(
-      `${folder} has the data of a single broker: start it without --nodes. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
-    )
-  }
+  await requireNoSingleBroker(disk, folder)
   const identity = {
     nodes,
     clusterId: (await findClusterId(disk, folder, nodes)) ?? clusterId ?? newUuid(random),
@@ -75,6 +71,14 @@ export async function openClusterFolder(
   await disk.makeDirectory(folder)
   await writePrivateFile(`${folder}/${CLUSTER_FILE}`, textOf(identity))
   return identity
+}
+
+/** Throws `InputError` if the folder belongs to a single broker, so a cluster cannot use it. */
+export async function requireNoSingleBroker(disk: Disk, folder: string): Promise<void> {
+  if (!(await disk.exists(`${folder}/${META_FILE}`))) return
+  throw new InputError(
+    `${folder} has the data of a single broker: start it without --nodes. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
+  )
 }
 
 /** Returns whether a log directory may have partitions that not every node has, or is still in use. */

@@ -26,18 +26,36 @@ export async function freePorts(network: Network, count: number): Promise<number
  * time, one of them hears that they are free.
  */
 export async function areFree(network: Network, ports: readonly number[]): Promise<boolean> {
-  const places = ports.flatMap(port => bindHosts('localhost').map(host => ({ host, port })))
+  return (await findTaken(network, bindHosts('localhost'), ports)) === undefined
+}
+
+/** Throws the error of the operating system if a program uses one of these ports. */
+export async function requireFree(
+  network: Network,
+  hosts: readonly string[],
+  ports: readonly number[],
+): Promise<void> {
+  const error = await findTaken(network, hosts, ports)
+  if (error) throw error
+}
+
+/** Returns the error for the first port that is in use. */
+async function findTaken(
+  network: Network,
+  hosts: readonly string[],
+  ports: readonly number[],
+): Promise<unknown> {
   const listeners: Listener[] = []
   try {
-    for (const place of places) {
+    for (const place of ports.flatMap(port => hosts.map(host => ({ host, port })))) {
       try {
         listeners.push(await network.listen(place, refuse))
       } catch (error) {
         // A machine without IPv6 has only one of the addresses.
-        if (hasCode(error, 'EADDRINUSE')) return false
+        if (hasCode(error, 'EADDRINUSE')) return error
       }
     }
-    return true
+    return undefined
   } finally {
     await Promise.all(listeners.map(listener => listener.close()))
   }

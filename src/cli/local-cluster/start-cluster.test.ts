@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -162,6 +162,16 @@ test('the nodes stop when the command that started them is killed', async () => 
   await expect.poll(() => nodes.map(isRunning), { timeout: 20_000 }).toEqual([false, false])
 })
 
+test('nodes stop gracefully if all processes get the signal, as from a service manager', async () => {
+  const data = join(folder, 'signalled')
+  const command = new Command('--nodes', '2', '--port', '0', '--http-port', '-1', '--data', data)
+  await command.find('ready')
+  const nodes = [await processOf(data, 1), await processOf(data, 2)]
+  for (const pid of [command.child.pid!, ...nodes]) process.kill(pid, 'SIGTERM')
+  expect(await command.exit).toEqual([0, null])
+  expect(command.lines.filter(line => line.includes('"event":"stopped"'))).toHaveLength(3)
+})
+
 test('a second signal ends nodes that do not stop', async () => {
   const data = join(folder, 'frozen')
   const command = new Command('--nodes', '2', '--port', '0', '--http-port', '-1', '--data', data)
@@ -176,7 +186,7 @@ test('a second signal ends nodes that do not stop', async () => {
   await expect.poll(() => isRunning(node), { timeout: 20_000 }).toBe(false)
 })
 
-test('a port in use stops all nodes, and the reason is printed once', async () => {
+test('a port in use is all that a start reports, and it leaves no folder', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as { port: number }
@@ -194,6 +204,8 @@ test('a port in use stops all nodes, and the reason is printed once', async () =
   const command = new Command(...args)
   expect(await command.exit).toEqual([1, null])
   server.close()
+  expect(command.lines).toEqual([])
+  expect(existsSync(join(folder, 'port'))).toBe(false)
   expect(command.errors).toMatch(
     /^loggerhead: 127\.0\.0\.1:\d+ is in use: stop the program that uses it, or choose another port with --port\n$/,
   )

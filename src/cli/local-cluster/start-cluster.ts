@@ -1,15 +1,21 @@
 /**
  * `loggerhead start --nodes 3`: runs a cluster on this machine, with one process for each node, until a
- * signal stops it. The log has the lines of all nodes, and one line when the whole cluster is ready.
+ * signal or `loggerhead stop` stops it. This process locks the cluster's folder, and each node its subfolder.
+ * The log has the lines of all nodes, and one line when the whole cluster is ready.
  */
 
+import { LockWatch } from '../../base/lock-watch.ts'
 import { startOwnCommand } from '../../base/node/child-program.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { prettyLine } from '../../base/pino-logger.ts'
+import type { World } from '../../base/world.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
-import { keepCertificates, logTrust, tlsSettings, trustOption } from '../local-tls.ts'
+import { requireUnused } from '../lifecycle/folder-status.ts'
+import { Lifecycle } from '../lifecycle/lifecycle.ts'
+import { keepCertificates, localCertificatesOf, logTrust, tlsSettings } from '../local-tls.ts'
 import {
   type LogOptions,
   logNotices,
@@ -19,11 +25,10 @@ import {
   readyText,
   type StartLog,
 } from '../start-log.ts'
-import { StopSignals } from '../stop-signals.ts'
 import type { Terminal } from '../terminal.ts'
-import { openClusterFolder } from './cluster-folder.ts'
+import { openClusterFolder, requireNoSingleBroker } from './cluster-folder.ts'
 import { replaceTakenPorts } from './default-ports.ts'
-import { freePorts } from './free-ports.ts'
+import { freePorts, requireFree } from './free-ports.ts'
 import {
   choosePorts,
   clusterSettings,
@@ -32,30 +37,90 @@ import {
   nodeFolders,
   parseNodes,
 } from './node-settings.ts'
-import { type NodePlaces, type NodeProcess, type NodeReports, Supervisor } from './supervisor.ts'
+import {
+  type NodePlaces,
+  type NodeProcess,
+  type NodeReports,
+  type Refusal,
+  Supervisor,
+} from './supervisor.ts'
 
-export async function startCluster(
-  options: ConfigOptions & LogOptions & { nodes: string; tls?: boolean },
-  terminal: Terminal,
-): Promise<void> {
-  const signals = new StopSignals()
+interface ClusterOptions extends ConfigOptions, LogOptions {
+  nodes: string
+  tls?: boolean
+  /** The log file of `--detach`. */
+  detached?: string
+}
+
+export async function startCluster(options: ClusterOptions, terminal: Terminal): Promise<void> {
   const nodes = parseNodes(options.nodes)
+  const lifecycle = new Lifecycle({ nodes, log: options.detached })
   const world = nodeWorld()
+  const { config, log, startNode } = await prepare(options, nodes, world)
+  const { logger, held } = log
+  const { disk, clock } = world
+  const folder = disk.absolute(config.logDirs[0]!)
+  const lock = await disk.lock(folder, `loggerhead, cluster of ${nodes} nodes`)
+  lifecycle.serve(world, folder)
+  // Without its folder, `loggerhead stop` could not find this process, which would start nodes for ever.
+  const lost = Promise.withResolvers<Refusal>()
+  const watch = new LockWatch(clock, lock, ({ message }) =>
+    lost.resolve({ lines: [`${folder} cannot be used any more, because ${message}`], exitCode: 1 }),
+  )
+  const interrupted = lifecycle.stopRequested(logger).finally(() => held.release())
+  // If all nodes have ended, only the timers for their next start keep this process alive.
+  const restarts = new NodeClock({ keepsAlive: true })
+  const supervisor = new Supervisor({ nodeIds: idsOf(nodes), startNode, clock: restarts, logger })
+  // A second signal ends this process at once, and the nodes with it.
+  process.once('exit', () => supervisor.kill())
+  void supervisor.ready.then(ofNodes => {
+    held.release()
+    const places = placesOf(ofNodes, config)
+    const text = readyText(
+      places,
+      config,
+      terminal.command,
+      options.tls ? localCertificatesOf(config) : undefined,
+    )
+    return lifecycle.ready({ ...places, text }, logger, () => {
+      logger.info({ event: 'ready', ...(!log.isPretty && readyFields(places)) }, text)
+      if (options.tls) logTrust(places.listeners[0]!, config, log)
+    })
+  })
+  const refusal = await Promise.race([interrupted, supervisor.refused, lost.promise])
+  await supervisor.stop()
+  watch.stop()
+  if (!refusal) logger.info({ event: 'stopped' }, 'stopped')
+  await lock.release()
+  if (!refusal) return
+  // The other nodes have only logged what follows from the reason.
+  if (refusal.lines.length > 0) held.drop()
+  for (const line of refusal.lines) terminal.note(line.replace(/^loggerhead: /, ''))
+  terminal.exit(refusal.exitCode)
+}
+
+/** Checks the settings, the folder and the ports, and returns a function that starts a node. */
+async function prepare(options: ClusterOptions, nodes: number, world: World) {
   const ports = await choosePorts(nodes, options.port, count => freePorts(world.network, count))
   const { host, port: _port, ...others } = options
   const first = withSettings(others, clusterSettings(1, ports, host), '--nodes')
   const plain = await configFrom(first)
   const tls = options.tls ? tlsSettings(plain, true) : {}
   const config = await configFrom(withSettings(first, tls, '--tls'))
+  const folder = config.logDirs[0]!
+  // These checks come before the folder is made. Otherwise a start that fails would leave the folder of a
+  // cluster.
+  await requireUnused(world.disk, world.disk.absolute(folder))
+  await requireNoSingleBroker(world.disk, folder)
+  await requireFree(world.network, config.listeners[0]!.bindHosts, ports.clients)
   const clusterId = config.value('loggerhead.cluster.id')
-  const identity = await openClusterFolder(world, config.logDirs[0]!, nodes, clusterId, config.logDirs)
+  const identity = await openClusterFolder(world, folder, nodes, clusterId, config.logDirs)
   const log = await openLog(options, config)
   const { logger } = log
   if (options.tls) await keepCertificates(config, world.clock, logger)
-  logNotices(config, logger)
+  logNotices(config, logger, { hasLocalNodes: true })
   const env = config.value('loggerhead.cluster.secret') ? {} : { LOGGERHEAD_CLUSTER_SECRET: identity.secret }
-  const nodeIds = Array.from({ length: nodes }, (_, index) => index + 1)
-  const replaced = await replaceTakenPorts(nodeIds, { ...world, config, logger })
+  const replaced = await replaceTakenPorts(idsOf(nodes), { ...world, config, logger })
   const startNode = (nodeId: number, reports: NodeReports): NodeProcess => {
     const settings = {
       ...clusterSettings(nodeId, ports, options.host),
@@ -70,19 +135,11 @@ export async function startCluster(
       message: places => reports.ready(places as NodePlaces),
     })
   }
-  const interrupted = signals.first(logger)
-  const supervisor = new Supervisor({ nodeIds, startNode, clock: world.clock, logger })
-  // A second signal ends this process at once, and the nodes with it.
-  process.once('exit', () => supervisor.kill())
-  void supervisor.ready.then(places => {
-    logReady(places, config, log, terminal.command, options.tls ? trustOption(config) : '')
-    if (options.tls) logTrust(places[0]!.listeners[0]!, config, log)
-  })
-  const refusal = await Promise.race([interrupted, supervisor.refused])
-  await supervisor.stop()
-  if (!refusal) return logger.info({ event: 'stopped' }, 'stopped')
-  for (const line of refusal.lines) terminal.note(line.replace(/^loggerhead: /, ''))
-  terminal.exit(refusal.exitCode)
+  return { config, log, startNode }
+}
+
+function idsOf(nodes: number): number[] {
+  return Array.from({ length: nodes }, (_, index) => index + 1)
 }
 
 /** Returns a log line of a node with the id of the node. */
@@ -93,14 +150,8 @@ function nodeLine(node: number, line: string, { isPretty }: StartLog): string {
   return prettyLine(JSON.stringify({ ...fields, text: `node ${node}: ${fields.text || fields.event}` }))
 }
 
-function logReady(
-  nodes: readonly NodePlaces[],
-  config: Config,
-  { logger, isPretty }: StartLog,
-  ownCommand: string,
-  trust: string,
-): void {
-  const places: ReadyPlaces = {
+function placesOf(nodes: readonly NodePlaces[], config: Config): ReadyPlaces {
+  return {
     // `localhost` means two addresses with the same port. One of them is enough to find the node.
     listeners: nodes.map(({ listeners }) => listeners[0]!),
     http: nodes.flatMap(({ http }) => http[0] ?? []),
@@ -109,8 +160,4 @@ function logReady(
     ),
     data: nodes.flatMap((_, index) => nodeFolders(index + 1, config)),
   }
-  logger.info(
-    { event: 'ready', ...(!isPretty && readyFields(places)) },
-    readyText(places, config, ownCommand, trust),
-  )
 }

@@ -14,11 +14,13 @@ export async function printLines(lines: Iterable<string> | AsyncIterable<string>
 /**
  * Decides what happens if the reader of a stream closes the pipe, as `| head` does. `end` ends the process
  * silently, which is right for commands that print results. `go on` is for a broker: it keeps running, but
- * its log messages are no longer printed.
+ * its log messages are no longer printed. That also holds for other errors, such as EIO from a closed
+ * terminal.
  */
 export function whenReaderGoes(stream: NodeJS.WriteStream, then: 'end' | 'go on'): void {
   stream.on('error', (error: NodeJS.ErrnoException) => {
+    if (then === 'go on') return
     if (error.code !== 'EPIPE') throw error
-    if (then === 'end') process.exit(0)
+    process.exit(0)
   })
 }

@@ -1,6 +1,6 @@
 /**
- * Tells systemd that this process is ready. Units for etcd have `Type=notify`: systemd then waits for this
- * message, and ends the process if none comes.
+ * Tells systemd that this process is ready. Our own unit and those for etcd have `Type=notify`: systemd then
+ * waits for this message, and ends the process if none comes.
  */
 import type { Logger } from '../../base/logger.ts'
 import { runGivenProgram } from '../../base/node/given-program.ts'

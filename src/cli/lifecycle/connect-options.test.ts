@@ -1,0 +1,33 @@
+import { expect, test } from 'vitest'
+import { loadConfig } from '../../broker/settings/load.ts'
+import { connectOptions } from './connect-options.ts'
+
+const sasl = { listeners: 'SASL_PLAINTEXT://localhost:9092' }
+const ssl = { listeners: 'SSL://localhost:9092', 'ssl.keystore.location': 'broker.pem' }
+
+test.each([
+  ['nothing for the default listener', {}, ''],
+  ['a user if logins are on', sasl, ' --user NAME'],
+  [
+    'a super user among the first users, and no password',
+    { ...sasl, 'loggerhead.users': 'ann:secret, root:secret', 'super.users': 'User:root' },
+    ' --user root',
+  ],
+  [
+    'the mechanism if the usual one is off',
+    { ...sasl, 'sasl.enabled.mechanisms': 'SCRAM-SHA-512' },
+    ' --user NAME -X sasl.mechanism=SCRAM-SHA-512',
+  ],
+  [
+    'the authority and the advertised name for TLS',
+    { ...ssl, 'advertised.listeners': 'SSL://kafka.example:9092' },
+    ' -b kafka.example:9092 --tls-ca AUTHORITY.pem',
+  ],
+  [
+    'a certificate if clients must show one',
+    { ...ssl, 'ssl.client.auth': 'required', 'ssl.truststore.location': 'authority.pem' },
+    ' --tls-ca AUTHORITY.pem --tls-cert CLIENT.pem',
+  ],
+])('the suggested command has %s', (_, overrides, options) => {
+  expect(connectOptions({ host: '127.0.0.1', port: 9092 }, loadConfig({ overrides }))).toBe(options)
+})

@@ -1,0 +1,40 @@
+/**
+ * Finds out which process uses a data folder. The answer comes from the kernel's lock, so it is also right
+ * after `kill -9`, after a restart of the machine, and for a copy of the folder.
+ */
+import { type Disk, LockedError } from '../../base/disk.ts'
+import { type LockHolder, parseHolder } from '../../base/node/folder-lock.ts'
+import { findRecord, type ProcessRecord } from './process-files.ts'
+
+/** The process that has locked a folder. */
+export interface FolderUser {
+  /** The text that names the process in messages. It differs for every start. */
+  readonly description: string
+  /** Undefined if the process could not write its name, because the disk was full. */
+  readonly holder: LockHolder | undefined
+  /** Undefined for programs that do not answer `loggerhead stop`, such as one with an embedded broker. */
+  readonly record: ProcessRecord | undefined
+}
+
+/** Returns undefined if no process uses the folder, or if there is no such folder. Changes no file. */
+export async function findUser(disk: Disk, folder: string): Promise<FolderUser | undefined> {
+  if (!(await disk.exists(`${folder}/.lock`))) return undefined
+  try {
+    await (await disk.lock(folder, 'loggerhead status', { isReader: true, isShared: true })).release()
+    return undefined
+  } catch (error) {
+    if (!(error instanceof LockedError)) throw error
+    const holder = parseHolder(error.holder)
+    return {
+      description: error.holder,
+      holder,
+      record: holder && (await findRecord(disk, folder, holder.pid)),
+    }
+  }
+}
+
+/** Throws `LockedError` if a process uses the folder. */
+export async function requireUnused(disk: Disk, folder: string): Promise<void> {
+  const user = await findUser(disk, folder)
+  if (user) throw new LockedError(folder, user.description)
+}

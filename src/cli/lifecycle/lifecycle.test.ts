@@ -1,0 +1,155 @@
+/** @module-tag system */
+import { execFile, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../../test/support/command-line.ts'
+import { temporaryFolder } from '../../../test/support/live-broker.ts'
+import { root } from '../../../test/support/source-files.ts'
+import { createBroker } from '../../index.ts'
+import type { StatusReport } from './status-report.ts'
+
+const bin = join(root, 'bin/loggerhead.js')
+const env = {
+  PATH: [dirname(process.execPath), process.env.PATH].join(delimiter),
+  LOGGERHEAD_KV_LISTENERS: '',
+  LOGGERHEAD_HTTP_PORT: '-1',
+}
+const PATIENCE = { timeout: 20_000 }
+const hasSignals = process.platform !== 'win32'
+
+/** A broker that a failed test leaves behind ends when its folder is removed. */
+function detach(data: string, ...args: string[]) {
+  return new Promise<{ code: unknown; stdout: string; stderr: string }>(resolve => {
+    const line = [bin, 'start', '--detach', '--port', '0', '--data', data, ...args]
+    execFile(process.execPath, line, { env }, (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, stdout, stderr }),
+    )
+  })
+}
+
+async function status(data: string): Promise<StatusReport & { code: number }> {
+  const { code, lines } = await runCommand(['status', '--data', data, '--json'])
+  return { code, ...JSON.parse(lines[0]!) }
+}
+
+const stop = (data: string, ...args: string[]) => runCommand(['stop', '--data', data, ...args])
+const logOf = (data: string) => readFileSync(join(data, 'loggerhead.log'), 'utf8')
+
+test('a detached broker serves clients at once, and stops gracefully', async () => {
+  const data = await temporaryFolder()
+  const started = await detach(data, '--dev')
+  expect(started).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/^ready on .*\nprocess \d+ logs to /),
+  })
+  expect(started.stderr).toContain('loggerhead: DEVELOPMENT MODE')
+  const running = await status(data)
+  expect(running).toMatchObject({ code: 0, state: 'ready', log: join(data, 'loggerhead.log') })
+  expect(await runCommand(['topic', 'create', 'orders', '-b', running.brokers[0]!])).toMatchObject({
+    code: 0,
+  })
+  expect(await detach(data)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`process ${running.pid} on`),
+  })
+  if (hasSignals) {
+    process.kill(running.pid!, 'SIGHUP')
+    await expect.poll(() => logOf(data), PATIENCE).toContain('"event":"signal-ignored"')
+  }
+
+  expect(await stop(data)).toMatchObject({ code: 0, lines: [`stopped the broker of ${data}`] })
+  expect(await status(data)).toMatchObject({ code: 3, state: 'stopped', pid: null })
+  await expect.poll(() => logOf(data), PATIENCE).toContain('"event":"stopped"')
+  expect(await stop(data)).toMatchObject({ code: 0, lines: [`no broker runs on ${data}`] })
+})
+
+test('a detached start that is refused prints the reason, and leaves the folder as it was', async () => {
+  const data = await temporaryFolder()
+  mkdirSync(join(data, 'orders-0'))
+  writeFileSync(join(data, 'orders-0', '00000000000000000000.log'), '')
+  expect(await detach(data)).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^loggerhead: \S+ has partitions, .*\n$/),
+  })
+  expect(readdirSync(data)).toEqual(['orders-0'])
+})
+
+test('files that name a living process mean nothing without the lock', async () => {
+  const [data, copy] = [await temporaryFolder(), await temporaryFolder()]
+  await detach(data)
+  const { pid } = await status(data)
+  for (const name of ['.lock', '.lock-holder', '.process']) cpSync(join(data, name), join(copy, name))
+  expect(await status(copy)).toMatchObject({ code: 3, state: 'stopped' })
+  expect(await runCommand(['status', '--data', copy, '--pid'])).toMatchObject({ code: 3, lines: [] })
+  expect(await stop(copy)).toMatchObject({ code: 0, lines: [`no broker runs on ${copy}`] })
+  expect(await runCommand(['status', '--data', data, '--pid'])).toMatchObject({ lines: [String(pid)] })
+  await stop(data)
+})
+
+test('stop leaves an embedded broker alone, and says why', async () => {
+  const dataDir = await temporaryFolder()
+  await using _broker = await createBroker({ dataDir })
+  expect(await status(dataDir)).toMatchObject({ code: 1, state: 'in use', pid: process.pid })
+  expect(await stop(dataDir, '--timeout', '1')).toMatchObject({
+    code: 1,
+    notes: [expect.stringContaining('end that program')],
+  })
+  expect(existsSync(join(dataDir, '.stop-request'))).toBe(false)
+})
+
+test('a detached cluster in development mode warns, and keeps its records when all nodes are killed', async () => {
+  const data = await temporaryFolder()
+  expect((await detach(data, '--nodes', '3', '--dev')).stderr).toContain('writes are NOT synced')
+  const before = await status(data)
+  expect(before).toMatchObject({
+    code: 0,
+    nodes: [{ state: 'ready' }, { state: 'ready' }, { state: 'ready' }],
+  })
+  const sent = await runCommand(
+    ['produce', 'orders', '--allow-auto-topic-creation', '-b', before.brokers[0]!],
+    { input: 'a\nb\n' },
+  )
+  expect(sent.code).toBe(0)
+  for (const { pid } of before.nodes) process.kill(pid!, 'SIGKILL')
+  await expect.poll(() => status(data), PATIENCE).toMatchObject({ code: 1, state: 'degraded' })
+  await expect.poll(() => status(data), PATIENCE).toMatchObject({ code: 0 })
+  const { brokers } = await status(data)
+  expect((await runCommand(['consume', 'orders', '--exit', '-b', brokers[0]!])).lines).toEqual(['a', 'b'])
+
+  expect(await stop(data)).toMatchObject({ code: 0, lines: [`stopped the cluster of ${data}`] })
+  for (const node of ['1', '2', '3'])
+    expect(await status(join(data, node))).toMatchObject({ state: 'stopped' })
+})
+
+test.runIf(hasSignals)('a cluster ends when its folder is removed', async () => {
+  const data = await temporaryFolder()
+  const log = join(await temporaryFolder(), 'cluster.log')
+  await detach(data, '--nodes', '2', '--log-file', log)
+  rmSync(data, { recursive: true, maxRetries: 10 })
+  await expect.poll(() => readFileSync(log, 'utf8'), PATIENCE).toContain(`${data} cannot be used any more`)
+})
+
+const hasScript = process.platform === 'linux' && spawnSync('script', ['--version']).status === 0
+
+test.runIf(hasScript)('a broker whose terminal is closed stops gracefully', async () => {
+  const data = await temporaryFolder()
+  const line = `exec node '${bin}' start --port 0 --data '${data}'`
+  const terminal = spawn('script', ['-qc', line, '/dev/null'], { env })
+  onTestFinished(() => void terminal.kill('SIGKILL'))
+  await expect.poll(() => status(data), PATIENCE).toMatchObject({ state: 'ready' })
+  terminal.kill('SIGKILL')
+  await once(terminal, 'exit')
+  await expect.poll(() => status(data), PATIENCE).toMatchObject({ state: 'stopped' })
+  const checkpoint = spawnSync(process.execPath, [bin, 'dump', join(data, 'loggerhead-checkpoint')])
+  expect(String(checkpoint.stdout)).toContain('clean: true')
+})
+
+test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)('systemd accepts the unit', () => {
+  const unit = join(root, 'systemd/loggerhead.service')
+  const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' })
+  // A misspelt key is only a warning. Other units of the machine may have warnings too.
+  expect(stderr.split('\n').filter(line => line.includes('loggerhead'))).toEqual([])
+  expect(status).toBe(0)
+})

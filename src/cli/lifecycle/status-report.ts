@@ -1,0 +1,47 @@
+/**
+ * The state of a data folder, as `loggerhead status` prints it. docs/reference/cli.md describes the fields.
+ */
+import type { Disk } from '../../base/disk.ts'
+import { formatAddress } from '../../base/network.ts'
+import { findUser } from './folder-status.ts'
+import type { ProcessRecord } from './process-files.ts'
+
+export interface StatusReport {
+  /** `degraded`: a node of a cluster that was ready is not. `in use`: another program has the folder. */
+  readonly state: ProcessRecord['state'] | 'degraded' | 'in use' | 'stopped'
+  readonly data: string
+  /** The name under which the process has locked the folder. */
+  readonly program: string | null
+  readonly pid: number | null
+  readonly host: string | null
+  readonly since: string | null
+  readonly brokers: readonly string[]
+  readonly http: readonly string[]
+  readonly log: string | null
+  /** The nodes of `loggerhead start --nodes`, from id 1 on. */
+  readonly nodes: readonly StatusReport[]
+}
+
+export async function reportOf(disk: Disk, folder: string): Promise<StatusReport> {
+  const user = await findUser(disk, folder)
+  const { holder, record } = user ?? {}
+  const nodes = await Promise.all(
+    Array.from({ length: record?.nodes ?? 0 }, (_, index) => reportOf(disk, `${folder}/${index + 1}`)),
+  )
+  const state = user ? (record?.state ?? 'in use') : 'stopped'
+  // A node that was started again may have other ports.
+  const addresses = (kind: 'brokers' | 'http', own: ProcessRecord['listeners'] = []) =>
+    nodes.length > 0 ? nodes.flatMap(node => node[kind][0] ?? []) : own.map(formatAddress)
+  return {
+    state: state === 'ready' && nodes.some(node => node.state !== 'ready') ? 'degraded' : state,
+    data: folder,
+    program: holder?.name ?? null,
+    pid: holder?.pid ?? null,
+    host: holder?.host ?? null,
+    since: holder?.since ?? null,
+    brokers: addresses('brokers', record?.listeners),
+    http: addresses('http', record?.http),
+    log: record?.log ?? null,
+    nodes,
+  }
+}
