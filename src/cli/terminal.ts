@@ -5,6 +5,7 @@
  *
  * Only results go to standard output. Notes, progress and errors go to standard error.
  */
+import { standardInputBytes } from '../base/node/terminal/standard-streams.ts'
 import { ownCommand } from './own-command.ts'
 
 /** The input and output of a command. */
@@ -14,6 +15,8 @@ export interface Terminal {
   readonly command: string
   /** Standard input in chunks, which are read no faster than the command consumes them. */
   readonly input: AsyncIterable<Buffer>
+  /** The size of standard input, if it is a file. */
+  readonly inputBytes?: number | undefined
   /** Closes standard input without reading the rest of it. */
   closeInput(): void
   /** Whether standard input is a terminal, and not a file or a pipe. */
@@ -37,6 +40,8 @@ export interface Terminal {
    * not a terminal, nothing is shown.
    */
   progress(line: string): void
+  /** The width of the progress line. Undefined if none is shown. */
+  readonly progressColumns?: number | undefined
   /**
    * Asks for a password without showing it, also if standard input is a pipe. Returns undefined if the
    * command does not run on a terminal. Ctrl-C ends the process.
@@ -69,12 +74,16 @@ export function processTerminal(): Terminal {
     get input() {
       return process.stdin as AsyncIterable<Buffer>
     },
+    get inputBytes() {
+      return standardInputBytes()
+    },
     closeInput: () => void process.stdin.destroy(),
     get isTyped() {
       return process.stdin.isTTY === true
     },
     showsResults: stdout.isTTY === true,
     write(result) {
+      if (stdout.isTTY) wipe()
       if (stdout.write(result)) return undefined
       return new Promise(resolve => stdout.once('drain', resolve))
     },
@@ -83,6 +92,10 @@ export function processTerminal(): Terminal {
       stderr.write(`loggerhead: ${line}\n`)
     },
     writeError: line => void stderr.write(`${line}\n`),
+    get progressColumns() {
+      // A terminal without a window, as in `docker run -t`, reports a width of 0.
+      return stderr.isTTY && process.env.TERM !== 'dumb' ? stderr.columns || 80 : undefined
+    },
     progress(line) {
       if (!stderr.isTTY) return
       wipe()

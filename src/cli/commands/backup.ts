@@ -8,7 +8,7 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { BackedUp } from '../../storage/directory/backup.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
 import { InputError } from '../failure.ts'
-import { Progress } from '../output/progress.ts'
+import { ReadProgress } from '../output/read-progress.ts'
 import { printResult } from '../output/results.ts'
 import { bytesText, partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
@@ -50,28 +50,30 @@ async function backup(
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const { logDirs } = await configFrom(options)
   const to = disk.absolute(dir)
-  const progress = new Progress(terminal, clock)
+  const from = logDirs.map(name => disk.absolute(name))
+  const progress = new ReadProgress(disk, terminal, clock)
   let isInterrupted = false
   const stopListening = terminal.onInterrupt(() => {
     isInterrupted = true
   })
-  const show = (text: () => string) => {
+  const requireWanted = () => {
     if (isInterrupted) throw new InputError(`interrupted: the backup in ${dir} is not complete; remove it`)
-    progress.show(text)
   }
-  let bytes = 0
+  let isChecking = false
   const since = new Date(clock.wall()).toISOString()
   try {
+    void progress.begin('copying', from, { withEngines: false })
     const done = await backUp({
-      disk,
+      disk: progress.disk,
       clock,
-      from: logDirs.map(name => disk.absolute(name)),
+      from,
       to,
-      onBytes(more) {
-        bytes += more
-        show(() => `${bytesText(bytes)} copied`)
+      onBytes: requireWanted,
+      onCheck() {
+        requireWanted()
+        if (!isChecking) void progress.begin('checking', [to])
+        isChecking = true
       },
-      onCheck: partition => show(() => `${bytesText(bytes)} copied; checking ${partition}`),
     })
     progress.end()
     await report(done, since, options, terminal)

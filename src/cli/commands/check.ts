@@ -3,6 +3,8 @@
  * position of everything that is damaged.
  */
 import type { Command } from 'commander'
+import type { Disk } from '../../base/disk.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { checkDirectory } from '../../storage/directory/check.ts'
 import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
@@ -11,6 +13,7 @@ import { checkEngine } from '../../storage/directory/engine-check.ts'
 import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
+import { ReadProgress } from '../output/read-progress.ts'
 import { partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
@@ -19,22 +22,28 @@ export function register(program: Command, terminal: Terminal): void {
     .command('check')
     .description('check a data folder for damage; the exit code is 1 if there is any')
     .argument('<dir>', 'the data folder of a stopped broker, or the folder of a storage engine')
-    .action((dir: string) => check(dir, terminal.command))
+    .action((dir: string) => check(dir, terminal))
 }
 
-async function check(dir: string, ownCommand: string): Promise<void> {
+async function check(dir: string, terminal: Terminal): Promise<void> {
   const disk = new NodeDisk()
   if (!(await disk.exists(dir))) throw new InputError(`${dir} does not exist`)
   const hasLock = await disk.exists(`${dir}/.lock`)
   const lock = hasLock ? await disk.lock(dir, 'loggerhead check', { isReader: true }) : undefined
+  const progress = new ReadProgress(disk, terminal, new NodeClock())
   try {
-    await printLines(lines(disk, dir, ownCommand))
+    void progress.begin('checking', [dir])
+    for await (const line of lines(progress.disk, dir, terminal.command)) {
+      progress.hide()
+      await printLines([line])
+    }
   } finally {
+    progress.end()
     await lock?.release()
   }
 }
 
-async function* lines(disk: NodeDisk, dir: string, ownCommand: string): AsyncGenerator<string> {
+async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerator<string> {
   const counts = { damage: 0, missing: 0, note: 0 }
   const isEngine = ((await findEngine(disk, dir)) ?? (await findRemains(disk, dir))) !== undefined
   const findings = isEngine ? checkEngine(disk, dir) : checkDirectory(disk, dir)

@@ -3,11 +3,14 @@
  * entries of an embedded store if its folder is named.
  */
 import type { Command } from 'commander'
+import type { Disk } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { describeFile } from '../dump/file-dump.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
+import { ReadProgress } from '../output/read-progress.ts'
+import type { Terminal } from '../terminal.ts'
 
 const examples = `
 Examples:
@@ -16,22 +19,28 @@ Examples:
   loggerhead dump data/greetings-0/leader-epoch-checkpoint data/meta.properties
   loggerhead dump prices                      the entries of an embedded store`
 
-export function register(program: Command): void {
+export function register(program: Command, terminal: Terminal): void {
   program
     .command('dump')
     .description('print files of a data folder, or the entries of an embedded store, as text')
     .argument('<file...>', 'logs, indexes, snapshots, checkpoints, journals, …, or the folder of a store')
     .option('-r, --records', 'print the records of logs, not only the batches')
     .addHelpText('after', examples)
-    .action(dump)
+    .action((files: string[], options: { records?: boolean }) => dump(files, options, terminal))
 }
 
-async function dump(files: string[], options: { records?: boolean }): Promise<void> {
-  await printLines(describeFiles(files, { records: options.records ?? false }))
+async function dump(files: string[], options: { records?: boolean }, terminal: Terminal): Promise<void> {
+  const progress = new ReadProgress(new NodeDisk(), terminal, new NodeClock())
+  if (!terminal.showsResults) void progress.begin('dumping', files)
+  const lines = describeFiles(progress.disk, files, { records: options.records ?? false })
+  await printLines(lines).finally(() => progress.end())
 }
 
-async function* describeFiles(files: string[], options: { records: boolean }): AsyncGenerator<string> {
-  const disk = new NodeDisk()
+async function* describeFiles(
+  disk: Disk,
+  files: string[],
+  options: { records: boolean },
+): AsyncGenerator<string> {
   for (const file of files) {
     if (!(await disk.exists(file))) throw new InputError(`${file} does not exist`)
     if (files.length > 1) yield `${file}:`
@@ -40,7 +49,7 @@ async function* describeFiles(files: string[], options: { records: boolean }): A
   }
 }
 
-async function* describeEntries(disk: NodeDisk, folder: string): AsyncGenerator<string> {
+async function* describeEntries(disk: Disk, folder: string): AsyncGenerator<string> {
   const { describeStore } = await import('../dump/store-dump.ts')
   yield* describeStore({ disk, clock: new NodeClock(), folder })
 }

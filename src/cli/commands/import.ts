@@ -7,10 +7,14 @@ import type { Command } from 'commander'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
+import { METADATA_FOLDER } from '../../cluster/kafka-import/kafka-files.ts'
 import type { Imported } from '../../cluster/kafka-import/kafka-import.ts'
 import { collectFile, configFrom } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
+import { Progress } from '../output/progress.ts'
+import { ReadProgress } from '../output/read-progress.ts'
+import { partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ImportCommandOptions {
@@ -41,14 +45,15 @@ export function register(program: Command, terminal: Terminal): void {
     )
     .option('--undo', 'return the folders to Kafka, with all records written since')
     .addHelpText('after', examples)
-    .action((dirs: string[], options: ImportCommandOptions) => importFolders(dirs, options, terminal.command))
+    .action((dirs: string[], options: ImportCommandOptions) => importFolders(dirs, options, terminal))
 }
 
 async function importFolders(
   dirs: string[],
   options: ImportCommandOptions,
-  ownCommand: string,
+  terminal: Terminal,
 ): Promise<void> {
+  const { command: ownCommand } = terminal
   const config = await configFrom({ config: options.config, set: [] })
   const hasConfig = options.config.length > 0
   if (dirs.length === 0 && !hasConfig)
@@ -66,13 +71,23 @@ async function importFolders(
   const metadataDir = hasConfig ? config.text('metadata.log.dir') : null
   const metadataRoot = metadataDir ? resolve(metadataDir) : undefined
   const { importKafka } = await import('../../cluster/kafka-import/kafka-import.ts')
+  // An import reads no records. Its time depends on the number of partitions, and on Kafka's metadata log.
+  const listing = new Progress(terminal, world.clock)
+  const reading = new ReadProgress(world.disk, terminal, world.clock)
+  const metadataFolders = [...new Set([...roots, metadataRoot ?? []].flat())].map(
+    root => `${root}/${METADATA_FOLDER}`,
+  )
+  void reading.begin('reading metadata', metadataFolders)
   const imported = await importKafka({
     ...world,
+    disk: reading.disk,
+    onPartition: (done, total) =>
+      listing.show(() => ({ name: 'finding', done, total, amountText: partitionsText })),
     random: new NodeRandom(),
     metadataRoot: metadataRoot && !roots.includes(metadataRoot) ? metadataRoot : undefined,
     nodeId: config.nodeId,
     hasServerProperties: hasConfig,
-  })
+  }).finally(() => reading.end())
   const files = options.config.map(file => ` --config ${file}`).join('')
   const data = dirs.length > 0 ? ` --data ${roots.join(',')}` : ''
   const node = imported.nodeId === config.nodeId ? '' : ` --set node.id=${imported.nodeId}`

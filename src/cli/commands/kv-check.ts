@@ -7,6 +7,7 @@ import { isError } from '../../base/built-ins.ts'
 import type { World } from '../../base/world.ts'
 import type { StoreSummary } from '../../kv/machine/store-check.ts'
 import { InputError } from '../failure.ts'
+import { ReadProgress } from '../output/read-progress.ts'
 import { printResult } from '../output/results.ts'
 import { keysText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
@@ -44,7 +45,9 @@ async function check(dir: string, options: CheckOptions, terminal: Terminal): Pr
   const world = nodeWorld()
   const lock = await world.disk.lock(dir, 'loggerhead kv check')
   try {
-    const damage = await findDamage(world, dir)
+    const progress = new ReadProgress(world.disk, terminal, world.clock)
+    void progress.begin('checking', [dir])
+    const damage = await findDamage({ ...world, disk: progress.disk }, dir).finally(() => progress.end())
     const problems = [...damage]
     const summary = damage.length === 0 ? await readStore(world, dir, problems) : undefined
     const hidden = problems.length - PROBLEMS_MAX

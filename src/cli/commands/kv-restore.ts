@@ -189,7 +189,12 @@ async function fill(
       bumpsBy: keepRevision ? undefined : clock,
       onProgress: revision => {
         restored = revision
-        progress.show(() => `revision ${restored} of ${snapshot.revision}`)
+        progress.show(() => ({
+          name: 'restoring revision',
+          done: revision,
+          total: snapshot.revision,
+          amountText: String,
+        }))
       },
     })
   } catch (error) {

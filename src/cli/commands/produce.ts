@@ -8,8 +8,10 @@ import { Compression, type CompressionName } from '../../protocol/compression.ts
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
 import { UsageError } from '../failure.ts'
-import { fileChunks } from '../input.ts'
+import { fileChunks, sizeOf } from '../input.ts'
 import { parseCount, parseWhole } from '../numbers.ts'
+import { Progress } from '../output/progress.ts'
+import { bytesText } from '../output/table.ts'
 import { Interruptible } from '../records/interruptible.ts'
 import { compileFormat } from '../records/record-format.ts'
 import { type InputRecord, RecordInput } from '../records/record-input.ts'
@@ -85,7 +87,7 @@ async function produce(
   const settings = producerSettings(options)
   await withClient(options, terminal, async client => {
     await openTopic(client, topic, options)
-    const shown = new SentRecords(terminal, client.clock, {
+    const shown = new SentRecords(terminal, {
       json: options.json ?? false,
       format: outputFormat,
     })
@@ -100,12 +102,20 @@ async function produce(
       }
       await shown.settle()
     }
-    if (files.length === 0 && terminal.isTyped)
-      terminal.note(`type records for ${topic}, one per line; Ctrl-D ends the input`)
+    const isTyped = terminal.isTyped && (files.length === 0 || files.includes('@-'))
+    if (isTyped) terminal.note(`type records for ${topic}, one per line; Ctrl-D ends the input`)
     const source = new Interruptible(chunksFrom(files, terminal), terminal)
-    for await (const chunk of source.chunks()) await send(input.push(chunk))
+    const progress = new Progress(terminal, client.clock)
+    const step = { name: 'sending', done: 0, total: await inputBytes(files, terminal), amountText: bytesText }
+    for await (const chunk of source.chunks()) {
+      await send(input.push(chunk))
+      step.done += chunk.length
+      // The line would overwrite what the user types.
+      if (!isTyped) progress.show(() => step)
+    }
     if (!source.isInterrupted) await send(input.finish())
     await producer.flush()
+    progress.end()
     await shown.finish(topic)
   })
 }
@@ -147,6 +157,19 @@ function completer(options: ProduceOptions): (record: InputRecord) => OutgoingRe
       ...(chosen !== undefined && { partition: chosen }),
     }
   }
+}
+
+/** Returns the size of the whole input, or undefined if a part of it is a pipe or cannot be read. */
+async function inputBytes(files: readonly string[], terminal: Terminal): Promise<number | undefined> {
+  if (terminal.progressColumns === undefined) return undefined
+  let total = 0
+  for (const file of files.length === 0 ? ['@-'] : files) {
+    const bytes =
+      file === '@-' ? terminal.inputBytes : await sizeOf(new NodeDisk(), file.slice(1)).catch(() => undefined)
+    if (bytes === undefined) return undefined
+    total += bytes
+  }
+  return total
 }
 
 async function* chunksFrom(files: readonly string[], { input }: Terminal): AsyncGenerator<Buffer> {

@@ -11,6 +11,8 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { Cut } from '../../storage/directory/repair.ts'
 import { UsageError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
+import { ReadProgress } from '../output/read-progress.ts'
+import type { Terminal } from '../terminal.ts'
 
 const examples = `
 With --cut-at, the partition ends after the last complete batch before that position.
@@ -38,7 +40,7 @@ interface RepairOptions {
   copy?: boolean
 }
 
-export function register(program: Command): void {
+export function register(program: Command, terminal: Terminal): void {
   program
     .command('repair')
     .description('truncate a damaged partition, rebuild its small files, or restore a copied folder')
@@ -47,23 +49,31 @@ export function register(program: Command): void {
     .option('--cut-at <position>', 'the first byte to remove, as POSITION or SEGMENT:POSITION')
     .option('--copy', 'the folder is a copy or a snapshot, and its broker has gone on since')
     .addHelpText('after', examples)
-    .action(repair)
+    .action((dir: string, options: RepairOptions) =>
+      repair(dir, options, new ReadProgress(new NodeDisk(), terminal, new NodeClock())),
+    )
 }
 
-async function repair(dir: string, { topicPartition, cutAt, copy = false }: RepairOptions): Promise<void> {
+async function repair(
+  dir: string,
+  { topicPartition, cutAt, copy = false }: RepairOptions,
+  progress: ReadProgress,
+): Promise<void> {
   if (topicPartition === undefined) {
     if (cutAt !== undefined) throw new UsageError('--cut-at: name the partition with --topic-partition')
-    return restore(dir, copy)
+    return restore(dir, copy, progress)
   }
   if (copy) throw new UsageError('--copy is for a whole folder: leave out --topic-partition')
   const { repairPartition } = await import('../../storage/directory/repair.ts')
+  const cut = cutAt === undefined ? undefined : parseCut(cutAt)
+  void progress.begin('reading', [`${dir}/${topicPartition}`])
   const { endOffset, segment, position, lostBytes, isRefilled } = await repairPartition({
-    disk: new NodeDisk(),
+    disk: progress.disk,
     clock: new NodeClock(),
     root: dir,
     folder: topicPartition,
-    cutAt: cutAt === undefined ? undefined : parseCut(cutAt),
-  })
+    cutAt: cut,
+  }).finally(() => progress.end())
   await printLines([
     `${topicPartition} now ends at offset ${endOffset}: ${lostBytes} bytes removed, from position ${position} of ${segment}`,
     ...(isRefilled
@@ -74,10 +84,12 @@ async function repair(dir: string, { topicPartition, cutAt, copy = false }: Repa
   ])
 }
 
-async function restore(root: string, isSurelyCopy: boolean): Promise<void> {
+async function restore(root: string, isSurelyCopy: boolean, progress: ReadProgress): Promise<void> {
   const { repairCopy } = await import('../../storage/directory/restore-copy.ts')
   const { describeRanges } = await import('../../storage/directory/copied-log.ts')
-  const restored = await repairCopy({ disk: new NodeDisk(), clock: new NodeClock(), root, isSurelyCopy })
+  void progress.begin('reading', [root], { withEngines: false })
+  const options = { disk: progress.disk, clock: new NodeClock(), root, isSurelyCopy }
+  const restored = await repairCopy(options).finally(() => progress.end())
   if (!restored) {
     const text = `${root} is not recognised as the copy of a running broker's folder. If it is one, add --copy`
     throw new UsageError(`${text}; otherwise name a partition with --topic-partition`)

@@ -73,7 +73,7 @@ export const HashResponse = {
   compactRevision: int64(3),
   hashRevision: int64(4),
 }
-const SnapshotResponse = { blob: bytes(3), version: string(4) }
+const SnapshotResponse = { remainingBytes: int64(2), blob: bytes(3), version: string(4) }
 
 export const procedures = {
   authenticate: procedure(

@@ -39,6 +39,7 @@ export async function consumePartitions(
     reading,
   })
   const printer = new RecordPrinter(terminal, client.clock, consumption)
+  printer.expect(positions)
   const reader = new Reader(client, positions, reading)
   const stopListening = terminal.onInterrupt(() => reader.stop())
   try {

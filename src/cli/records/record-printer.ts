@@ -1,10 +1,11 @@
 /**
  * Prints the records of batches, up to a limit. Each batch is printed with one write, which waits for a slow
- * reader. If the results go to a file, the terminal shows the number of printed records.
+ * reader. If the results go to a file, the terminal shows how far the reading has come.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { FetchedRecord } from '../../client/fetched-records.ts'
-import type { ReadBatch } from '../../client/reader.ts'
+import type { ReadBatch, ReadPosition } from '../../client/reader.ts'
+import { keyOf } from '../../client/topic-partition.ts'
 import { Progress } from '../output/progress.ts'
 import { recordsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
@@ -22,6 +23,11 @@ export class RecordPrinter {
   readonly #style: RecordStyle
   readonly #limit: number
   readonly #progress: Progress
+  /** The next offset of each partition, by its key. */
+  readonly #offsets = new Map<string, number>()
+  /** The number of offsets up to the end. Compaction and transactions leave some without a record. */
+  #total = Infinity
+  #passed = 0
   #count = 0
 
   constructor(terminal: Terminal, clock: Clock, { style, limit }: { style: RecordStyle; limit: number }) {
@@ -29,6 +35,16 @@ export class RecordPrinter {
     this.#style = style
     this.#limit = limit
     this.#progress = new Progress(terminal, clock)
+  }
+
+  /** Says where the reading begins and ends, so that its progress has a total. */
+  expect(positions: readonly ReadPosition[]): void {
+    this.#total = 0
+    for (const position of positions) {
+      const { offset, endOffset = Infinity } = position
+      this.#offsets.set(keyOf(position), offset)
+      this.#total += Math.max(0, endOffset - offset)
+    }
   }
 
   get isDone(): boolean {
@@ -43,13 +59,26 @@ export class RecordPrinter {
     const records = batch.records.slice(0, this.#limit - this.#count)
     const lines = records.map(record => this.#line(batch, record))
     if (lines.length > 0) await this.#terminal.write(Buffer.concat(lines))
-    if (!this.#terminal.showsResults) this.#progress.show(() => recordsText(this.#count))
+    if (!this.#terminal.showsResults) this.#showProgress(batch)
     const last = records.at(-1)
     return last && records.length < batch.records.length ? last.offset + 1 : batch.nextOffset
   }
 
   end(): void {
     this.#progress.end()
+  }
+
+  #showProgress(batch: ReadBatch): void {
+    const key = keyOf(batch)
+    this.#passed += batch.nextOffset - (this.#offsets.get(key) ?? batch.nextOffset)
+    this.#offsets.set(key, batch.nextOffset)
+    const [done, total] = this.#total < this.#limit ? [this.#passed, this.#total] : [this.#count, this.#limit]
+    this.#progress.show(() => ({
+      name: 'reading',
+      done,
+      total: total === Infinity ? undefined : total,
+      amountText: recordsText,
+    }))
   }
 
   #line(batch: ReadBatch, record: FetchedRecord): Buffer {

@@ -1,11 +1,9 @@
 /**
  * Reports the records that `loggerhead produce` has stored. With a format or `--json` it prints one line for
- * each record, otherwise a summary at the end. While records are being sent, a terminal shows their number.
+ * each record, otherwise a summary at the end.
  */
-import type { Clock } from '../../base/clock.ts'
 import type { DeliveredBatch, OutgoingRecord } from '../../client/producer.ts'
-import { Progress } from '../output/progress.ts'
-import { bytesText, recordsText } from '../output/table.ts'
+import { recordsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import { bytesOf, type RecordFormat } from './record-format.ts'
 
@@ -19,20 +17,13 @@ interface Place {
 export class SentRecords {
   readonly #terminal: Terminal
   readonly #line: ((record: OutgoingRecord, place: Place, count: number) => Buffer | string) | undefined
-  readonly #progress: Progress
   readonly #offsets = new Map<number, { first: number; last: number }>()
   /** A promise that resolves when a slow reader has taken the latest output. */
   #slow: Promise<void> | undefined
   #count = 0
-  #bytes = 0
 
-  constructor(
-    terminal: Terminal,
-    clock: Clock,
-    { json, format }: { json: boolean; format: RecordFormat | undefined },
-  ) {
+  constructor(terminal: Terminal, { json, format }: { json: boolean; format: RecordFormat | undefined }) {
     this.#terminal = terminal
-    this.#progress = new Progress(terminal, clock)
     if (json) this.#line = jsonLine
     else if (format) this.#line = (record, place, count) => format({ ...record, ...place }, count)
   }
@@ -45,7 +36,6 @@ export class SentRecords {
     const lines: Buffer[] = []
     for (const [index, record] of records.entries()) {
       this.#count++
-      this.#bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0)
       const place = { topic, partition, offset: baseOffset < 0 ? baseOffset : baseOffset + index }
       if (this.#line) lines.push(bytesOf(this.#line(record, place, this.#count)))
     }
@@ -54,9 +44,6 @@ export class SentRecords {
     if (range) range.last = last
     else this.#offsets.set(partition, { first: baseOffset, last })
     if (lines.length > 0) this.#slow = this.#terminal.write(Buffer.concat(lines))
-    // No progress is shown while the user types records, because it would overwrite them.
-    if (!this.#terminal.isTyped)
-      this.#progress.show(() => `${recordsText(this.#count)}, ${bytesText(this.#bytes)}`)
   }
 
   /** Waits until a slow reader has taken the output. */
@@ -66,7 +53,6 @@ export class SentRecords {
 
   async finish(topic: string): Promise<void> {
     await this.settle()
-    this.#progress.end()
     if (!this.#line) await this.#terminal.write(`${this.#summary(topic)}\n`)
   }
 

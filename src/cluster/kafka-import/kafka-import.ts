@@ -42,6 +42,8 @@ import { type KafkaMetadata, readKafkaMetadata } from './kafka-metadata.ts'
 
 /** The folders to import, and values that are used if the folders lack them. */
 export interface ImportOptions {
+  /** Called for each folder of a partition that is looked at, with the number of those before, and of all. */
+  onPartition?(done: number, total: number): void
   disk: Disk
   clock: Clock
   random: Random
@@ -81,7 +83,7 @@ export async function importKafka(options: ImportOptions): Promise<Imported> {
   try {
     await undoInterrupted(disk, roots)
     const folders = await identify(options)
-    const found = (await Promise.all(folders.map(folder => findPartitions(disk, folder)))).flat()
+    const found = await findPartitions(options, folders)
     requireOnce(found)
     const metadata = await findMetadata(disk, options.metadataRoot ?? folders[0]!.root)
     const { nodeId, clusterId } = folders[0]!.identity
@@ -179,9 +181,15 @@ async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise
   return [...withMetadata, ...folders.filter(folder => !withMetadata.includes(folder))]
 }
 
-async function findPartitions(disk: Disk, { root, identity }: Takeover): Promise<FoundPartition[]> {
+async function findPartitions(
+  { disk, onPartition }: ImportOptions,
+  folders: readonly Takeover[],
+): Promise<FoundPartition[]> {
+  const lists = await Promise.all(folders.map(({ root }) => listPartitionFolders(disk, root)))
+  const all = folders.flatMap((folder, index) => lists[index]!.map(name => ({ ...folder, name })))
   const found: FoundPartition[] = []
-  for (const name of await listPartitionFolders(disk, root)) {
+  for (const [done, { root, identity, name }] of all.entries()) {
+    onPartition?.(done, all.length)
     const parsed = parseFolderName(name)
     if (parsed?.stage !== 'live' || parsed.topic === METADATA_TOPIC) continue
     const path = `${root}/${name}`

@@ -176,7 +176,12 @@ export async function move(client: KafkaClient, terminal: Terminal, moves: reado
   const progress = new Progress(terminal, client.clock)
   const watcher = {
     isStopped: false,
-    progress: (left: number) => progress.show(() => `${partitionsText(left)} left`),
+    progress: (left: number) =>
+      progress.show(() => {
+        // Moves of an earlier call count as left too.
+        const total = Math.max(moves.length, left)
+        return { name: 'moving', done: total - left, total, amountText: partitionsText }
+      }),
   }
   const stopListening = terminal.onInterrupt(() => {
     watcher.isStopped = true

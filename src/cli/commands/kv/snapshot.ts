@@ -1,9 +1,13 @@
 /** `loggerhead kv snapshot save` */
+
+import { NodeClock } from '../../../base/node/node-clock.ts'
 import { writePrivateFile } from '../../../base/node/private-file.ts'
 import { type EtcdClient, procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
+import { Progress } from '../../output/progress.ts'
+import { bytesText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
 /** A snapshot has whole sectors, and a SHA-256 after them. */
@@ -22,8 +26,9 @@ async function save(session: KvSession, args: readonly string[]): Promise<void> 
     throw badArguments('snapshot save expects one argument <filename>')
   const client = await session.connect()
   const summary = { version: '' }
+  const progress = new Progress(session.terminal, new NodeClock())
   try {
-    await writePrivateFile(path, blobsOf(client, summary))
+    await writePrivateFile(path, blobsOf(client, summary, progress)).finally(() => progress.end())
   } catch (error) {
     throw new KvFailure(reasonOf(error), ExitCode.INTERRUPTED)
   }
@@ -32,13 +37,18 @@ async function save(session: KvSession, args: readonly string[]): Promise<void> 
 }
 
 /** Yields the parts of the snapshot, and notes the version of the server. Throws if the end is missing. */
-async function* blobsOf(client: EtcdClient, summary: { version: string }): AsyncGenerator<Buffer> {
+async function* blobsOf(
+  client: EtcdClient,
+  summary: { version: string },
+  progress: Progress,
+): AsyncGenerator<Buffer> {
   const conversation = client.converse(procedures.snapshot)
   conversation.send({})
   conversation.end()
   let size = 0
-  for await (const { blob, version } of conversation.responses) {
+  for await (const { blob, version, remainingBytes } of conversation.responses) {
     size += blob.length
+    progress.show(() => ({ name: 'saving', done: size, total: size + remainingBytes, amountText: bytesText }))
     summary.version ||= version
     yield blob
   }
