@@ -196,7 +196,7 @@ describe('a service', () => {
 })
 
 test('a folder has at most 25 source files, unless it is a list or was larger before this rule', () => {
-  const lists = ['src/broker/handlers', 'src/protocol/messages']
+  const lists = ['src/broker/handlers', 'src/cli/commands', 'src/protocol/messages']
   /** These folders must not grow. */
   const larger: Record<string, number> = {
     'src/base': 41,

@@ -17,7 +17,7 @@ const RECORD_FILE = '.process'
 const REQUEST_FILE = '.stop-request'
 const POLL_MS = 250
 
-/** The description that a process gives of itself. */
+/** The state and the addresses of a process. */
 export interface ProcessRecord {
   readonly pid: number
   readonly state: 'starting' | 'ready' | 'stopping'
