@@ -1,5 +1,6 @@
 import { truncate } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import {
   createTopic,
@@ -11,6 +12,7 @@ import {
 } from '../../test/support/live-broker.ts'
 import { commit, joinGroup } from '../../test/support/orders-group.ts'
 import { rawTransactions } from '../../test/support/raw-transactions.ts'
+import { MemoryDisk } from '../base/memory-disk.ts'
 import { createBroker, type ReadOptions } from '../index.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { AlterClientQuotas } from '../protocol/messages/alter-client-quotas.ts'
@@ -202,6 +204,19 @@ describe('records', () => {
       await expect(broker.produce('t', { value })).rejects.toThrow('something that JSON can represent')
     await expect(broker.produce('t', { total: 5 } as never)).rejects.toThrow('total is no option of a record')
     await expect(broker.produce('t', 'tea' as never)).rejects.toThrow('a record is "tea", but must be')
+  })
+
+  test('of a transaction are there as soon as its producer has committed', async () => {
+    const disk = new MemoryDisk()
+    const { broker, client } = await startLiveBroker(
+      { topics: ['t'], dev: false, config: FEW_PARTITIONS },
+      disk,
+    )
+    const producer = await rawTransactions(client, 't')
+    await producer.send('committed')
+    disk.fail({ on: 'write', path: 'journal', times: Infinity, wait: () => setTimeout(10) })
+    await producer.end(true)
+    expect(await broker.records('t')).toHaveLength(1)
   })
 
   test('of aborted and open transactions are shown only on request', async () => {

@@ -68,7 +68,7 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
 export interface Service extends Partial<PortHandlers> {
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
-  /** Forgets what is in memory, after `reset()` of an embedded broker has deleted the topics. */
+  /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
   reset?(): Promise<void> | void
   /** Called after its port has closed, and before the broker stops. */
   close?(): Promise<void> | void
