@@ -93,7 +93,8 @@ export async function writeIdentity(disk: MemoryDisk): Promise<void> {
 export function listeningLogger(): { logger: Logger; lines: string[] } {
   const lines: string[] = []
   const note = ({ event }: LogFields, text: string) => void lines.push(`${event}: ${text}`)
-  return { logger: { ...silentLogger, warn: note, error: note }, lines }
+  const limited: Logger['limited'] = (_cause, fields, text) => note(fields, text)
+  return { logger: { ...silentLogger, warn: note, error: note, limited }, lines }
 }
 
 /**

@@ -169,6 +169,7 @@ export class CheckpointWriter {
     for (const { log, offset } of obsolete) {
       // The snapshot at the beginning of a segment is kept. The log may have begun again at this offset.
       if (log.segments.some(segment => segment.baseOffset === offset)) continue
+      if (log.isClosed) continue // the folder may belong to a new topic by now
       await this.#disk.remove(`${log.path}/${segmentName(offset, '.snapshot')}`).catch(() => {})
     }
     await this.#writeKafkaCheckpoints()
@@ -246,11 +247,13 @@ export class CheckpointWriter {
     const { committedPlace: place, durablePlace, startOffset, active, cleanedTo, restart } = log
     // The log is beginning again. It has no records yet, and its old files are being removed.
     if (restart) return { ...beginningAt(startOffset), hasFolder: log.hasFolder, restart }
-    const producers = log.producers.producerCount > 0 ? log.producers.snapshotAt(place.endOffset) : undefined
+    const snapshot = log.producers.producerCount > 0 ? log.producers.snapshotAt(place.endOffset) : undefined
     await log.sync()
     await this.seal(log)
+    // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
+    const producers = log.hasFolder ? snapshot : undefined
     await this.#inTurn(log, async () => {
-      if (!active?.isDeleted) await active?.writeIndexes({ final: true, sync: true })
+      if (log.hasFolder && !active?.isDeleted) await active?.writeIndexes({ final: true, sync: true })
       await log.aborted.write()
     })
     if (log.hasFolder) await log.epochsFile.write()

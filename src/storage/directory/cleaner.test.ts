@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
 import {
   append,
   cleanerOf,
@@ -471,4 +472,23 @@ describe('a segment that is missing after a compacted one', () => {
     expect(await cut(0)).toMatchObject({ endOffset: 6 })
     expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toEqual([])
   })
+})
+
+test('a cleaner that rests closes without waiting for its timer', async () => {
+  const one = await openTyped()
+  const resting = Promise.withResolvers<void>()
+  let now = 0
+  const clock = Object.assign(new ManualClock(), {
+    mono: () => (now += 100),
+    after() {
+      resting.resolve()
+      return { cancel() {} }
+    },
+  })
+  const cleaner = cleanerOf(one, { clock })
+  const running = cleaner.run()
+  await resting.promise
+  await cleaner.close()
+  await running
+  expect(one.log.cleanedTo).toBe(0)
 })

@@ -83,6 +83,7 @@ export class Cleaner {
   #timer: Timer | undefined
   #running: Promise<boolean> | undefined
   #isClosed = false
+  #endRest = () => {}
   #sliceStart = 0
   #sliceBytes = 0
   readonly counters = { rounds: 0, bytesBefore: 0, bytesAfter: 0, uncleanable: 0 }
@@ -112,6 +113,7 @@ export class Cleaner {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#endRest() // its timer does not keep the process alive
     await this.#running?.catch(() => {})
   }
 
@@ -168,7 +170,7 @@ export class Cleaner {
         baseOffset: segment.baseOffset,
         bytes: segment.sizeBytes,
         largestTimestamp: needsTimes ? (await segment.largestTimestamp()).timestamp : -1,
-        firstTimestamp: needsFirstTimes ? await this.#firstTimestampOf(segment) : -1,
+        firstTimestamp: needsFirstTimes ? await this.#firstTimestampOf(log, segment) : -1,
       })
     }
     return planCleaning(
@@ -183,9 +185,10 @@ export class Cleaner {
     )
   }
 
-  async #firstTimestampOf(segment: Segment): Promise<number> {
+  async #firstTimestampOf(log: PartitionLog, segment: Segment): Promise<number> {
     const known = this.#firstTimestamps.get(segment)
     if (known !== undefined) return known
+    await log.writeOut() // a segment that was just closed may have no file yet
     const header = await segment.read(0, BATCH_HEADER_BYTES)
     const timestamp = header.length === BATCH_HEADER_BYTES ? maxTimestampOf(header, 0) : -1
     this.#firstTimestamps.set(segment, timestamp)
@@ -245,8 +248,12 @@ export class Cleaner {
         this.#beginSlice()
         resolve()
       }
-      if (elapsed > 0) clock.after(elapsed * REST_RATIO, proceed, 'cleaner-rest')
-      else clock.soon(proceed)
+      if (elapsed <= 0 || this.#isClosed) return clock.soon(proceed)
+      const timer = clock.after(elapsed * REST_RATIO, proceed, 'cleaner-rest')
+      this.#endRest = () => {
+        timer.cancel()
+        resolve()
+      }
     })
   }
 

@@ -141,7 +141,7 @@ export class RetentionKeeper {
     this.counters.producers += log.producers.removeExpired(ageOf)
     if (log.isFollowing) return
     const { startOffset, needsRoll } = await findExpired(log, ageOf, segment => this.#firstSeenOf(segment))
-    if (startOffset <= log.startOffset || log.isPinned) return
+    if (startOffset <= log.startOffset || log.isPinned || log.isClosed) return
     if (needsRoll && startOffset === log.endOffset) await log.rollEarly()
     if (log.isPinned) return
     const from = log.startOffset

@@ -706,7 +706,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   /** Starts a new segment although the active one is not full. Retention can then remove the old segment. */
   async rollEarly(): Promise<void> {
     const { baseOffset: segment } = this.roll()
-    await this.active!.sync()
+    // All records may still be in the journal, so that the folder does not exist yet.
+    await this.usingFiles(this.makeFolder().then(() => this.findSegment(segment)?.sync()))
     const isAtEnd = this.committedEnd === segment && this.durableEnd === segment
     if (isAtEnd) this.#durable = this.#committed = { segment, position: 0, endOffset: segment }
   }
