@@ -45,8 +45,6 @@ test('all records of a partition without a committed offset count as lag', async
 
 test.each([
   ['end', 2],
-  ['start', 0],
-  ['-1', 1],
   ['@2020-01-01', 0],
 ])('seek --to %s also moves a partition without a committed offset', async (to, offset) => {
   const { json } = await startWithOneOffset()

@@ -70,7 +70,7 @@ test('elect lets a preferred leader take over, and asks before an unclean electi
     config: { 'auto.leader.rebalance.enable': false },
   })
   await place('orders', [1, 2])
-  await cli('cluster elect orders')
+  await expect.poll(async () => (await cli('cluster elect')).code).toBe(0)
   await cli('cluster reassign start orders --to 2,1')
   await expect.poll(async () => (await json('cluster elect orders')).length).toBe(1)
   expect(cluster.leaderOf('orders', 0)).toBe(2)
