@@ -72,6 +72,7 @@ test('contains only the program and its documentation', () => {
     'dist',
     'docs',
     'package.json',
+    'systemd',
   ])
   const docs = readdirSync(join(installed, 'node_modules', 'loggerhead', 'docs'))
   expect(docs.sort()).toEqual(['README.md', 'guides', 'reference'])

@@ -15,7 +15,7 @@ for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }
   const name = relative(folder, path)
   if (entry.isDirectory()) {
     if (readdirSync(path).length === 0) files[name] = null
-  } else if (!entry.name.startsWith('.lock')) {
+  } else if (!/^\.(?:lock|process)/.test(entry.name)) {
     const bytes = readFileSync(path)
     let end = bytes.length
     while (end > 0 && bytes[end - 1] === 0) end--
