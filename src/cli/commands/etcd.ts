@@ -14,6 +14,7 @@ import { tlsSettingsOf, unusedFilesOf } from '../etcd/tls-settings.ts'
 import { upgradeCluster } from '../etcd/upgrade.ts'
 import { UsageError } from '../failure.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
+import { untilStopped } from '../lifecycle/until-stopped.ts'
 import type { Terminal } from '../terminal.ts'
 
 const [DEFAULT_TOKEN] = FOLLOWED['initial-cluster-token']
@@ -69,14 +70,12 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
     flags: [...closed, ...settingsOf(read), ...(await tlsSettingsOf(read, new NodeDisk()))],
   })
   const lifecycle = new Lifecycle()
-  const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }, { untilStopped }] =
-    await Promise.all([
-      import('../../base/pino-logger.ts'),
-      import('../../base/memory/memory-network.ts'),
-      import('../../base/node/node-world.ts'),
-      import('../../server/served-broker.ts'),
-      import('../lifecycle/until-stopped.ts'),
-    ])
+  const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }] = await Promise.all([
+    import('../../base/pino-logger.ts'),
+    import('../../base/memory/memory-network.ts'),
+    import('../../base/node/node-world.ts'),
+    import('../../server/served-broker.ts'),
+  ])
   const pretty = texts['log-format'] === 'console'
   const level = config.value('loggerhead.log.level')
   const logger = createLogger({ level, pretty, write: logOutput(texts['log-outputs']) })

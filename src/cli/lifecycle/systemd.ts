@@ -3,11 +3,12 @@
  * waits for this message, and ends the process if none comes.
  */
 import type { Logger } from '../../base/logger.ts'
-import { runGivenProgram } from '../../base/node/given-program.ts'
 
 /** Does nothing if systemd does not wait. Node cannot write to systemd's socket, so a program does it. */
 export async function tellSystemd(env: Readonly<NodeJS.ProcessEnv>, logger: Logger): Promise<void> {
   if (!env.NOTIFY_SOCKET) return
+  // Other starts do not need the code that runs programs.
+  const { runGivenProgram } = await import('../../base/node/given-program.ts')
   const { PATH = '', NOTIFY_SOCKET } = env
   await runGivenProgram(['systemd-notify', '--ready'], { PATH, NOTIFY_SOCKET }).catch((error: Error) => {
     const text = `systemd may not know that this process is ready: systemd-notify: ${error.message}`
