@@ -159,13 +159,12 @@ test('a cluster starts and answers', async () => {
   await cluster.close()
 }, 30_000)
 test('a store opens its folder', async () => {
-  const { openStore, StoreError } = require('loggerhead/store')
+  const { openStore } = require('loggerhead/store')
   disturb()
   const store = await openStore(__filename + '.store')
   await store.put('k', 'v')
+  if ((await store.get('k')) !== 'v') throw new Error('the value is missing')
   await store.close()
-  const error = await store.get('k').catch(error => error)
-  if (!(error instanceof StoreError)) throw error
 }, 30_000)`
 
 test('nothing that jest fakes, mocks or resets stops a broker', async () => {
