@@ -28,6 +28,7 @@ const tests = await runVitest([`--tags-filter=${isSystem ? 'system' : '!system'}
 
 printSlowestFiles(tests.files)
 if (!isSystem && byEffort({ quick: true, ci: false, long: false })) printSlowTests()
+if (filters.length === 0) printSkippedTests()
 if (tests.passed === 0 && filters.length > 0)
   console.log(`The tests may be in the other tier. This runs both: npm run unit -- ${filters.join(' ')}`)
 const broken = checked.filter(({ isGood }) => !isGood)
@@ -46,4 +47,14 @@ function printSlowTests(): void {
   console.log("\nThese tests took more than a second. On a quiet machine, they need { tags: 'system' }:")
   for (const { path, name, seconds } of slow.toSorted((a, b) => b.seconds - a.seconds).slice(0, 10))
     console.log(`${seconds.toFixed(1).padStart(7)} s  ${path} > ${name}`)
+}
+
+/** Names the tests of this tier that have not run, for example because they need Linux. */
+function printSkippedTests(): void {
+  const skipped = tests.files.flatMap(({ path, tests }) =>
+    tests
+      .filter(test => test.state === 'skipped' && test.isSystem === isSystem)
+      .map(({ name }) => `  ${path} > ${name}`),
+  )
+  if (skipped.length > 0) console.log(['\nThese tests were skipped on this machine:', ...skipped].join('\n'))
 }

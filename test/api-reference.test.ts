@@ -16,8 +16,9 @@ function section(page: string, name: string): string {
 
 test.each(entries)('the reference has the values that $specifier really exports', async entry => {
   const module = await import(`../src/${entry.specifier.split('/')[1] ?? 'index'}.ts`)
+  const named = Object.keys(module).filter(name => name !== 'default')
   const values = entry.exports.filter(({ isTypeOnly }) => !isTypeOnly)
-  expect(values.map(({ declaration }) => declaration.name).sort()).toEqual(Object.keys(module).sort())
+  expect(values.map(({ declaration }) => declaration.name).sort()).toEqual(named.sort())
 })
 
 test('every export has a docstring', () => {

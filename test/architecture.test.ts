@@ -304,6 +304,8 @@ describe('the world outside is handed in:', () => {
       what: 'node:module',
       in: [
         /^src\/base\/(?:crc32c|linear-pattern)\.ts$/,
+        // Only Windows needs a library to start programs.
+        /^src\/base\/node\/given-program\.ts$/,
         /^src\/protocol\/compression\/native-library\.ts$/,
         /^src\/cli\/main\.ts$/,
       ],

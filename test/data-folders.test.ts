@@ -8,13 +8,15 @@
  *
  * `test/support/pack-data-folder.ts` packs the folder of another format.
  */
+
 import { readdirSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { createBroker } from '../src/index.ts'
 import { openSealedFile, sealFile } from '../src/storage/sealed-file.ts'
 import { unpackFolder } from './support/unpack-folder.ts'
 
-const FOLDERS = new URL('data-folders/', import.meta.url).pathname
+const FOLDERS = fileURLToPath(new URL('data-folders/', import.meta.url))
 
 /** Removes the creation time from a checkpoint. With it, the broker would treat the folder as a copy. */
 function asOriginal(path: string, bytes: Buffer): Buffer {

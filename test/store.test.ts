@@ -3,10 +3,12 @@
  *
  * @module-tag system
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { afterEach, expect, test } from 'vitest'
 import { json, number, openStore, text, tuple } from '../src/store.ts'
 import { temporaryFolder } from './support/live-broker.ts'
@@ -16,7 +18,7 @@ import { unpackFolder } from './support/unpack-folder.ts'
  * Each file has the folder of a store that was written, closed, opened again and killed. The number in its
  * name is that of the format, which so far is always 1.
  */
-const FOLDERS = new URL('store-folders/', import.meta.url).pathname
+const FOLDERS = fileURLToPath(new URL('store-folders/', import.meta.url))
 const orders = { keys: tuple(text, number), values: json() }
 const children: ChildProcess[] = []
 
@@ -106,7 +108,7 @@ test('wrong options are refused before anything is created', async () => {
     [[undefined, { readOnly: true }], /a store in memory is always new/],
   ]
   for (const [args, message] of wrong) await expect(openStore(...(args as [string]))).rejects.toThrow(message)
-  await expect(openStore(new URL(import.meta.url).pathname)).rejects.toMatchObject({ code: 'NO_ACCESS' })
+  await expect(openStore(import.meta.filename)).rejects.toMatchObject({ code: 'NO_ACCESS' })
   expect(readdirSync(join(folder, '..'))).toEqual([])
 })
 

@@ -1,4 +1,5 @@
-# Calls .ci/run, which has all the checks. So you can repeat any failure on your own machine.
+# Calls .ci/run, which has all the checks, and `npm test` on three systems. So you can repeat any failure on your
+# own machine.
 name: CI
 
 on:
@@ -39,3 +40,21 @@ jobs:
         env:
           ALL: ${{ inputs.all && '--all' || '' }}
         run: sudo env "PATH=$PATH" CI=true .ci/run ${ALL:+"$ALL"}
+
+  # The quick tests, as a contributor without root runs them. Those that need Linux are skipped elsewhere.
+  quick:
+    name: npm test on ${{ matrix.os }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, macos-15, windows-2025]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
+        with:
+          node-version: 24
+      - run: npm test

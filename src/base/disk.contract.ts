@@ -12,6 +12,8 @@ interface Subject {
   close(): Promise<void>
 }
 
+const isWindows = process.platform === 'win32'
+
 const bytes = (value: string) => Buffer.from(value)
 
 export function describeDisk(name: string, open: () => Promise<Subject>): void {
@@ -163,7 +165,7 @@ export function describeDisk(name: string, open: () => Promise<Subject>): void {
       await file.sync()
       await file.close()
       await disk.syncDirectory(subject.folder)
-      if (process.platform === 'win32') return // it syncs no folder, so it misses none
+      if (isWindows) return // it cannot sync folders
       await expect(disk.syncDirectory(inside('missing'))).rejects.toMatchObject({ code: 'ENOENT' })
     })
 
@@ -196,7 +198,9 @@ export function describeDisk(name: string, open: () => Promise<Subject>): void {
       await disk.makeDirectory(inside('full'))
       await replaceFile(disk, inside('from/deep/a'), bytes('a'))
       await replaceFile(disk, inside('full/b'), bytes('b'))
-      await expect(disk.rename(inside('from'), inside('full'))).rejects.toMatchObject({ code: 'ENOTEMPTY' })
+      await expect(disk.rename(inside('from'), inside('full'))).rejects.toMatchObject({
+        code: isWindows ? expect.stringMatching(/ENOTEMPTY|EPERM/) : 'ENOTEMPTY',
+      })
       await disk.rename(inside('from'), inside('to'))
       expect((await readWhole(disk, inside('to/deep/a'))).toString()).toBe('a')
     })
@@ -219,7 +223,9 @@ export function describeDisk(name: string, open: () => Promise<Subject>): void {
       expect(await disk.exists(inside('nothing'))).toBe(false)
       await expect(disk.list(path)).rejects.toMatchObject({ code: 'ENOTDIR' })
       await expect(disk.makeDirectory(path)).rejects.toMatchObject({ code: 'EEXIST' })
-      await expect(disk.open(subject.folder, { mode: 'write' })).rejects.toMatchObject({ code: 'EISDIR' })
+      // Windows opens a folder like a file, and refuses only the write.
+      if (!isWindows)
+        await expect(disk.open(subject.folder, { mode: 'write' })).rejects.toMatchObject({ code: 'EISDIR' })
       await expect(disk.remove(inside('nothing'))).rejects.toMatchObject({ code: 'ENOENT' })
       expect(await readIfExists(disk, inside('nothing'))).toBeUndefined()
     })

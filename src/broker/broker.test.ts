@@ -153,7 +153,7 @@ test('finds all topics after checkpoints and journals are lost, in any order of 
 test('a folder that log.dirs names twice ends the start', async () => {
   const [folder, link] = [join(dataDir, 'a'), join(dataDir, 'link')]
   await mkdir(folder)
-  await symlink(folder, link)
+  await symlink(folder, link, 'junction')
   const config = { 'log.dirs': `${folder},${link}` }
   await expect(createBroker({ dataDir, config })).rejects.toThrow(/in log.dirs twice/)
   await (await createBroker({ dataDir: folder })).close()

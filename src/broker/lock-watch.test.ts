@@ -39,7 +39,8 @@ test('a second broker cannot start after the lock file was deleted, and the firs
   expect(existsSync(join(dataDir, '.lock'))).toBe(true)
 })
 
-test('a broker stops acknowledging when another process has locked its folder', async () => {
+test('a broker stops acknowledging when another process has locked its folder', async ({ skip }) => {
+  skip(process.platform === 'win32', 'Windows does not delete a locked file')
   const dataDir = await temporaryFolder()
   const { client } = await startLiveBroker({ dataDir })
   await createTopic(client, 't')

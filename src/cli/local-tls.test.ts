@@ -1,6 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { loggedLines } from '../../test/support/logged-lines.ts'
 import type { Clock } from '../base/clock.ts'
@@ -21,7 +21,7 @@ test('every listener for clients gets TLS, whatever its name is', () => {
   expect(settings).toEqual({
     'listener.security.protocol.map': 'PLAINTEXT:SSL,INSIDE:SASL_SSL',
     'ssl.keystore.type': 'PEM',
-    'ssl.keystore.location': '/data/tls/server.pem',
+    'ssl.keystore.location': resolve('/data/tls/server.pem'),
   })
 })
 
@@ -37,7 +37,7 @@ test('the brokers of a local cluster trust the same authority as the clients', (
   })
   expect(tlsSettings(plain, true)).toMatchObject({
     'listener.security.protocol.map': 'PLAINTEXT:SSL,CONTROLLER:SSL',
-    'listener.name.controller.ssl.truststore.location': '/data/tls/authority.pem',
+    'listener.name.controller.ssl.truststore.location': resolve('/data/tls/authority.pem'),
   })
   expect(tlsSettings(plain)['listener.security.protocol.map']).toBe('PLAINTEXT:SSL,CONTROLLER:PLAINTEXT')
 })

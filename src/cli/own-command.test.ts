@@ -1,3 +1,4 @@
+import { delimiter, normalize } from 'node:path'
 import { expect, test } from 'vitest'
 import { ownCommand, withOwnCommand } from './own-command.ts'
 
@@ -12,8 +13,11 @@ test.each([
   ['by a path', {}, '/app/node_modules/.bin/loggerhead', 'node node_modules/.bin/loggerhead'],
   ['by a path in a clone', {}, '/app/bin/loggerhead.js', 'node bin/loggerhead.js'],
 ])('suggests how to run commands when this one was started %s', (_, env, program, command) => {
-  const start = { argv: ['/usr/bin/node', program], env: { PATH: '/usr/local/bin:/usr/bin', ...env } }
-  expect(ownCommand({ ...start, folder: '/app' })).toBe(command)
+  const start = {
+    argv: ['/usr/bin/node', program],
+    env: { PATH: ['/usr/local/bin', '/usr/bin'].join(delimiter), ...env },
+  }
+  expect(ownCommand({ ...start, folder: '/app' })).toBe(normalize(command))
 })
 
 test('replaces commands in a text, but not names', () => {

@@ -1,5 +1,7 @@
 /** @module-tag system */
+
 import { spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
 test('closing leaves no socket, timer or file open, even with connected clients', async () => {
@@ -10,7 +12,7 @@ test('closing leaves no socket, timer or file open, even with connected clients'
 
 /** Runs the broker in another process, which exits by itself only if the broker leaves nothing open. */
 async function runToItsEnd(): Promise<{ left: string[]; code: number | null }> {
-  const script = new URL('../../test/support/close-and-list-remains.ts', import.meta.url).pathname
+  const script = fileURLToPath(new URL('../../test/support/close-and-list-remains.ts', import.meta.url))
   const child = spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   child.stdout.on('data', (bytes: Buffer) => {

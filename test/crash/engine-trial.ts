@@ -5,6 +5,7 @@
  * keep. If it contains a batch, it must also contain all batches that were written before. Finally, the files
  * of the engine are checked for damage.
  */
+import { fileURLToPath } from 'node:url'
 import { launchLines, sleep, until } from '../../compat-tests/support/process.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../src/storage/engine.ts'
@@ -12,7 +13,7 @@ import type { Draw } from './draw.ts'
 import { batchOf, type EngineKind, lastKey, openEngine, seenKey, WRITERS } from './engine-batches.ts'
 import { findingsIn, firstDifference } from './engine-comparison.ts'
 
-const program = new URL('./engine-writer.ts', import.meta.url).pathname
+const program = fileURLToPath(new URL('./engine-writer.ts', import.meta.url))
 
 export interface End {
   /** Ends the process by calling `kill`. Some implementations also cut the power. */

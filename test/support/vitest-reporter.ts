@@ -19,6 +19,7 @@ function resultOf(file: TestModule): FileResult {
     name: test.fullName,
     state: test.result().state,
     seconds: (test.diagnostic()?.duration ?? 0) / 1_000,
+    isSystem: test.tags.includes('system'),
   }))
   const hasError = [file, ...file.children.allSuites()].some(one => one.errors().length > 0)
   const path = relative(root, file.moduleId).replaceAll(sep, '/')

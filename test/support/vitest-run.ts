@@ -6,11 +6,19 @@ import { join } from 'node:path'
 import type { TestState } from 'vitest/node'
 import { root } from './source-files.ts'
 
+interface TestResult {
+  readonly name: string
+  readonly state: TestState
+  readonly seconds: number
+  /** Whether the test has the tag `system`. */
+  readonly isSystem: boolean
+}
+
 export interface FileResult {
   /** The path from the root of the repository. */
   readonly path: string
   readonly seconds: number
-  readonly tests: readonly { readonly name: string; readonly state: TestState; readonly seconds: number }[]
+  readonly tests: readonly TestResult[]
   /** Whether the file could not be loaded, or a hook such as `afterAll` has failed. */
   readonly hasError: boolean
 }

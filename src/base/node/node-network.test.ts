@@ -141,7 +141,8 @@ describe('sending', () => {
   })
 })
 
-test('progress changes in the middle of a large response', async () => {
+test('progress changes in the middle of a large response', async ({ skip }) => {
+  skip(process.platform === 'win32', 'Windows reports only whole writes')
   const server = await serve()
   const socket = await dial(server.listener.address.port)
   const connection = await firstServed(server)

@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { type CommandOptions, runCommand } from '../../../test/support/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
@@ -85,7 +85,7 @@ test('reads files instead of standard input, and prints each record when it is s
   const stored = await cli(`produce t -n 2 --json @${a}`)
   expect(stored.lines.map(line => JSON.parse(line).offset)).toEqual([3, 4, 5, 6])
   expect((await cli('consume t -e -f %V,')).lines).toEqual(['3,3,300000,3,3,3,3,'])
-  expect((await cli('produce t @/nowhere/x')).notes).toEqual(['/nowhere/x does not exist'])
+  expect((await cli('produce t @/nowhere/x')).notes).toEqual([`${resolve('/nowhere/x')} does not exist`])
 })
 
 test('explains what is wrong, and exits with 1 or 2', async () => {

@@ -28,6 +28,10 @@ describe('loggerhead run', { tags: ['system'] }, () => {
     expect(echo).toMatchObject({ stdout: 'tea', stderr: '', status: 7 })
   })
 
+  test('starts npm, which is a batch file on Windows', () => {
+    expect(run(['npm', '--version'])).toMatchObject({ stdout: expect.stringMatching(/^\d+\./), status: 0 })
+  })
+
   test('says why the broker or the command cannot start', () => {
     expect(run(['--set', 'num.partitions=0', 'true'])).toMatchObject({
       stderr: expect.stringContaining('num.partitions'),

@@ -60,7 +60,8 @@ function tokenFrom(settings: ClientSettings, clock: Clock): BearerLogin['token']
   if (user !== undefined) return async () => unsecuredToken(user, clock.wall())
   const { text = '', origin = '' } = settings.get(TOKEN_URL) ?? {}
   if (text.startsWith('file:')) {
-    const path = decodeURIComponent(new URL(text).pathname)
+    // A path of Windows begins with its drive, not with the slash of `file:///C:/token`.
+    const path = decodeURIComponent(new URL(text).pathname).replace(/^\/(?=[a-z]:\/)/i, '')
     return async () => String(await readFileOf({ text: path, origin })).trim()
   }
   const places = `set LOGGERHEAD_TOKEN, or ${TOKEN_URL}=file:///path/to/token`

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { certificatePath, certificateText } from '../../../test/support/certificates.ts'
 import { runCommand } from '../../../test/support/command-line.ts'
@@ -38,7 +39,7 @@ test("reads the client.properties of Kafka's tools", async () => {
       username="alice" \\
       password="a \\\\"b\\\\" = c;" ;
     ssl.truststore.type=PEM
-    ssl.truststore.location=${certificatePath('authority.pem')}
+    ssl.truststore.location=${certificatePath('authority.pem').replaceAll('\\', '/')}
     ssl.endpoint.identification.algorithm=`)
   const { login, tls } = await read({ commandConfig })
   const password = 'a "b" = c;'
@@ -126,7 +127,10 @@ test('a token comes from the environment, or from a file that is read for each l
   const given = await read({}, { LOGGERHEAD_TOKEN: 'abc' })
   expect(given.login).toMatchObject({ mechanism: 'OAUTHBEARER' })
   const path = await fileWith('first\n', 'token')
-  const property = ['sasl.mechanism=OAUTHBEARER', `sasl.oauthbearer.token.endpoint.url=file://${path}`]
+  const property = [
+    'sasl.mechanism=OAUTHBEARER',
+    `sasl.oauthbearer.token.endpoint.url=${pathToFileURL(path)}`,
+  ]
   const { login } = await read({ property })
   if (login?.mechanism !== 'OAUTHBEARER') throw new Error('another mechanism')
   expect(await login.token()).toBe('first')

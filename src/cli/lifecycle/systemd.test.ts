@@ -11,7 +11,10 @@ beforeEach(async () => {
 })
 afterEach(() => rm(folder, { recursive: true, force: true }))
 
-test('tells systemd that the process is ready if systemd waits for it, and logs a failure', async () => {
+test('tells systemd that the process is ready if systemd waits for it, and logs a failure', async ({
+  skip,
+}) => {
+  skip(process.platform === 'win32', 'Windows runs no shell scripts')
   const { logger, lines } = loggedLines()
   await tellSystemd({ PATH: folder }, logger)
   expect(lines).toEqual([])

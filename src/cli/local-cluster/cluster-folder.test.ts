@@ -93,6 +93,8 @@ test('more nodes can join a cluster', async () => {
 test('a damaged file is not replaced', async () => {
   const path = join(folder, 'cluster.properties')
   writeFileSync(path, 'nodes=3\n')
-  await expect(openClusterFolder(world, folder, 3, null)).rejects.toThrow(`${path} is damaged`)
+  await expect(openClusterFolder(world, folder, 3, null)).rejects.toThrow(
+    `${folder}/cluster.properties is damaged`,
+  )
   expect(readFileSync(path, 'utf8')).toBe('nodes=3\n')
 })

@@ -217,7 +217,8 @@ test('a cluster is restored from the backup of one broker, as docs/guides/backup
   expect(await restored.cluster.kv.get('color')).toMatchObject({ value: 'green' })
 })
 
-test('cluster recover --data refuses a folder that was copied while its broker ran', async () => {
+test('cluster recover --data refuses a folder that was copied while its broker ran', async ({ skip }) => {
+  skip(process.platform === 'win32', 'Windows does not tell a copy from its original')
   const dataDir = await temporaryFolder()
   await start({ dataDir, topics: ['orders'] })
   execFileSync('cp', ['-a', `${dataDir}/1`, `${dataDir}/copy`])
