@@ -15,12 +15,19 @@
 import type { Logger } from '../../base/logger.ts'
 import { hasTerminal } from '../../base/node/terminal/standard-streams.ts'
 
+/**
+ * A SIGINT within this time after the first signal is the same Ctrl-C. The terminal sends it to every
+ * process, and npm or npx then passes its own on.
+ */
+const ECHO_SECONDS = 0.5
+
 export class StopSignals {
   readonly #first = Promise.withResolvers<undefined>()
   /** Undefined while the broker is starting. */
   #logger: Logger | undefined
   #isStopping = false
-  #wasSignalled = false
+  /** The uptime of the process at the first SIGINT or SIGTERM. */
+  #signalledAtSeconds: number | undefined
 
   /**
    * `isSupervised` tells whether another process keeps this one running (`loggerhead start --nodes`). The end
@@ -57,9 +64,11 @@ export class StopSignals {
   }
 
   #interrupt(signal: string): void {
-    if (this.#wasSignalled) process.exit(1)
-    this.#wasSignalled = true
-    this.request(signal, '; repeat it to stop at once')
+    if (this.#signalledAtSeconds === undefined) {
+      this.#signalledAtSeconds = process.uptime()
+      this.request(signal, '; repeat it to stop at once')
+    } else if (signal !== 'SIGINT' || process.uptime() - this.#signalledAtSeconds > ECHO_SECONDS)
+      process.exit(1)
   }
 
   #ignoreHangUp(): void {
