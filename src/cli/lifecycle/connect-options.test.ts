@@ -10,7 +10,7 @@ test.each([
   ['a user if logins are on', sasl, ' --user NAME'],
   [
     'a super user among the first users, and no password',
-    { ...sasl, 'loggerhead.users': 'ann:secret, root:secret', 'super.users': 'User:root' },
+    { ...sasl, 'loggerhead.users': '{"ann":"secret","root":"a,b"}', 'super.users': 'User:root' },
     ' --user root',
   ],
   [

@@ -3,9 +3,11 @@
  * line suggests such a command, so they must match what the listener demands. What only the user knows is a
  * word in capitals. A password is never part of them.
  */
+
 import { type Address, formatAddress } from '../../base/network.ts'
 import type { LocalCertificates } from '../../base/node/local-authority.ts'
 import type { Config } from '../../broker/settings/load.ts'
+import { parseUsers } from '../../broker/settings/security/user-list.ts'
 
 const REACHED_BY_LOCALHOST = new Set(['', 'localhost', '127.0.0.1', '::1', '0.0.0.0', '::'])
 /** The mechanisms in the order in which they are suggested. The commands use the first without being told. */
@@ -36,8 +38,7 @@ function loginOptions(config: Config, listener: string): string[] {
   const mechanism = MECHANISMS.find(one => enabled.includes(one))
   const choice = mechanism === MECHANISMS[0] ? [] : [`-X sasl.mechanism=${mechanism}`]
   if (mechanism === 'OAUTHBEARER') return [...choice, '-X sasl.oauthbearer.token.endpoint.url=file:///TOKEN']
-  const users = config.value('loggerhead.users')?.split(',') ?? []
-  const names = users.map(pair => pair.split(':')[0]!.trim())
+  const names = parseUsers(config.value('loggerhead.users') ?? '')?.map(([name]) => name) ?? []
   const superUsers = config.value('super.users').split(';')
   const user = names.find(one => superUsers.includes(`User:${one}`)) ?? names[0] ?? 'NAME'
   return [`--user ${user}`, ...choice]
