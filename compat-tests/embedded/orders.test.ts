@@ -26,7 +26,7 @@ test('publishes an order once when the partition has no leader for a moment', as
 })
 
 test('bills every order', async ({ broker }) => {
-  await broker.produce('orders', [{ value: '{"total":5}' }, { value: '{"total":7}' }])
+  await broker.produce('orders', [{ value: { total: 5 } }, { value: { total: 7 } }])
   const kafka = new Kafka({ brokers: [broker.address] })
   const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 100 })
   let billed = 0
@@ -37,9 +37,7 @@ test('bills every order', async ({ broker }) => {
       billed += JSON.parse(String(message.value)).total
     },
   })
-  await expect
-    .poll(async () => (await broker.group('billing'))?.offsets)
-    .toMatchObject([{ offset: 2, lag: 0 }])
+  await broker.waitForNoLag('billing')
   expect(billed).toBe(12)
   await consumer.disconnect()
 })
