@@ -200,7 +200,10 @@ function bundlePackage({ input, output }) {
             debugName: 'broker',
             name(id, graph) {
               ofBroker ??= reachable(brokerEntries, graph)
-              return ofBroker.has(id) ? 'broker' : null
+              ofStart ??= reachable(start, graph)
+              ofEmbedded ??= reachable(embedded, graph)
+              // Without the second condition, a start would load the file of embedded brokers.
+              return ofBroker.has(id) || (ofStart.has(id) && ofEmbedded.has(id)) ? 'broker' : null
             },
           },
           {
