@@ -5,7 +5,9 @@
  *
  * Only results go to standard output. Notes, progress and errors go to standard error.
  */
+
 import { standardInputBytes } from '../base/node/terminal/standard-streams.ts'
+import { interruptListener } from './lifecycle/interrupts.ts'
 import { ownCommand } from './own-command.ts'
 
 /** The input and output of a command. */
@@ -105,12 +107,10 @@ export function processTerminal(): Terminal {
     },
     askSecret,
     onInterrupt(run) {
-      let isEnding = false
-      const interrupted = () => {
-        if (isEnding) process.exit(INTERRUPTED)
-        isEnding = true
-        run()
-      }
+      const interrupted = interruptListener(
+        () => run(),
+        () => process.exit(INTERRUPTED),
+      )
       process.on('SIGINT', interrupted).on('SIGTERM', interrupted)
       return () => void process.off('SIGINT', interrupted).off('SIGTERM', interrupted)
     },

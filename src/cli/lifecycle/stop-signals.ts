@@ -14,27 +14,24 @@
 
 import type { Logger } from '../../base/logger.ts'
 import { hasTerminal } from '../../base/node/terminal/standard-streams.ts'
-
-/**
- * A SIGINT within this time after the first signal is the same Ctrl-C. The terminal sends it to every
- * process, and npm or npx then passes its own on.
- */
-const ECHO_SECONDS = 0.5
+import { interruptListener } from './interrupts.ts'
 
 export class StopSignals {
   readonly #first = Promise.withResolvers<undefined>()
   /** Undefined while the broker is starting. */
   #logger: Logger | undefined
   #isStopping = false
-  /** The uptime of the process at the first SIGINT or SIGTERM. */
-  #signalledAtSeconds: number | undefined
 
   /**
    * `isSupervised` tells whether another process keeps this one running (`loggerhead start --nodes`). The end
    * of the channel to that process then has the effect of a signal.
    */
   constructor({ isSupervised = false } = {}) {
-    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => this.#interrupt(signal))
+    const interrupted = interruptListener(
+      signal => this.request(signal, '; repeat it to stop at once'),
+      () => process.exit(1),
+    )
+    process.on('SIGTERM', interrupted).on('SIGINT', interrupted)
     const hadTerminal = hasTerminal()
     process.on('SIGHUP', () => (hadTerminal ? this.request('SIGHUP') : this.#ignoreHangUp()))
     // Windows sends this signal for Ctrl-Break. Other systems do not know it.
@@ -61,14 +58,6 @@ export class StopSignals {
     this.#isStopping = true
     if (signal !== undefined) this.#logger.info({ event: 'stopping', signal }, `${signal}: stopping${advice}`)
     this.#first.resolve(undefined)
-  }
-
-  #interrupt(signal: string): void {
-    if (this.#signalledAtSeconds === undefined) {
-      this.#signalledAtSeconds = process.uptime()
-      this.request(signal, '; repeat it to stop at once')
-    } else if (signal !== 'SIGINT' || process.uptime() - this.#signalledAtSeconds > ECHO_SECONDS)
-      process.exit(1)
   }
 
   #ignoreHangUp(): void {
