@@ -46,7 +46,7 @@ export interface GroupMemberView {
   readonly assignment: readonly { readonly topic: string; readonly partition: number }[]
   /**
    * Whether the member knows where it reads: each of its partitions has a committed offset, or has been
-   * fetched with its client id since the last rebalance.
+   * fetched with its client id since the last rebalance. An offset outside of the log does not count.
    */
   readonly isReading: boolean
 }
@@ -98,10 +98,11 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
   if (!found) return undefined
   const { group } = found
   const committed = new Set(found.offsets.map(keyOf))
+  const placed = new Set(found.offsets.filter(one => isInLog(nodes, one)).map(keyOf))
   const members = group.members.map(
     ({ memberId, clientId, clientHost, groupInstanceId, memberAssignment }) => {
       const assignment = assignmentOf(group, memberAssignment)
-      const unplaced = assignment.filter(place => !committed.has(keyOf(place)))
+      const unplaced = assignment.filter(place => !placed.has(keyOf(place)))
       return {
         id: memberId,
         clientId,
@@ -145,11 +146,27 @@ function areFetched(
   const fetched = new Set(
     nodes.consumers
       .fetchedBy(clientId, groupId)
-      .map(({ topic, topicId, index }) =>
-        keyOf({ topic: metadata.findTopicById(topicId)?.name ?? topic, partition: index }),
-      ),
+      .map(({ topic, topicId, index, request }) => ({
+        topic: metadata.findTopicById(topicId)?.name ?? topic,
+        partition: index,
+        offset: request.fetchOffset,
+      }))
+      .filter(one => isInLog(nodes, one))
+      .map(keyOf),
   )
   return places.every(place => fetched.has(keyOf(place)))
+}
+
+/**
+ * Returns whether a fetch at an offset would succeed. If not, the consumer has yet to ask where it begins.
+ * kafkajs commits -1 to reset a group, and records may have been deleted since a commit.
+ */
+function isInLog(nodes: Nodes, place: TopicPartition & { offset: number }): boolean {
+  const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
+  const partition = topic && nodes.findPartition(topic, place.partition)
+  if (!partition) return false
+  const offset = nodes.newest.gaps?.skip(partition, place.offset) ?? place.offset
+  return offset >= partition.logStartOffset && offset <= partition.log.endOffset
 }
 
 function partitionsOf(nodes: Nodes, topic: string): TopicPartition[] {

@@ -10,8 +10,12 @@ const withOrders = { topics: [{ name: 'orders', partitions: 2 }] }
 /** A wait with these options looks once. */
 const NOW = { timeoutMs: 0 }
 
-function fetchBoth(client: RawClient) {
-  const partitions = [0, 1].map(partition => ({ partition, fetchOffset: 0, partitionMaxBytes: 1_000 }))
+function fetchBoth(client: RawClient, offsets = [0, 0]) {
+  const partitions = offsets.map((fetchOffset, partition) => ({
+    partition,
+    fetchOffset,
+    partitionMaxBytes: 1_000,
+  }))
   const request = { maxWaitMs: 0, minBytes: 1, maxBytes: 1_000, topics: [{ topic: 'orders', partitions }] }
   return client.request(Fetch, 11, request)
 }
@@ -117,6 +121,25 @@ describe('a wait for a group', () => {
     await expect(broker.waitForGroup('billing', { ...NOW, members: 2 })).rejects.toThrow(
       'it is Stable with 1 member',
     )
+  })
+
+  test.each([-1, 1])('does not count a commit or a fetch at %i, outside of the log', async offset => {
+    const { broker, client } = await startLiveBroker(withOrders)
+    await commit(client, 'billing', offset)
+    await joinGroup(client, 'billing')
+    await fetchBoth(client, [offset, 0])
+    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not begun to fetch')
+    await fetchBoth(client)
+    await broker.waitForGroup('billing', NOW)
+  })
+
+  test('counts an offset whose records a reset has deleted, because a fetch skips them', async () => {
+    const { broker, client } = await startLiveBroker(withOrders)
+    await broker.produce('orders', { partition: 0, value: 'tea' })
+    await joinGroup(client, 'billing')
+    await fetchBoth(client)
+    await broker.reset({ keepClients: true })
+    await broker.waitForGroup('billing', NOW)
   })
 
   test('does not count a fetch from before the rebalance', async () => {
