@@ -22,10 +22,10 @@ import { InputError, kafkaText, UsageError } from '../../failure.ts'
 import { parseCount, parseList } from '../../numbers.ts'
 import { Progress } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
-import { namesText, partitionsText, tableLines } from '../../output/table.ts'
+import { namesText, partitionName, partitionsText, tableLines } from '../../output/table.ts'
 import { collect } from '../../repeated.ts'
 import type { Terminal } from '../../terminal.ts'
-import { requireTopics } from '../../topic-names.ts'
+import { partitionsOf, requireTopics } from '../../topic-names.ts'
 
 export interface PlanOptions extends ClusterOptions {
   dry?: boolean
@@ -78,7 +78,7 @@ async function balance(client: KafkaClient, terminal: Terminal, options: Balance
 
 /**
  * Shows a plan, asks, and moves the partitions. `planned` has the new brokers of each partition. Returns
- * whether all partitions are there now.
+ * whether all partitions are there now, and the `drained` brokers have none.
  */
 export async function followPlan(
   client: KafkaClient,
@@ -86,6 +86,7 @@ export async function followPlan(
   options: PlanOptions,
   partitions: readonly PlacedPartition[],
   planned: readonly (readonly number[])[],
+  drained: readonly number[] = [],
 ): Promise<boolean> {
   const moves = planned.flatMap((to, index): Move[] => {
     const { topic, partition, replicas: from } = partitions[index]!
@@ -107,10 +108,36 @@ export async function followPlan(
   // The preferred leaders would take over by themselves, but some minutes later.
   if (left === blocked.length) await electLeaders(client, ElectionType.PREFERRED, null)
   if (left > 0 || failures.length > 0) return false
+  await requireInPlace(client, moves, drained)
   await printResult(terminal, options, value(true), () => [
     moves.length > 0 ? `${partitionsText(moves.length)} moved.` : linesOf(plan)[0]!,
   ])
   return true
+}
+
+/**
+ * Throws unless the moves have reached their brokers, and the `drained` brokers have no partitions. That
+ * nothing moves any more does not prove it: a cancelled move has ended too.
+ */
+async function requireInPlace(
+  client: KafkaClient,
+  moves: readonly Move[],
+  drained: readonly number[],
+): Promise<void> {
+  const targets = new Map(moves.map(one => [keyOf(one), one.to]))
+  // The controller knows the end of a move before the other brokers do.
+  const pauses = client.pauses()
+  for (;;) {
+    const misplaced = partitionsOf(await findTopics(client)).filter(one => {
+      const to = targets.get(keyOf(one)) ?? one.replicas
+      return to.join() !== one.replicas.join() || to.some(id => drained.includes(id))
+    })
+    if (misplaced.length === 0) return
+    if (!(await pauses.next()))
+      throw new InputError(
+        `${namesText(inOrder(misplaced).map(partitionName))}: not where the plan says, because somebody has cancelled a move or created a partition meanwhile; repeat this command`,
+      )
+  }
 }
 
 /** Returns where the partitions are, or where they will be when all present moves have ended. */

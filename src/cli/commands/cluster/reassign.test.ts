@@ -110,6 +110,20 @@ test('a broker is unregistered only after it is drained and stopped', { tags: 's
   await expect.poll(async () => (await cli('cluster health')).code, { timeout: 20_000 }).toBe(0)
 })
 
+test('drain fails if a move is cancelled, or the broker gets a new topic', { tags: 'system' }, async () => {
+  const { cluster, cli, json, place } = await startCluster({})
+  await place('orders', [3])
+  for (let i = 0; i < 3; i++) await cluster.produce('orders', [{ value: Buffer.alloc(900_000) }])
+  for (const id of [1, 2]) await cli(`config set broker ${id} follower.replication.throttled.rate=1000`)
+  await cli('config set topic orders follower.replication.throttled.replicas=*')
+  const draining = cli('cluster drain 3 --yes --timeout 1')
+  await expect.poll(() => json('cluster reassign list')).toHaveLength(1)
+  await cli('topic create late -p 1 -r 3')
+  await cli('cluster reassign cancel orders')
+  const { code, lines, notes } = await draining
+  expect([code, lines, notes.at(-1)]).toEqual([1, [], expect.stringMatching(/^late-0, orders-0: not where/)])
+})
+
 test('a command that cannot be carried out says what to do, and changes nothing', async () => {
   const { broker } = await startLiveBroker({ topics: ['orders'] })
   const { cli } = commandsFor(broker.address)

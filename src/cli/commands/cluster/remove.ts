@@ -78,7 +78,7 @@ async function drain(
     throw new InputError(
       `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,
     )
-  const isDone = await followPlan(client, terminal, options, partitions, planDrain(partitions, brokers))
+  const isDone = await followPlan(client, terminal, options, partitions, planDrain(partitions, brokers), ids)
   for (const id of isDone && !options.json ? ids : [])
     terminal.note(`to remove broker ${id}, stop it, and run loggerhead cluster unregister ${id}`)
 }
