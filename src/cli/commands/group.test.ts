@@ -61,6 +61,24 @@ test('seek --to-group names the partitions for which the other group has no offs
   ])
 })
 
+test('seek fails if the other group has no offset in one of --topics', async () => {
+  const { cli } = await startWithOneOffset()
+  expect(await cli('seek audit --to-group billing --topics orders,odrers')).toMatchObject({
+    code: 1,
+    lines: [],
+    notes: ['billing has no offsets for the topic odrers'],
+  })
+})
+
+test('the total lag is unknown while the end of a partition is unknown', { tags: 'system' }, async () => {
+  const { broker, cli, json } = await startWithOneOffset()
+  broker.faults.error('ListOffsets', 'LEADER_NOT_AVAILABLE')
+  expect(await json('describe billing --timeout 1')).toMatchObject([{ totalLag: null }])
+  expect((await cli('describe billing --timeout 1')).lines).toContain(
+    'TOTAL LAG    0 or more (unknown for orders-0, orders-1)',
+  )
+})
+
 test('delete-offsets fails if there is no such offset', async () => {
   const { cli } = await startWithOneOffset()
   expect(await cli('delete-offsets billing --topics orders -p 1')).toMatchObject({

@@ -8,8 +8,9 @@ import { KafkaError } from '../../../protocol/errors.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { requireGroup, wholeTopics } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
-import { pairLines, tableLines } from '../../output/table.ts'
+import { namesText, pairLines, partitionName, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
+import { partitionsOf } from '../../topic-names.ts'
 
 interface PartitionLag extends TopicPartition {
   /** The committed offset, or null if the group has committed none. */
@@ -28,7 +29,10 @@ interface PartitionLag extends TopicPartition {
 interface Description {
   readonly group: DescribedGroup
   readonly partitions: readonly PartitionLag[]
+  /** The sum of the lags that are known. */
   readonly totalLag: number
+  /** The partitions that exist, but whose lag is unknown. */
+  readonly unknown: readonly TopicPartition[]
 }
 
 export async function describeGroups(
@@ -72,7 +76,11 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
     }
   })
   const totalLag = partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0)
-  return { group, partitions, totalLag }
+  const existing = new Set(
+    partitionsOf(await client.refresh([...new Set(all.map(({ topic }) => topic))])).map(keyOf),
+  )
+  const unknown = partitions.filter(one => one.lag === null && existing.has(keyOf(one)))
+  return { group, partitions, totalLag, unknown }
 }
 
 /**
@@ -91,14 +99,14 @@ async function offsetsOf(client: KafkaClient, partitions: readonly TopicPartitio
   return outcomes.map(outcome => (outcome instanceof KafkaError ? null : outcome))
 }
 
-function descriptionJson({ group, partitions, totalLag }: Description) {
+function descriptionJson({ group, partitions, totalLag, unknown }: Description) {
   return {
     group: group.group,
     state: group.state,
     type: group.type,
     balancer: group.assignor,
     coordinator: group.coordinator,
-    totalLag,
+    totalLag: unknown.length > 0 ? null : totalLag,
     members: group.members,
     partitions: partitions.map(({ topic, partition, committed, start, end, lag, memberId }) => ({
       topic,
@@ -112,7 +120,8 @@ function descriptionJson({ group, partitions, totalLag }: Description) {
   }
 }
 
-function* descriptionLines({ group, partitions, totalLag }: Description): Generator<string> {
+function* descriptionLines({ group, partitions, totalLag, unknown }: Description): Generator<string> {
+  const bound = `${totalLag} or more (unknown for ${namesText(unknown.map(partitionName))})`
   yield* pairLines([
     ['GROUP', group.group],
     ['STATE', group.state],
@@ -120,7 +129,7 @@ function* descriptionLines({ group, partitions, totalLag }: Description): Genera
     ['BALANCER', group.assignor],
     ['COORDINATOR', group.coordinator],
     ['MEMBERS', group.members.length],
-    ['TOTAL LAG', totalLag],
+    ['TOTAL LAG', unknown.length > 0 ? bound : totalLag],
   ])
   if (partitions.length === 0) return
   yield ''

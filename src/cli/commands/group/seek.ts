@@ -115,8 +115,11 @@ export function parseSeekList(text: string, path: string): PartitionOffset[] {
   return offsets
 }
 
-function onlyTopics(offsets: readonly PartitionOffset[], { topics }: SeekOptions): PartitionOffset[] {
-  const names = topics?.split(',')
+function onlyTopics(offsets: readonly PartitionOffset[], options: SeekOptions): PartitionOffset[] {
+  const names = options.topics?.split(',')
+  const missing = names?.find(name => !offsets.some(({ topic }) => topic === name))
+  if (missing !== undefined)
+    throw new InputError(`${options.toGroup ?? options.toFile} has no offsets for the topic ${missing}`)
   return offsets.filter(({ topic }) => names === undefined || names.includes(topic))
 }
 
