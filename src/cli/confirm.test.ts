@@ -8,8 +8,8 @@ const config = {
 }
 
 test.each([
-  ['topic', 'topic create NAME', 'topic delete -r ^test-'],
-  ['group', 'group seek NAME --to end --topics orders', 'group delete -r ^test-'],
+  ['topic', 'topic create NAME', 'topic delete -r test-.*'],
+  ['group', 'group seek NAME --to end --topics orders', 'group delete -r test-.*'],
   ['acl', 'acl create --allow-principal NAME --operation read --topic t', 'acl delete --topic t'],
 ])('deleting by pattern shows every %s and asks, but only on a terminal', async (kind, create, remove) => {
   const { broker } = await startLiveBroker({ config, topics: ['orders'] })
@@ -35,4 +35,20 @@ test.each([
     expect([code, named(lines), notes]).toEqual([0, ['test-3'], []])
     expect(await left()).toEqual([])
   }
+})
+
+test('an expression matches whole names, and internal topics only if it contains __ itself', async () => {
+  const { broker } = await startLiveBroker({ topics: ['test', 'test-1', 'latest-orders'] })
+  const cli = (line: string) => runCommand([...line.split(' '), '-b', broker.address])
+  const matches = async (line: string) =>
+    (await cli(`${line} --dry`)).lines.slice(1).map(row => row.split(' ')[0])
+  for (const group of ['test', 'contest']) await cli(`group seek ${group} --to end --topics test`)
+  expect(await matches('topic delete -r test')).toEqual(['test'])
+  expect(await matches('topic delete -r test|orders')).toEqual(['test'])
+  expect(await matches('topic delete -r tmp__.* .*s')).toEqual(['latest-orders'])
+  expect(await matches('topic delete -r __con.*')).toEqual(['__consumer_offsets'])
+  expect(await matches('group delete -r test')).toEqual(['test'])
+  // A script passes the empty text if a variable is not set.
+  expect(await cli('topic delete -r ')).toMatchObject({ code: 1, lines: [] })
+  expect(await cli('topic delete -r x)|(.*')).toMatchObject({ code: 2, lines: [] })
 })

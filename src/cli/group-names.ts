@@ -9,7 +9,7 @@ import type { KafkaClient } from '../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { InputError } from './failure.ts'
-import { parseExpression, partitionsOf } from './topic-names.ts'
+import { noMatchText, parseExpression, partitionsOf } from './topic-names.ts'
 
 /**
  * Returns a group, or undefined if it does not exist. Instead of an error, old brokers return the state Dead
@@ -44,7 +44,7 @@ export async function matchingGroups(client: KafkaClient, expressions: readonly 
   const patterns = expressions.map(parseExpression)
   const names = (await listGroups(client)).map(({ group }) => group)
   const found = names.filter(name => patterns.some(pattern => pattern.test(name)))
-  if (found.length === 0) throw new InputError(`no group matches ${expressions.join(' or ')}`)
+  if (found.length === 0) throw new InputError(noMatchText('group', expressions))
   return found
 }
 

@@ -26,7 +26,7 @@ export async function requireTopics(
 ): Promise<TopicView[]> {
   if (regex) {
     const found = await matchingTopics(client, names)
-    if (found.length === 0) throw new InputError(`no topic matches ${names.join(' or ')}`)
+    if (found.length === 0) throw new InputError(noMatchText('topic', names))
     return found
   }
   const unique = [...new Set(names)]
@@ -83,18 +83,29 @@ export function partitionsOf(topics: readonly TopicView[]): (PartitionView & { r
 }
 
 /**
- * Returns the topics whose names match any of the expressions. Internal topics are included only if an
- * expression contains `__`.
+ * Returns the topics whose names match any of the expressions. An expression matches internal topics only if
+ * it contains `__`.
  */
 async function matchingTopics(client: KafkaClient, expressions: readonly string[]): Promise<TopicView[]> {
   const patterns = expressions.map(parseExpression)
-  const topics = await listTopics(client, { internal: expressions.some(text => text.includes('__')) })
-  return topics.filter(({ name }) => patterns.some(pattern => pattern.test(name)))
+  const topics = await listTopics(client, { internal: true })
+  return topics.filter(({ name, isInternal }) =>
+    patterns.some(pattern => pattern.test(name) && (!isInternal || pattern.source.includes('__'))),
+  )
 }
 
+export function noMatchText(kind: 'topic' | 'group', expressions: readonly string[]): string {
+  return `no ${kind} matches ${expressions.join(' or ')} as a whole; .* stands for any text`
+}
+
+/**
+ * Returns an expression that matches only whole names, as in Kafka's tools and rpk. Otherwise `test` would
+ * also delete `latest-orders`.
+ */
 export function parseExpression(text: string): RegExp {
   try {
-    return new RegExp(text)
+    // The text is parsed alone first, so that it cannot close the group.
+    return new RegExp(`^(?:${new RegExp(text).source})$`)
   } catch (error) {
     throw new UsageError(`${text} is not a valid regular expression: ${(error as Error).message}`)
   }

@@ -48,7 +48,7 @@ Examples:
   loggerhead consume greetings
   loggerhead consume greetings -o :end -f '%p %o %d{iso} %k=%v\\n'
   loggerhead consume greetings -o -10 -e --json
-  loggerhead consume -r '^orders-' -g billing -n 100`
+  loggerhead consume -r 'orders-.*' -g billing -n 100`
 
 export function register(program: Command, terminal: Terminal): void {
   const command = program

@@ -21,7 +21,7 @@ Examples:
   loggerhead topic alter greetings --set cleanup.policy=compact --delete retention.ms
   loggerhead topic add-partitions greetings --num 3
   loggerhead topic trim greetings --offset 1000 --partitions 0
-  loggerhead topic delete -r '^test-'`
+  loggerhead topic delete -r 'test-.*'`
 
 export function register(program: Command, terminal: Terminal): void {
   const topic = program
