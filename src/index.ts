@@ -36,7 +36,8 @@ export type {
   KvTransaction,
 } from './embedded/kv/transaction.ts'
 export type { KvChange, KvDeletion, KvPut, KvWatchOptions } from './embedded/kv/watch.ts'
-export type { NewRecord, ReadOptions, RecordMetadata, TopicRecord } from './embedded/records.ts'
+export type { NewRecord } from './embedded/new-record.ts'
+export type { ReadOptions, RecordMetadata, TopicRecord } from './embedded/records.ts'
 export type { ResetOptions } from './embedded/reset/resets.ts'
 export type { BrokerSettings, TopicSettings } from './embedded/settings.ts'
 export type { NewTopic, NewTopicOptions, PartitionView, TopicView } from './embedded/topics.ts'

@@ -1,6 +1,6 @@
 /** The options of `createBroker`, and the settings of the broker that result from them. */
 
-import { isObject } from '../base/arguments.ts'
+import { isObject, refuse } from '../base/arguments.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { suggestion } from '../base/close-names.ts'
 import type { LogLevel } from '../base/logger.ts'
@@ -10,7 +10,7 @@ import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { parseUsers } from '../broker/settings/security/user-list.ts'
 import { allSettings, closedPorts, type Services } from '../services/catalogue.ts'
 import { type BrokerSettings, settingTextsOf } from './settings.ts'
-import type { NewTopic } from './topics.ts'
+import { type NewTopic, newTopicOf } from './topics.ts'
 
 /** The options of `createBroker`. */
 export interface BrokerOptions {
@@ -154,6 +154,12 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
   return loadConfig({ overrides, table: allSettings(services) })
 }
 
+/** Returns the topics of the options. Throws a `TypeError` if they have another shape. */
 export function newTopicsOf({ topics = [] }: Pick<BrokerOptions, 'topics'>): NewTopic[] {
-  return topics.map(topic => (typeof topic === 'string' ? { name: topic } : topic))
+  const expected = "an array such as ['orders', { name: 'invoices', partitions: 3 }]"
+  if (!Array.isArray(topics)) refuse('topics', topics, expected)
+  return topics.map(topic => {
+    const { name, ...options } = isObject(topic) ? (topic as NewTopic) : { name: topic }
+    return newTopicOf(name, options)
+  })
 }

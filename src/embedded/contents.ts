@@ -5,13 +5,13 @@
 
 import { findGroup, type GroupView, viewGroups } from './groups.ts'
 import { type KeyValues, LiveKeyValues } from './kv/key-values.ts'
+import type { NewRecord } from './new-record.ts'
 import type { Nodes } from './nodes.ts'
 import {
   appendRecords,
   asBuffers,
   asJson,
   asText,
-  type NewRecord,
   type ReadOptions,
   type RecordMetadata,
   readRecords,
@@ -22,6 +22,7 @@ import {
   deleteTopic,
   findTopic,
   type NewTopicOptions,
+  newTopicOf,
   type TopicView,
   viewTopics,
 } from './topics.ts'
@@ -120,7 +121,7 @@ export class LiveContents implements Contents {
   }
 
   async createTopic(name: string, options: NewTopicOptions = {}): Promise<TopicView> {
-    await createTopics(this.nodes, [{ name, ...options }])
+    await createTopics(this.nodes, [newTopicOf(name, options)])
     return this.topic(name)!
   }
 

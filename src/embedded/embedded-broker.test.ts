@@ -206,6 +206,14 @@ describe('records', () => {
     await expect(broker.produce('t', 'tea' as never)).rejects.toThrow('a record is "tea", but must be')
   })
 
+  test('that are not JSON are named by their place', async () => {
+    const { broker } = await startLiveBroker({ topics: ['t'] })
+    await broker.produce('t', [{ value: {} }, { value: 'tea' }])
+    await expect(broker.records('t', { as: 'json' })).rejects.toThrow(
+      'in partition 0 at offset 1 is not JSON',
+    )
+  })
+
   test('of a transaction are there as soon as its producer has committed', async () => {
     const disk = new MemoryDisk()
     const { broker, client } = await startLiveBroker(
@@ -460,4 +468,15 @@ test('several brokers in a process are independent', async () => {
   first.faults.error('Metadata', 'UNKNOWN_SERVER_ERROR')
   expect(first.port).not.toBe(second.port)
   expect(await second.records('t')).toEqual([])
+})
+
+test('a topic in the shape of another library is refused', async () => {
+  const { broker } = await startLiveBroker()
+  const start = (topics: unknown) => startLiveBroker({ topics } as never)
+  await expect(start('orders')).rejects.toThrow('topics is "orders", but must be an array')
+  await expect(start([{ topic: 'orders' }])).rejects.toThrow('the name of a topic is undefined')
+  await expect(start([{ name: 'orders', numPartitions: 3 }])).rejects.toThrow('did you mean partitions?')
+  await expect(broker.createTopic('orders', 3 as never)).rejects.toThrow(
+    'an object with partitions or config',
+  )
 })

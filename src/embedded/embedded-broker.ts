@@ -70,13 +70,13 @@ export async function startEmbeddedBroker(
   world: World & { logger: Logger; services?: Services },
   issued?: IssuedCertificate,
 ): Promise<EmbeddedBroker> {
+  const topics = newTopicsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
   const served = await startServedBroker({ config: configOf(options, issued, world.services), ...world })
   const { context } = served.broker
   const nodes = new Nodes(world, () => [
     { context, resetServices: served.resetServices, whileRunning: work => work },
   ])
-  const topics = newTopicsOf(options)
   const gaps = new ResetGaps()
   const resets: Resets = new Resets({ nodes, topics, gaps, repair: () => embedded.faults.clear() })
   const actions = {

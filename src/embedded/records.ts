@@ -1,26 +1,11 @@
 /** Reads and writes the records of the brokers in this process, without a client. */
-import { type Bytes, bytesOf, isObject, list, refuse, requireOptions } from '../base/arguments.ts'
+import { list, refuse } from '../base/arguments.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type BatchOptions, type BatchRecord, buildBatch } from '../protocol/record.ts'
+import { type EncodedRecord, encodeRecord, type NewRecord } from './new-record.ts'
 import type { Nodes } from './nodes.ts'
 import { awaitMarkers, ISOLATIONS, type Isolation, visibleRecords } from './visible-records.ts'
-
-/** A record to append. */
-export interface NewRecord {
-  /** The key. Records without a key go to all partitions in turn. */
-  key?: Bytes | null
-  /**
-   * The value. Text and bytes are stored as they are, and null is a tombstone. Objects, arrays, numbers and
-   * booleans are stored as JSON.
-   */
-  value?: Bytes | object | number | boolean | null
-  headers?: Readonly<Record<string, Bytes | readonly Bytes[]>>
-  /** The timestamp in milliseconds since 1970. The default is the current time. */
-  timestamp?: number
-  /** The partition to append to. By default, the key determines the partition, as in Kafka's clients. */
-  partition?: number
-}
 
 /** The place of a record in its topic. */
 export interface RecordMetadata {
@@ -50,9 +35,10 @@ export interface ReadOptions {
   isolation?: 'read_committed' | 'read_uncommitted'
 }
 
-const RECORD_FIELDS = ['key', 'value', 'headers', 'timestamp', 'partition'] as const
-
-type Decode<Text, Value> = { text: (bytes: Buffer) => Text; value: (bytes: Buffer | null) => Value }
+type Decode<Text, Value> = {
+  text: (bytes: Buffer) => Text
+  value: (bytes: Buffer | null, place: RecordMetadata) => Value
+}
 
 export const asText: Decode<string, string | null> = {
   text: bytes => bytes.toString(),
@@ -67,7 +53,16 @@ export const asBuffers: Decode<Buffer, Buffer | null> = {
 
 export const asJson: Decode<string, unknown> = {
   text: bytes => bytes.toString(),
-  value: bytes => bytes && JSON.parse(bytes.toString()),
+  value(bytes, { partition, offset }) {
+    try {
+      return bytes && JSON.parse(bytes.toString())
+    } catch (error) {
+      const advice = "read it without as: 'json', or skip it with partition and from"
+      throw new SyntaxError(
+        `the value in partition ${partition} at offset ${offset} is not JSON (${(error as Error).message}): ${advice}`,
+      )
+    }
+  },
 }
 
 /** Returns all records that consumers can read now, sorted by partition and offset. */
@@ -98,19 +93,16 @@ export async function readRecords<Text, Value>(
 export async function appendRecords(
   nodes: Nodes,
   topic: string,
-  records: readonly NewRecord[],
+  given: readonly NewRecord[],
 ): Promise<RecordMetadata[]> {
-  for (const record of records) {
-    if (!isObject(record)) refuse('a record', record, "an object such as { value: 'tea' }")
-    requireOptions(record, RECORD_FIELDS, 'a record')
-  }
+  const records = given.map(encodeRecord)
   await createOnUse(nodes, topic)
   const image = await nodes.requireTopic(topic)
   const count = image.partitions.length
   let turn = 0
   const chosen = records.map(({ partition, key }) => {
     if (partition !== undefined) return partition
-    return key == null ? turn++ % count : partitionOfKey(bytesOf(key, 'key'), count)
+    return key === null ? turn++ % count : partitionOfKey(key, count)
   })
   const places: RecordMetadata[] = []
   const producer = await identify(nodes)
@@ -148,33 +140,16 @@ async function createOnUse(nodes: Nodes, topic: string): Promise<void> {
   await nodes.onController(({ topicCreation }) => topicCreation.createOnUse(topic))
 }
 
-function batchOf(records: readonly NewRecord[], nowMs: number, producer: BatchOptions): Buffer {
+function batchOf(records: readonly EncodedRecord[], nowMs: number, producer: BatchOptions): Buffer {
   return buildBatch(
-    records.map(({ key, value, headers = {}, timestamp = nowMs }) => ({
-      key: key == null ? null : bytesOf(key, 'key'),
-      value: encodeValue(value),
+    records.map(({ key, value, headers, timestamp = nowMs }) => ({
+      key,
+      value,
       timestamp,
-      headers: Object.entries(headers).flatMap(([name, values]) =>
-        (Array.isArray(values) ? (values as readonly Bytes[]) : [values as Bytes]).map(each => ({
-          key: name,
-          value: bytesOf(each, `the header ${name}`),
-        })),
-      ),
+      headers: Object.entries(headers).flatMap(([key, values]) => values.map(value => ({ key, value }))),
     })),
     producer,
   )
-}
-
-function encodeValue(value: NewRecord['value']): Buffer | null {
-  if (value == null) return null
-  const expected = 'a string, a Uint8Array, or something that JSON can represent'
-  if (typeof value === 'string' || ArrayBuffer.isView(value))
-    return bytesOf(value as Bytes, 'value', expected)
-  const json = typeof value === 'bigint' ? undefined : JSON.stringify(value)
-  // JSON would turn a Map, an ArrayBuffer or a promise into `{}`, and NaN into `null`.
-  const isLost =
-    json === undefined || json === 'null' || (json === '{}' && Symbol.toStringTag in Object(value))
-  return isLost ? refuse('value', value, expected) : Buffer.from(json)
 }
 
 async function readPartition<Text, Value>(
@@ -202,7 +177,7 @@ function decoded<Text, Value>(partition: number, record: BatchRecord, { text, va
     partition,
     offset: record.offset,
     key: record.key && text(record.key),
-    value: value(record.value),
+    value: value(record.value, { partition, offset: record.offset }),
     headers: Object.fromEntries(headers),
     timestamp: record.timestamp,
   }

@@ -1,4 +1,5 @@
 /** Reads, creates and deletes the topics of a broker in this process. */
+import { refuse, requireOptions } from '../base/arguments.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -38,6 +39,13 @@ export interface NewTopicOptions {
 /** A topic to create. */
 export interface NewTopic extends NewTopicOptions {
   name: string
+}
+
+/** Throws a `TypeError` for an unknown option, such as `numPartitions` of kafkajs, which would be ignored. */
+export function newTopicOf(name: string, options: NewTopicOptions): NewTopic {
+  if (typeof name !== 'string') refuse('the name of a topic', name, 'a string')
+  requireOptions(options, ['partitions', 'config'], 'a topic')
+  return { name, ...options }
 }
 
 /** Returns topics sorted by name. Internal topics are included only if `withInternal` is true. */

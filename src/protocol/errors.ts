@@ -227,7 +227,7 @@ export class KafkaError extends Error {
   override name = 'KafkaError'
   readonly error: ErrorName
 
-  constructor(error: ErrorName, message: string = error, options?: ErrorOptions) {
+  constructor(error: ErrorName, message: string = error, options?: { cause?: unknown }) {
     const { stackTraceLimit } = Error
     Error.stackTraceLimit = 0
     super(shortened(message), options)

@@ -48,7 +48,7 @@ export type StoreErrorCode =
 export class StoreError extends Error {
   override name = 'StoreError'
   readonly code: StoreErrorCode
-  constructor(code: StoreErrorCode, message: string, options?: ErrorOptions) {
+  constructor(code: StoreErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options)
     this.code = code
   }

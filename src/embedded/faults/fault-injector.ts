@@ -12,7 +12,9 @@
  * Requests of one connection are always handled in order, even if one of them is delayed, because producers
  * rely on the order.
  */
+
 import { isPromise } from '../../base/built-ins.ts'
+import { suggestion } from '../../base/close-names.ts'
 import type {
   AnyBody,
   BrokerContext,
@@ -96,7 +98,11 @@ export class FaultInjector implements Faults, Interceptor {
   }
 
   error(api: ApiName, error: ErrorName, options: FaultOptions = {}): Fault {
-    if (!Object.hasOwn(ErrorCode, error)) throw new TypeError(`Kafka has no error ${error}`)
+    if (!Object.hasOwn(ErrorCode, error)) {
+      // kafkajs still has the name that Kafka gave up in version 2.6.
+      const meant = `${error}`.replace('NOT_LEADER_FOR_PARTITION', 'NOT_LEADER_OR_FOLLOWER')
+      throw new TypeError(`Kafka has no error ${error}${suggestion(meant, Object.keys(ErrorCode))}`)
+    }
     return this.#add(api, { kind: 'error', error }, options)
   }
 

@@ -266,4 +266,7 @@ test('a fault that could never apply is refused', async () => {
   expect(() => broker.faults.disconnect('Send')).toThrow('Loggerhead does not support Send')
   // @ts-expect-error: not an error of Kafka
   expect(() => broker.faults.error('Produce', 'OUT_OF_COFFEE')).toThrow('Kafka has no error OUT_OF_COFFEE')
+  expect(() => broker.faults.error('Produce', 'NOT_LEADER_FOR_PARTITION' as never)).toThrow(
+    'did you mean NOT_LEADER_OR_FOLLOWER',
+  )
 })

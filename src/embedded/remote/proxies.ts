@@ -10,6 +10,7 @@ import type { KvKeys } from '../kv/entry.ts'
 import type { KeyValues } from '../kv/key-values.ts'
 import type { KvLease } from '../kv/lease.ts'
 import type { KvWatchOptions } from '../kv/watch.ts'
+import { encodeRecord, type NewRecord } from '../new-record.ts'
 import { waitsOf } from '../waits.ts'
 import type { CallClient } from './call-client.ts'
 import { MEMBERS, type Member, type ObjectType, type Outcome, type Reference } from './protocol.ts'
@@ -65,7 +66,12 @@ export class Proxies {
       case 'broker':
       case 'cluster': {
         const broker = proxy as EmbeddedBroker
-        return { ...waitsOf(broker, this.#clock), [Symbol.asyncDispose]: () => broker.close() }
+        const { produce: produceThere } = broker
+        const produce = async (topic: string, records: NewRecord | NewRecord[]) =>
+          Array.isArray(records)
+            ? produceThere(topic, records.map(encodeRecord))
+            : produceThere(topic, encodeRecord(records))
+        return { ...waitsOf(broker, this.#clock), produce, [Symbol.asyncDispose]: () => broker.close() }
       }
       case 'fault': {
         const { remove: removeThere } = proxy as Fault

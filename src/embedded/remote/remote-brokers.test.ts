@@ -48,6 +48,12 @@ describe('a broker with a control port', options, () => {
       expect((await waiting).map(({ value }) => value)).toEqual(values)
     })
 
+    test('stores the bytes that it stores beside the test', async () => {
+      await broker.produce('orders', [{ value: new URL('http://shop/'), timestamp: new Date(5) as never }])
+      expect(await broker.records('orders')).toMatchObject([{ value: '"http://shop/"', timestamp: 5 }])
+      await expect(broker.produce('orders', { value: new Map([[1, 2]]) })).rejects.toThrow(TypeError)
+    })
+
     test('throws the errors that it throws beside the test', async () => {
       await expect(broker.records('missing')).rejects.toBeInstanceOf(KafkaError)
       expect(() => broker.faults.error('Produce', 'NO_SUCH' as never)).toThrow(TypeError)

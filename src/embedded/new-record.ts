@@ -1,0 +1,68 @@
+/**
+ * Checks the records of `produce`, and turns their parts into bytes. This happens in the caller's thread,
+ * because a copy for another thread loses the classes of the values. So each broker stores the same bytes.
+ */
+import { type Bytes, bytesOf, isObject, refuse, requireOptions } from '../base/arguments.ts'
+
+/** A record to append. */
+export interface NewRecord {
+  /** The key. Records without a key go to all partitions in turn. */
+  key?: Bytes | null
+  /**
+   * The value. Text and bytes are stored as they are, and null is a tombstone. Objects, arrays, numbers and
+   * booleans are stored as JSON.
+   */
+  value?: Bytes | object | number | boolean | null
+  headers?: Readonly<Record<string, Bytes | readonly Bytes[]>>
+  /** The timestamp in milliseconds since 1970. The default is the current time. */
+  timestamp?: number | undefined
+  /** The partition to append to. By default, the key determines the partition, as in Kafka's clients. */
+  partition?: number | undefined
+}
+
+/** A record whose parts are bytes. Encoding it again changes nothing. */
+export interface EncodedRecord {
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly headers: Readonly<Record<string, readonly Buffer[]>>
+  readonly timestamp: number | undefined
+  readonly partition: number | undefined
+}
+
+const FIELDS = ['key', 'value', 'headers', 'timestamp', 'partition'] as const
+
+/** Throws a `TypeError` if a part of the record would be lost. */
+export function encodeRecord(record: NewRecord): EncodedRecord {
+  if (!isObject(record)) refuse('a record', record, "an object such as { value: 'tea' }")
+  requireOptions(record, FIELDS, 'a record')
+  const { key, value, headers = {}, timestamp, partition } = record
+  const encodedHeaders = Object.entries(headers).map(([name, values]) => [
+    name,
+    [values].flat().map(each => bytesOf(each, `the header ${name}`)),
+  ])
+  return {
+    key: key == null ? null : bytesOf(key, 'key'),
+    value: encodeValue(value),
+    headers: Object.fromEntries(encodedHeaders),
+    timestamp: timestamp === undefined ? undefined : millisecondsOf(timestamp),
+    partition,
+  }
+}
+
+/** Also accepts a `Date`, and the digits that kafkajs has in the place of a number. */
+function millisecondsOf(timestamp: number): number {
+  const ms = Number(timestamp)
+  return Number.isSafeInteger(ms) ? ms : refuse('timestamp', timestamp, 'whole milliseconds since 1970')
+}
+
+function encodeValue(value: NewRecord['value']): Buffer | null {
+  if (value == null) return null
+  const expected = 'a string, a Uint8Array, or something that JSON can represent'
+  if (typeof value === 'string' || ArrayBuffer.isView(value))
+    return bytesOf(value as Bytes, 'value', expected)
+  const json = typeof value === 'bigint' ? undefined : JSON.stringify(value)
+  // JSON would turn a Map, an ArrayBuffer or a promise into `{}`, and NaN into `null`.
+  const isLost =
+    json === undefined || json === 'null' || (json === '{}' && Symbol.toStringTag in Object(value))
+  return isLost ? refuse('value', value, expected) : Buffer.from(json)
+}
