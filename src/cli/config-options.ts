@@ -30,6 +30,13 @@ export function withConfigOptions(command: Command): Command {
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent')
 }
 
+/** Explains an argument of a command that has none. `check` and `repair` take their folder in this way. */
+export function withoutFolderArgument(command: Command): Command {
+  return command.allowExcessArguments().hook('preAction', ({ args }) => {
+    if (args.length > 0) throw new UsageError(`${args[0]}: name the data folder with --data`)
+  })
+}
+
 /** Adds the options that determine where a broker stores its data. */
 export function withFolderOptions(command: Command): Command {
   return command

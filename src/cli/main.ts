@@ -120,7 +120,9 @@ async function prepare(
   if (args[0] !== 'start') {
     const { translate } = await import('./habits/translate.ts')
     const { path, rest } = await translate(args, lazy)
-    words = [...path, ...rest]
+    // The command `help` of commander knows only one level.
+    const asked = args[0] === 'help' ? (await translate(args.slice(1), lazy)).path : []
+    words = asked.length > 1 ? [...asked, '--help'] : [...path, ...rest]
   }
   const [first = ''] = words
   // The help and the suggestions for a mistyped name need all commands.

@@ -34,8 +34,13 @@ export async function requireTopics(
   const missing = topics.find(({ errorCode }) => errorCode !== 0)
   if (!missing) return unique.map(name => topics.find(topic => topic.name === name)!)
   const error = topicErrorOf(missing.name, missing.errorCode)!
-  if (error.error === 'INVALID_TOPIC_EXCEPTION')
-    throw new InputError(`${missing.name} is not a valid topic name: use letters, digits, '.', '_' and '-'`)
+  if (error.error === 'INVALID_TOPIC_EXCEPTION') {
+    // Kafka's tools and rpk write partitions as in `orders:0,1`.
+    const advice = /:\d/.test(missing.name)
+      ? 'name partitions with -p'
+      : "use letters, digits, '.', '_' and '-'"
+    throw new InputError(`${missing.name} is not a valid topic name: ${advice}`)
+  }
   if (error.error !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
   const existing = await listTopics(client, { internal: true })
   const close = suggestion(

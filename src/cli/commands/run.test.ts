@@ -28,6 +28,11 @@ describe('loggerhead run', { tags: ['system'] }, () => {
     expect(echo).toMatchObject({ stdout: 'tea', stderr: '', status: 7 })
   })
 
+  test('requires a login with --user', () => {
+    const { stderr } = run(['--user', 'app:secret', node, command, 'topic', 'list'])
+    expect(stderr).toContain('the broker requires a login')
+  })
+
   test('starts npm, which is a batch file on Windows', () => {
     expect(run(['npm', '--version'])).toMatchObject({ stdout: expect.stringMatching(/^\d+\./), status: 0 })
   })

@@ -17,6 +17,7 @@ import type { Terminal } from '../terminal.ts'
 interface RunOptions {
   topic: string[]
   set: string[]
+  user: string[]
   nodes?: string
   port?: string
   kvPort?: string
@@ -48,6 +49,7 @@ export function register(program: Command, terminal: Terminal): void {
       [],
     )
     .option('-s, --set <name=value>', 'set one setting; may be repeated', collect, [])
+    .option('--user <name:password>', 'require a login, and create this user; may be repeated', collect, [])
     .option('--nodes <count>', 'run a cluster of this many brokers')
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
     .option('--kv-port <port>', 'serve clients of etcd on this port')
@@ -76,17 +78,25 @@ async function run(command: readonly string[], options: RunOptions, terminal: Te
   }
 }
 
-function brokerOptionsOf({ topic, set, nodes, port, kvPort, data, logLevel }: RunOptions): ClusterOptions {
+function brokerOptionsOf(options: RunOptions): ClusterOptions {
+  const { topic, set, user, nodes, port, kvPort, data, logLevel } = options
   return {
     control: true,
     topics: topic.map(parseTopic),
     config: Object.fromEntries(set.map(pair => parsePair(pair, '--set'))),
+    ...(user.length > 0 && { users: Object.fromEntries(user.map(parseUser)) }),
     ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
     ...(port !== undefined && { port: parseWhole(port, '--port') }),
     ...(kvPort !== undefined && { kvPort: parseWhole(kvPort, '--kv-port') }),
     ...(data !== undefined && { dataDir: data }),
     ...(logLevel !== undefined && { logLevel }),
   }
+}
+
+function parseUser(text: string): [name: string, password: string] {
+  const [name, password] = text.split(/:(.*)/s)
+  if (!name || !password) throw new UsageError('--user must be name:password')
+  return [name, password]
 }
 
 function parseTopic(text: string): NewTopic {

@@ -1,7 +1,12 @@
 /** `loggerhead status`: says whether a broker, or a cluster of `start --nodes`, runs on a data folder. */
 import { type Command, Option } from 'commander'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
+import {
+  type ConfigOptions,
+  configFrom,
+  withFolderOptions,
+  withoutFolderArgument,
+} from '../config-options.ts'
 import { InputError } from '../failure.ts'
 import { findUser } from '../lifecycle/folder-status.ts'
 import { reportOf, type StatusReport } from '../lifecycle/status-report.ts'
@@ -30,7 +35,7 @@ export function register(program: Command, terminal: Terminal): void {
     .command('status')
     .description('show whether a broker runs on a data folder, and its addresses')
     .addHelpText('after', examples)
-  withFolderOptions(command)
+  withFolderOptions(withoutFolderArgument(command))
     .option('--json', 'print JSON')
     .addOption(new Option('--pid', 'print only the id of the process').conflicts('json'))
     .action(async (options: StatusOptions) => {

@@ -7,7 +7,12 @@ import { type Clock, pause } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
+import {
+  type ConfigOptions,
+  configFrom,
+  withFolderOptions,
+  withoutFolderArgument,
+} from '../config-options.ts'
 import { InputError } from '../failure.ts'
 import { type FolderUser, findUser } from '../lifecycle/folder-status.ts'
 import { requestStop, withdrawStop } from '../lifecycle/process-files.ts'
@@ -37,7 +42,7 @@ export function register(program: Command, terminal: Terminal): void {
     .command('stop')
     .description('stop the broker of a data folder, and wait until it has stopped')
     .addHelpText('after', examples)
-  withFolderOptions(command)
+  withFolderOptions(withoutFolderArgument(command))
     .option('--timeout <seconds>', 'how long to wait', '60')
     .option('--json', 'print JSON')
     .action((options: StopOptions) => stop(options, terminal))

@@ -26,6 +26,8 @@ test('creates, lists, describes, extends, trims and deletes topics', async () =>
   expect(described.find(line => line.startsWith('retention.ms'))).toMatch(/^retention.ms +1000 +topic$/)
   expect(described.find(line => line.includes('PARTITION '))).toMatch(/LEADER +EPOCH +REPLICAS/)
   expect(described.filter(line => /^ +\d +1 /.test(line))).toHaveLength(3)
+  expect((await cli('topic', 'describe', 'a', 'b', '-p')).lines).toContain('NAME  b')
+  expect((await cli('topic', 'trim', 'a:0', '-o', 'end')).notes.join()).toContain('name partitions with -p')
   const [description] = json(await cli('topic', 'describe', 'b', '--json'))
   expect(description).toMatchObject({ name: 'b', internal: false })
   expect(description.partitions[0]).toMatchObject({

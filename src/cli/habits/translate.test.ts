@@ -74,6 +74,12 @@ test.each([
   ['topic --alter --topic t --partitions 6', 'loggerhead topic add-partitions'],
   ['topic list --password sesame', '--password: other users could see it'],
   ['kv get a --profile prod', '--profile: name the key-value store with --endpoints'],
+  ['-P -t t -K:', '-K: describe the input with a format'],
+  ['topic alter t --partitions 6', 'the number to add, not the total'],
+  ['cluster remove 4', 'loggerhead cluster drain ID'],
+  ['reassign --verify', 'reassign wait'],
+  ['stop cluster', 'name the data folder with --data'],
+  ['status cluster', 'name the data folder with --data'],
   ['consume --topic', '--topic needs a value'],
   ['group seek g --to end --dry-run=false', '--dry-run takes no value'],
   ['topics ls --wrong', 'see loggerhead topic list --help'],
@@ -81,6 +87,12 @@ test.each([
   const result = await runCommand(line.split(' '))
   expect(result).toMatchObject({ code: 2, lines: [], notes: [expect.stringContaining(hint)] })
   expect(result.notes[0]).not.toContain('sesame')
+})
+
+test('help shows the options of a subcommand', async () => {
+  expect((await runCommand(['help', 'topic', 'create'])).lines.join()).toContain(
+    'Usage: loggerhead topic create',
+  )
 })
 
 test("the lines of Kafka's quick start work", async () => {

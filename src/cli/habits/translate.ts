@@ -136,6 +136,8 @@ function translateOptions(command: Command, { path, rest }: Line): string[] {
   for (const item of items) {
     const isOwn = item.flag !== undefined && optionOf(command, item.flag) !== undefined
     const found = spellings.find(({ habit, flag, value }) => {
+      // The value of a short option may follow without a space, as in `-K:` of kcat.
+      if ('hint' in habit && value === undefined && flag === item.flag?.slice(0, 2)) return !isOwn
       if (flag !== item.flag) return false
       if (value !== undefined)
         return /[=.]$/.test(value) ? item.value?.startsWith(value) : item.value === value

@@ -72,7 +72,7 @@ test('nodes can be left out when they have stopped without partitions', async ()
     await writeCheckpoint(world.disk, `${second}/4`, { sequence: 1, isClean, replicas })
   }
   const refusal =
-    'start it with --nodes 4, or choose another folder with --data. To leave out nodes, first run loggerhead cluster balance --without 4'
+    'start it with --nodes 4, or choose another folder with --data. To leave out nodes, first run loggerhead cluster drain 4'
   await write(['__cluster_metadata', 'orders'])
   await expect(open(3)).rejects.toThrow(refusal)
   await write([], false)

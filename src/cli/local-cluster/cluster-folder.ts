@@ -55,7 +55,7 @@ export async function openClusterFolder(
     const superfluous = Array.from({ length: found.nodes }, (_, index) => index + 1).slice(nodes)
     for (const root of logDirs.flatMap(one => superfluous.map(id => `${one}/${id}`))) {
       if (!(await mayHavePartitions(disk, root))) continue
-      const remedy = `To leave out nodes, first run loggerhead cluster balance --without ${superfluous}`
+      const remedy = `To leave out nodes, first run loggerhead cluster drain ${superfluous}`
       throw new InputError(`${otherCluster(folder, found)}. ${remedy}`)
     }
     const changed = { ...found, nodes }

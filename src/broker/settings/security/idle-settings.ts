@@ -28,7 +28,7 @@ export function findIdleUsers(settings: NodeSettings): string | undefined {
   // Access rules make the ports for metrics and keys ask for passwords.
   if (hasRules(settings) && !settings.value('allow.everyone.if.no.acl.found')) return undefined
   const { origin } = settings.given.get('loggerhead.users')!
-  const example = `listeners=SASL_PLAINTEXT://localhost:9092${origin.startsWith('create') ? ', or use the option users' : ''}`
+  const example = `listeners=SASL_PLAINTEXT://localhost:9092${origin.startsWith('create') ? ', or use the option users (--user of loggerhead run)' : ''}`
   return `loggerhead.users (${origin}): no listener asks for a login, so everyone could connect without one; ${USE_SASL}, as in ${example}`
 }
 

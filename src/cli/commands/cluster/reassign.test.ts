@@ -135,6 +135,7 @@ test('a command that cannot be carried out says what to do, and changes nothing'
   expect(await said('reassign start orders --to 7')).toMatch(/^1: .*INVALID_REPLICA_ASSIGNMENT/)
   expect(await said('reassign start orders --to 7 --dry')).toMatch(/^0: orders +0 +1 +7$/)
   expect(await said('reassign cancel')).toMatch(/^2: .*either topics or --all/)
+  expect((await cli('cluster reassign cancel orders')).lines).toEqual(['None of these partitions is moving.'])
   expect(await said('elect -p 0')).toBe('2: --partitions needs the name of a topic')
   expect(await said('drain 1')).toMatch(/^1: no other broker is running/)
   expect(await said('drain 7')).toMatch(/^1: there is no broker 7/)

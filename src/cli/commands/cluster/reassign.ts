@@ -156,12 +156,9 @@ async function cancel(
   const chosen = new Set((await requirePartitions(client, topics, options)).map(keyOf))
   const moving = (await findMoving(client)).filter(one => chosen.has(keyOf(one)))
   const undone = moving.map(({ topic, partition }) => ({ topic, partition, nodes: null }))
-  await printPartitionOutcomes(
-    terminal,
-    options,
-    inOrder(await reassignPartitions(client, undone)),
-    'cancelled',
-  )
+  const outcomes = inOrder(await reassignPartitions(client, undone))
+  if (outcomes.length > 0) await printPartitionOutcomes(terminal, options, outcomes, 'cancelled')
+  else await printResult(terminal, options, [], () => ['None of these partitions is moving.'])
   const others = (await findMoving(client)).filter(one => !chosen.has(keyOf(one)))
   if (others.length === 0) await endThrottle(client, terminal, options)
 }

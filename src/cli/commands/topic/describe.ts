@@ -51,8 +51,13 @@ export async function describeTopics(
   const names = topics.map(({ name }) => name)
   const contents = await topicContents(client, names, { countsKeys: options.json || showsSummary(options) })
   const descriptions = await Promise.all(topics.map(topic => describe(client, topic, contents, options)))
+  const needsNames = !showsSummary(options) && (topics.length > 1 || options.regex)
   await printResult(terminal, options, descriptions.map(descriptionJson), () =>
-    descriptions.flatMap((one, at) => [...(at > 0 ? [''] : []), ...descriptionLines(one, options)]),
+    descriptions.flatMap((one, at) => [
+      ...(at > 0 ? [''] : []),
+      ...(needsNames ? pairLines([['NAME', one.topic.name]]) : []),
+      ...descriptionLines(one, options),
+    ]),
   )
 }
 
