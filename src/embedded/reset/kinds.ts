@@ -13,7 +13,7 @@ import { createMissingTopics, deleteEmptyGroups, emptyTopics, replaceTopics } fr
 
 type Step = (target: ResetTarget) => Promise<void> | void
 
-/** Stands for the step if a reset leaves the state as it is. */
+/** Takes the place of the step if a reset leaves the state as it is. */
 export const KEPT = 'kept'
 
 const repair: Step = target => target.repair()

@@ -1,5 +1,6 @@
 /** The steps of a reset for topics, and for the groups, producers and transactions that topics store. */
 
+import { nextTurn } from '../../base/clock.ts'
 import { requireSuccess } from '../../client/error-response.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
@@ -32,7 +33,7 @@ export function createMissingTopics({ nodes, topics }: ResetTarget): Promise<voi
 /** Deletes the records of all topics except the internal ones. */
 export async function emptyTopics({ nodes, gaps }: ResetTarget): Promise<void> {
   // The requests that a fault has delayed append their records first.
-  await new Promise<void>(resolve => nodes.clock.soon(resolve))
+  await nextTurn(nodes.clock)
   const { cluster, internalTopics } = nodes.newest
   const topics = [...cluster.metadata.topics].filter(({ name }) => !internalTopics.isInternal(name))
   const emptying = topics.flatMap(topic =>
