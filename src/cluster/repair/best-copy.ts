@@ -4,6 +4,9 @@
  * The controller asks each broker that has a replica how much of it is left. Replicas that no longer vote, or
  * do not vote yet, count too: a log that was cut may still be longer than one whose broker was down. Logs are
  * compared as in an election, so the best one has every committed record that any of the others has.
+ *
+ * A new replica that has received nothing is no copy. Otherwise a move away from a broker that is down would
+ * let the partition begin again without records, although nobody has asked for that.
  */
 import { decode, encode } from '../../protocol/codec.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -28,7 +31,8 @@ export async function findBestCopy(
   isAlive: (nodeId: number) => boolean,
   peers: Peers,
 ): Promise<ReplicaImage | undefined> {
-  const reached = replicasOf(partitions[partition]!).filter(({ nodeId }) => isAlive(nodeId))
+  const image = partitions[partition]!
+  const reached = replicasOf(image).filter(({ nodeId }) => isAlive(nodeId))
   const copies = await Promise.all(
     reached.map(async replica => {
       const request = encode(CopyRequest, 0, { topicId, partition, joinedVersion: replica.joinedVersion })
@@ -36,7 +40,9 @@ export async function findBestCopy(
       return { replica, ...decode(CopyResponse, 0, response) }
     }),
   )
-  const found = copies.filter(({ endOffset }) => endOffset >= 0)
+  const found = copies.filter(
+    ({ replica, endOffset }) => endOffset >= (image.learners.includes(replica) ? 1 : 0),
+  )
   return found.sort((a, b) => b.term - a.term || b.endOffset - a.endOffset)[0]?.replica
 }
 

@@ -8,6 +8,7 @@ import { cutLog, recoverFolder, restoreSnapshot, takeSnapshot } from '../../../t
 import { copyFolder } from '../../../test/support/copied-folder.ts'
 import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/operated-cluster.ts'
 import { ElectionType, electLeaders } from '../../client/admin/elections.ts'
+import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { repairPartition } from '../../storage/directory/repair.ts'
@@ -381,6 +382,19 @@ describe('if too few voters are left', () => {
         expect(await foldersOf(world, 2, '-stray')).toEqual([expect.stringMatching(/^alone-0/)])
       }),
   )
+
+  test('a new replica that has received nothing is no copy to go on with', () =>
+    OperatedCluster.play(async world => {
+      await world.cluster.createTopic('alone', [[2]])
+      await world.append('alone', 'one')
+      await world.stop(2)
+      await reassignPartitions(world.cluster.client, [{ topic: 'alone', partition: 0, nodes: [3] }])
+      await world.cluster.pause(3_000)
+      expect(await recover(world, 'alone')).toBe('ELIGIBLE_LEADERS_NOT_AVAILABLE')
+      await world.start(2)
+      await world.cluster.until(() => world.leaderOf('alone') === 3)
+      expect(await world.countOn(3, 'alone')).toBe(1)
+    }))
 
   test('a partition without any copy begins again only if the user says so', () =>
     OperatedCluster.play(
