@@ -44,6 +44,8 @@ const faults: Readonly<Record<string, Fault>> = {
     after: 15,
     metrics: {
       kafka_consumergroup_current_offset_sum: ['0+5', '50'],
+      kafka_consumergroup_current_offset: ['0+5', '50'],
+      kafka_consumergroup_lag: ['7', '7'],
       kafka_consumergroup_lag_sum: ['7', '7'],
       kafka_consumergroup_members: ['1', '1'],
     },
@@ -77,6 +79,28 @@ function timeline(alertname: string, { after, metrics }: Fault) {
   }
 }
 
+/** Returns a test of a group that has read one partition, and has never committed for a second one. */
+function withoutCommit(lag: string, firing: readonly object[]) {
+  const series = {
+    'members{}': '1x30',
+    'current_offset{partition="0"}': '50x30',
+    'current_offset_sum{}': '50x30',
+    'lag{partition="0"}': '0x30',
+    'lag{partition="1"}': lag,
+    'lag_sum{}': lag,
+  }
+  return {
+    interval: '1m',
+    input_series: Object.entries(series).map(([name, values]) => ({
+      series: `kafka_consumergroup_${name}`,
+      values,
+    })),
+    promql_expr_test: [
+      { expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: '30m', exp_samples: firing },
+    ],
+  }
+}
+
 const timeoutMs = 150_000
 
 test.skipIf(prometheusMissing)(
@@ -87,7 +111,11 @@ test.skipIf(prometheusMissing)(
     expect(Object.keys(faults)).toEqual(names)
     const folder = await mkdtemp(join(tmpdir(), 'loggerhead-compat-alerts-'))
     const file = join(folder, 'tests.yaml')
-    const tests = Object.entries(faults).map(([name, fault]) => timeline(name, fault))
+    const tests = [
+      ...Object.entries(faults).map(([name, fault]) => timeline(name, fault)),
+      withoutCommit('7x30', []), // the group has begun at the end
+      withoutCommit('7+1x30', [{ labels: '{alertname="GroupStuck"}', value: 1 }]),
+    ]
     // JSON is valid YAML.
     await writeFile(file, JSON.stringify({ rule_files: [rules], evaluation_interval: '1m', tests }))
     await runOrThrow('promtool', ['test', 'rules', file], { timeoutMs })

@@ -89,10 +89,14 @@ groups:
           summary: The key-value store on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota.
           description: Delete keys and compact the history, or raise loggerhead.kv.quota.bytes.
 
+      # A group that began at the end has a lag where it has never committed. That counts only if it grows.
       - alert: GroupStuck
         expr: >-
           max by (job, consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[10m])) == 0
-          and sum by (job, consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
+          and (
+          sum by (job, consumergroup, topic) (kafka_consumergroup_lag and kafka_consumergroup_current_offset) > 0
+          or sum by (job, consumergroup, topic) (delta(kafka_consumergroup_lag_sum[10m])) > 0
+          )
           and on (job, consumergroup) kafka_consumergroup_members > 0
         for: 5m
         labels: { severity: warning }

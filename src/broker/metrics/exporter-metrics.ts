@@ -6,8 +6,8 @@
  * leader, each group by its coordinator, and the rest by the controller, so that no series exists twice.
  *
  * A group has an offset for each partition in which it has committed one, and a lag for all partitions of
- * these topics. The offsets are read once per scrape. If there are more offsets than the scrape can report,
- * the rest is not read, and the sums do not include it.
+ * these topics, unless its consumers choose their partitions by hand. The offsets are read once per scrape.
+ * If there are more offsets than the scrape can report, the rest is not read, and the sums do not include it.
  */
 import type { Metrics, Sample } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -140,8 +140,10 @@ function noSamples(): GroupSamples {
 async function gatherGroups({ cluster, groups, seriesMax }: ExporterParts): Promise<GroupSamples> {
   const samples = noSamples()
   const { partitions, metadata } = cluster
+  /** These lags come last, so that they never take the place of one with a committed offset. */
+  const uncommitted: Sample[] = []
   for (const { store, loaded } of loadedPartitions(groups)) {
-    for (const { consumergroup, size, generation } of loaded) {
+    for (const { consumergroup, size, generation, subscribes } of loaded) {
       samples.members.push({ labels: { consumergroup }, value: size })
       samples.generations.push({ labels: { consumergroup }, value: generation })
       const sums = new Map<string, { offset: number; lag: number; seen: Set<number> }>()
@@ -165,15 +167,15 @@ async function gatherGroups({ cluster, groups, seriesMax }: ExporterParts): Prom
       for (const [topic, { offset, lag, seen }] of sums) {
         const labels = { consumergroup, topic }
         // Beyond a limit, a partition that was not seen may have an offset that was not read.
-        const isComplete = Math.max(samples.offsets.length, samples.lags.length) <= seriesMax
-        const unread = isComplete ? lagsWithoutOffset(cluster, labels, seen) : []
-        for (const sample of unread) samples.lags.push(sample)
+        const isComplete = Math.max(samples.offsets.length, uncommitted.length) <= seriesMax
+        const unread = subscribes && isComplete ? lagsWithoutOffset(cluster, labels, seen) : []
+        for (const sample of unread) uncommitted.push(sample)
         samples.offsetSums.push({ labels, value: offset })
         samples.lagSums.push({ labels, value: unread.reduce((sum, { value }) => sum + value, lag) })
       }
     }
   }
-  return samples
+  return { ...samples, lags: samples.lags.concat(uncommitted) }
 }
 
 /**
@@ -198,10 +200,11 @@ function lagsWithoutOffset(
 function loadedPartitions(groups: GroupCoordinator) {
   return Array.from(groups.runtime.coordinators(), partition => ({
     store: partition.store,
-    loaded: Array.from(partition.groups(), ({ group: { id, size, generation } }) => ({
+    loaded: Array.from(partition.groups(), ({ group: { id, size, generation, protocolType } }) => ({
       consumergroup: id,
       size,
       generation,
+      subscribes: protocolType === 'consumer',
     })),
   }))
 }

@@ -6,6 +6,7 @@ import {
   produce,
   startLiveBroker,
 } from '../../../test/support/live-broker.ts'
+import { commit, joinGroup } from '../../../test/support/orders-group.ts'
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
 import { DeleteRecords } from '../../protocol/messages/delete-records.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -141,23 +142,20 @@ test('reports topics and groups like kafka_exporter', async () => {
   expect(read('kafka_consumergroup_lag_sum', { ...group, topic: 'a' })).toBe(2)
 })
 
-test('all records of a partition without a committed offset count as lag', async () => {
-  const live = await startLiveBroker()
+test('all records of a partition without a committed offset are lag, unless it is assigned by hand', async () => {
+  const live = await startLiveBroker({ topics: [{ name: 'orders', partitions: 2 }] })
   const { client } = live
-  await createTopic(client, 'a', { partitions: 2 })
-  await produce(client, 'a', ['1'])
-  await produce(client, 'a', ['2', '3'], { partition: 1 })
-  await client.request(FindCoordinator, 3, { key: 'g' })
-  await client.request(OffsetCommit, 2, {
-    groupId: 'g',
-    generationIdOrMemberEpoch: -1,
-    memberId: '',
-    topics: [{ name: 'a', partitions: [{ partitionIndex: 0, committedOffset: 0, committedMetadata: '' }] }],
-  })
+  await produce(client, 'orders', ['1'])
+  await produce(client, 'orders', ['2', '3'], { partition: 1 })
+  for (const group of ['subscribed', 'by-hand']) await commit(client, group, 0)
+  await joinGroup(client, 'subscribed')
   const read = await scrape(live)
-  const labels = { consumergroup: 'g', topic: 'a' }
-  expect(read('kafka_consumergroup_lag', { ...labels, partition: '1' })).toBe(2)
-  expect(read('kafka_consumergroup_lag_sum', labels)).toBe(3)
+  const lagsOf = (consumergroup: string) => [
+    read('kafka_consumergroup_lag', { consumergroup, topic: 'orders', partition: '1' }),
+    read('kafka_consumergroup_lag_sum', { consumergroup, topic: 'orders' }),
+  ]
+  expect(lagsOf('subscribed')).toEqual([2, 3])
+  expect(lagsOf('by-hand')).toEqual([undefined, 1])
 })
 
 test('deleted records do not count as lag', async () => {
