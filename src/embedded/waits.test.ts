@@ -50,6 +50,24 @@ describe('a wait for records', () => {
     expect(await waiting).toMatchObject({ offset: 0 })
   })
 
+  test('does not count the records that a reset has deleted meanwhile', async () => {
+    const { broker } = await startLiveBroker({ topics: ['orders'] })
+    await broker.produce('orders', { value: 'old' })
+    const waiting = broker.waitForRecords('orders', 2)
+    await broker.waitForRecords('orders', 1)
+    await broker.reset({ keepClients: true })
+    await broker.produce('orders', [{ value: 'a' }, { value: 'b' }])
+    expect((await waiting).map(({ value }) => value)).toEqual(['a', 'b'])
+  })
+
+  test('that times out does not read a large topic for its message', async () => {
+    const { broker } = await startLiveBroker({ topics: ['orders'] })
+    await broker.produce('orders', Array(1_001).fill({}))
+    await expect(broker.waitForRecords('orders', 2, { ...NOW, from: 1_000 })).rejects.toThrow(
+      'but it has 1 record:',
+    )
+  })
+
   test.each([10, 100])('reads only the partition that has grown, of %i', async partitions => {
     const { broker } = await startLiveBroker({ topics: [{ name: 'orders', partitions }] })
     await broker.produce('orders', { partition: 3, value: 'tea' })

@@ -125,6 +125,8 @@ const TIMEOUT_MS = 4_000
 const PAUSE_MS_MAX = 16
 /** The time that a consumer gets to find its place if its fetches cannot be told from those of another. */
 const SETTLE_MS = 300
+/** A timeout reads a topic of up to this size again, to say how many records the wait has left out. */
+const DESCRIBED_OFFSETS_MAX = 1_000
 const READ_OPTIONS = ['as', 'partition', 'from', 'isolation', 'timeoutMs'] as const
 
 class TimeoutError extends Error {
@@ -226,8 +228,13 @@ class TopicReader {
       this.count = 0
     }
     const lists = await Promise.all(
-      (topic?.partitions ?? []).map(async ({ partition, endOffset }) => {
+      (topic?.partitions ?? []).map(async ({ partition, startOffset, endOffset }) => {
         const known = this.#partitions[partition] ?? { records: [], endOffset: 0 }
+        if ((known.records[0]?.offset ?? startOffset) < startOffset) {
+          const kept = known.records.filter(({ offset }) => offset >= startOffset)
+          this.count -= known.records.length - kept.length
+          known.records = kept
+        }
         if (known.endOffset === endOffset || (this.#options.partition ?? partition) !== partition) return []
         const from = Math.max(this.#options.from ?? 0, (known.records.at(-1)?.offset ?? -1) + 1)
         const records = await this.#broker.records(this.#name, { ...this.#options, partition, from })
@@ -243,6 +250,9 @@ class TopicReader {
   async describe(): Promise<string> {
     const others = this.#broker.topics().map(({ name }) => name)
     if (this.#topicId === undefined) return describeMissing('topic', this.#name, others)
+    const partitions = this.#broker.topic(this.#name)?.partitions ?? []
+    const offsets = partitions.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
+    if (offsets > DESCRIBED_OFFSETS_MAX) return describeRecords(this.records, 0)
     const everything = await this.#broker.records(this.#name, { isolation: 'read_uncommitted' })
     return describeRecords(this.records, everything.length - this.count)
   }
