@@ -70,8 +70,8 @@ export function startOwnCommand(
 
 export interface DetachedProgram {
   readonly pid: number | undefined
-  /** The position in the log file at which the output of the program begins. */
-  readonly logPosition: number
+  /** The position in the log file at which the program's output begins. Undefined for a pipe or a device. */
+  readonly logPosition: number | undefined
   /** Resolves with the first message of the program, or with its end. Rejects if it cannot be started. */
   readonly outcome: Promise<{ readonly message: unknown } | ProgramEnd>
   /** Lets this process end while the program goes on. */
@@ -81,7 +81,7 @@ export interface DetachedProgram {
 /** Starts this command again, without a terminal. All its output is appended to the file `log`. */
 export function detachOwnCommand(args: readonly string[], log: string): DetachedProgram {
   const output = openSync(log, 'a')
-  const logPosition = fstatSync(output).size
+  const stats = fstatSync(output)
   const child = spawn(process.execPath, [...process.execArgv, process.argv[1]!, ...args], {
     stdio: ['ignore', output, output, 'ipc'],
     detached: true,
@@ -90,7 +90,7 @@ export function detachOwnCommand(args: readonly string[], log: string): Detached
   closeSync(output)
   return {
     pid: child.pid,
-    logPosition,
+    logPosition: stats.isFile() ? stats.size : undefined,
     outcome: new Promise((resolve, reject) => {
       child.once('message', message => resolve({ message }))
       child.once('exit', (code, signal) => resolve({ code, signal }))

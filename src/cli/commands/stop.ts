@@ -79,7 +79,7 @@ async function stopUser(
     if (user?.description !== description) return
     const waitedMs = clock.mono() - began
     if (user.holder && !user.record && waitedMs >= Math.min(RECORD_MS, seconds * 1_000)) {
-      const reason = 'which loggerhead start has not started, or has an older version: end that program'
+      const reason = 'which is an embedded broker, another command or an older version: end that program'
       throw new InputError(`${folder} is in use by ${description}, ${reason}`)
     }
     if (waitedMs >= seconds * 1_000) {

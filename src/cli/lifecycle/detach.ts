@@ -17,7 +17,7 @@ import { fileChunks } from '../input.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
 import { linesOf, type Terminal } from '../terminal.ts'
-import { requireUnused } from './folder-status.ts'
+import { findUser, requireUnused } from './folder-status.ts'
 import type { ReadyMessage } from './lifecycle.ts'
 import { reportOf } from './status-report.ts'
 
@@ -42,7 +42,7 @@ export async function startDetached(options: DetachOptions, terminal: Terminal):
   const program = detachOwnCommand([...process.argv.slice(2), '--detached', log], log)
   const outcome = await Promise.race([program.outcome, patienceEnds(seconds, terminal)])
   program.release()
-  const lines = await linesFrom(disk, log, program.logPosition)
+  const lines = program.logPosition === undefined ? [] : await linesFrom(disk, log, program.logPosition)
   if (outcome && 'code' in outcome) {
     const reasons = lines.filter(line => line.startsWith(NOTE))
     if (reasons.length === 0)
@@ -50,9 +50,10 @@ export async function startDetached(options: DetachOptions, terminal: Terminal):
         `the broker has ended (${outcome.signal ?? `exit code ${outcome.code}`}): see ${log}`,
       )
     for (const line of reasons) terminal.note(line.slice(NOTE.length))
-    // A folder that is refused may belong to another program, and must not change.
-    if (reasons.length === lines.length && program.logPosition === 0 && !options.logFile)
-      await disk.remove(log)
+    // A folder that is refused may belong to another program, and must not change. But if another start has
+    // taken the folder meanwhile, the log is now that of its broker.
+    const isOwnLog = reasons.length === lines.length && program.logPosition === 0 && !options.logFile
+    if (isOwnLog && !(await findUser(disk, folder))) await disk.remove(log)
     return terminal.exit(outcome.code || 1)
   }
   for (const warning of lines.flatMap(warningIn)) terminal.note(warning)

@@ -76,6 +76,23 @@ test('a detached start that is refused prints the reason, and leaves the folder 
   expect(readdirSync(data)).toEqual(['orders-0'])
 })
 
+test('of two detached starts at once, one succeeds and keeps its log', async () => {
+  const data = await temporaryFolder()
+  const starts = await Promise.all([detach(data), detach(data)])
+  expect(starts.map(({ code }) => code).sort()).toEqual([0, 1])
+  expect(logOf(data)).toContain('"event":"ready"')
+  await stop(data)
+})
+
+test.runIf(hasSignals)('a detached broker can log to a pipe', async () => {
+  const [data, pipe] = [await temporaryFolder(), join(await temporaryFolder(), 'pipe')]
+  spawnSync('mkfifo', [pipe])
+  const reader = spawn('cat', [pipe], { stdio: 'ignore' })
+  onTestFinished(() => void reader.kill())
+  expect(await detach(data, '--log-file', pipe)).toMatchObject({ code: 0 })
+  await stop(data)
+})
+
 test('files that name a living process mean nothing without the lock', async () => {
   const [data, copy] = [await temporaryFolder(), await temporaryFolder()]
   await detach(data)
