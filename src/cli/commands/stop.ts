@@ -14,7 +14,7 @@ import {
   withoutFolderArgument,
 } from '../config-options.ts'
 import { InputError } from '../failure.ts'
-import { type FolderUser, findUser } from '../lifecycle/folder-status.ts'
+import { type FolderUser, findNodes, findUser } from '../lifecycle/folder-status.ts'
 import { requestStop, withdrawStop } from '../lifecycle/process-files.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
@@ -53,11 +53,14 @@ async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
   const seconds = parseCount(options.timeout, '--timeout')
   const folder = disk.absolute((await configFrom(options)).logDirs[0]!)
   const user = await findUser(disk, folder)
-  if (user) await stopUser({ disk, clock }, folder, user, seconds).finally(() => withdrawStop(disk, folder))
-  const result = { data: folder, wasRunning: user !== undefined, pid: user?.holder?.pid ?? null }
+  const running = user ? [{ folder, user }] : await findNodes(disk, folder)
+  for (const { folder, user } of running)
+    await stopUser({ disk, clock }, folder, user, seconds).finally(() => withdrawStop(disk, folder))
+  const wasRunning = running.length > 0
+  const result = { data: folder, wasRunning, pid: user?.holder?.pid ?? null }
   await printResult(terminal, options, result, () => [
-    user
-      ? `stopped ${user.record?.nodes ? 'the cluster' : 'the broker'} of ${folder}`
+    wasRunning
+      ? `stopped ${!user || user.record?.nodes ? 'the cluster' : 'the broker'} of ${folder}`
       : `no broker runs on ${folder}`,
   ])
   if (user?.record?.isSupervised)

@@ -33,6 +33,21 @@ export async function findUser(disk: Disk, folder: string): Promise<FolderUser |
   }
 }
 
+/**
+ * Returns the folders and the processes of the nodes in the folder of a cluster. They may outlive a killed
+ * `start --nodes`, and an embedded cluster locks only these folders. A broker that was started on its own in
+ * such a subfolder is no node.
+ */
+export async function findNodes(disk: Disk, folder: string): Promise<{ folder: string; user: FolderUser }[]> {
+  const names = (await disk.exists(folder)) ? await disk.list(folder) : []
+  const nodes = []
+  for (const name of names.filter(name => /^\d+$/.test(name)).sort()) {
+    const user = await findUser(disk, `${folder}/${name}`)
+    if (user && (!user.record || user.record.isSupervised)) nodes.push({ folder: `${folder}/${name}`, user })
+  }
+  return nodes
+}
+
 /** Throws `LockedError` if a process uses the folder. */
 export async function requireUnused(disk: Disk, folder: string): Promise<void> {
   const user = await findUser(disk, folder)

@@ -140,6 +140,21 @@ test('a detached cluster in development mode warns, and keeps its records when a
     expect(await status(join(data, node))).toMatchObject({ state: 'stopped' })
 })
 
+test.runIf(hasSignals)('a cluster has not stopped while a node outlives its supervisor', async () => {
+  const data = await temporaryFolder()
+  await detach(data, '--nodes', '2', '--dev')
+  const { pid, nodes } = await status(data)
+  for (const node of nodes) process.kill(node.pid!, 'SIGSTOP')
+  try {
+    process.kill(pid!, 'SIGKILL')
+    await expect.poll(() => status(data), PATIENCE).toMatchObject({ code: 1, state: 'stopping' })
+    expect(await stop(data, '--timeout', '1')).toMatchObject({ code: 1 })
+  } finally {
+    for (const node of nodes) process.kill(node.pid!, 'SIGKILL')
+  }
+  await expect.poll(() => status(data), PATIENCE).toMatchObject({ code: 3 })
+})
+
 test.runIf(hasSignals)('a cluster ends when its folder is removed', async () => {
   const data = await temporaryFolder()
   const log = join(await temporaryFolder(), 'cluster.log')

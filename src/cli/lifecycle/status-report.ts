@@ -3,7 +3,7 @@
  */
 import type { Disk } from '../../base/disk.ts'
 import { formatAddress } from '../../base/network.ts'
-import { findUser } from './folder-status.ts'
+import { findNodes, findUser } from './folder-status.ts'
 import type { ProcessRecord } from './process-files.ts'
 
 export interface StatusReport {
@@ -24,6 +24,8 @@ export interface StatusReport {
 
 export async function reportOf(disk: Disk, folder: string): Promise<StatusReport> {
   const user = await findUser(disk, folder)
+  const [left] = user ? [] : await findNodes(disk, folder)
+  if (left) return { ...(await reportOf(disk, left.folder)), state: left.user.record ? 'stopping' : 'in use' }
   const { holder, record } = user ?? {}
   const nodes = await Promise.all(
     Array.from({ length: record?.nodes ?? 0 }, (_, index) => reportOf(disk, `${folder}/${index + 1}`)),
