@@ -27,7 +27,7 @@ all nodes.`,
   {
     title: 'As kafka_exporter',
     text: `These have the names of [kafka_exporter](https://github.com/danielqsj/kafka_exporter). Grafana's dashboard 7589 and \`strimzi-kafka-exporter\` work without it. A group has a
-lag for all partitions of the topics in which it has committed an offset. kafka_exporter reports -1 for a partition without a committed offset, and leaves it out of the sum. Here all its records count.`,
+lag for all partitions of the topics in which it has committed an offset. kafka_exporter reports -1 for a partition without a committed offset, and leaves it out of the sum. Here all its records count, also old ones that the group has skipped. A group that has never had members chooses its partitions by hand, so it has a lag only where it has committed.`,
     has: isExporter,
   },
   {
