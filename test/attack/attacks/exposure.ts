@@ -166,8 +166,8 @@ async function supplyChain(): Promise<string[]> {
       .filter(([, { dev, optional }]) => !dev && !optional)
       .map(([path]) => path.replace(/^.*node_modules\//, '')),
   )
-  // `abstract-level` is for programs that import `loggerhead/level`. The broker does not load it.
-  if (Object.keys(dependencies).length > 9) problems.push(`${Object.keys(dependencies).length} dependencies`)
+  // The broker loads neither `abstract-level` nor, outside of Windows, `cross-spawn`.
+  if (Object.keys(dependencies).length > 10) problems.push(`${Object.keys(dependencies).length} dependencies`)
   if (atRunTime.size > 60) problems.push(`${atRunTime.size} packages are installed with the broker`)
   return problems
 }
