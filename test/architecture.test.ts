@@ -199,7 +199,7 @@ test('a folder has at most 25 source files, unless it is a list or was larger be
   const lists = ['src/broker/handlers', 'src/cli/commands', 'src/protocol/messages']
   /** These folders must not grow. */
   const larger: Record<string, number> = {
-    'src/base': 41,
+    'src/base': 40,
     'src/base/node': 34,
     'src/broker/settings': 26,
     'src/storage/directory': 32,

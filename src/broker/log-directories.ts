@@ -1,5 +1,5 @@
 /** Opens the directories that `log.dirs` names. */
-import { GuardedDisk } from '../base/guarded-disk.ts'
+import { GuardedDisk } from '../base/disks/guarded-disk.ts'
 import { LockWatch } from '../base/lock-watch.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'

@@ -9,7 +9,7 @@
 import { refuse, requireWhole } from '../base/arguments.ts'
 import type { Clock } from '../base/clock.ts'
 import { type Disk, hasCode, isClutter, isSystemError, makeDurableDirectory } from '../base/disk.ts'
-import { GuardedDisk } from '../base/guarded-disk.ts'
+import { GuardedDisk } from '../base/disks/guarded-disk.ts'
 import { LockWatch } from '../base/lock-watch.ts'
 import { OverlayDisk } from '../base/overlay-disk.ts'
 import { TREE_FILE } from '../storage/btree/page-file.ts'

@@ -11,7 +11,7 @@ import type {
   LockOptions,
   OpenOptions,
 } from '../disk.ts'
-import { GuardedDisk } from '../guarded-disk.ts'
+import { GuardedDisk } from '../disks/guarded-disk.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { retryingOn } from './file-calls.ts'
 import { lockFolder } from './folder-lock.ts'

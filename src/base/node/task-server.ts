@@ -7,7 +7,7 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import type { DiskTask, Guard } from '../disk.ts'
-import { GuardedDisk } from '../guarded-disk.ts'
+import { GuardedDisk } from '../disks/guarded-disk.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withOwnBuffers } from './own-buffers.ts'

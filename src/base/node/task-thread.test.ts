@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'
 import type { DiskTask } from '../disk.ts'
-import { GuardedDisk } from '../guarded-disk.ts'
+import { GuardedDisk } from '../disks/guarded-disk.ts'
 import { NodeDisk } from './node-disk.ts'
 import { TaskThread } from './task-thread.ts'
 
