@@ -20,11 +20,12 @@ import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+const libraries = Object.keys({ ...dependencies, ...peerDependencies })
 
 const options = {
   cwd: root,
   platform: 'node',
-  external: Object.keys({ ...dependencies, ...peerDependencies }),
+  external: id => libraries.some(name => id === name || id.startsWith(`${name}/`)),
   // A busy machine must not fail the build with a warning that the plugin was slow.
   checks: { bundlerTimings: false },
   // A warning points at a mistake in the sources, such as an import on demand that cannot save anything.

@@ -237,7 +237,7 @@ test('the package has no imports but its dependencies, and the face loads nothin
     const allowed = [...Object.keys(dependencies), ...(file.path === 'src/vitest.ts' ? ['vitest'] : [])]
     for (const { specifier, path, line, isTypeOnly } of file.imports) {
       const isOther = path === undefined && !specifier.startsWith('node:')
-      if (isOther && !allowed.includes(specifier))
+      if (isOther && !allowed.some(name => `${specifier}/`.startsWith(`${name}/`)))
         findings.push(`${file.path}:${line}: ${specifier} is no dependency`)
       if (path !== undefined && !existsSync(join(root, path)))
         findings.push(`${file.path}:${line}: ${path} is missing`)

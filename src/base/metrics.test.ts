@@ -2,17 +2,17 @@ import { createRequire } from 'node:module'
 import { expect, test } from 'vitest'
 import { Histogram, MetricRegistry } from './metrics.ts'
 
-const isLoaded = () =>
-  Object.keys(createRequire(import.meta.url).cache).some(path => path.includes('prom-client'))
+const loadedFiles = () =>
+  Object.keys(createRequire(import.meta.url).cache).filter(path => path.includes('prom-client'))
 
-test('reads values on demand, and loads the library only then', async () => {
+test('reads values on demand, and only then loads two files of the library', async () => {
   const metrics = new MetricRegistry()
   let count = 0
   metrics.counter('jobs_total', 'Jobs done.', () => count)
   count = 3
-  expect(isLoaded()).toBe(false)
+  expect(loadedFiles()).toEqual([])
   expect(await metrics.text()).toBe('# HELP jobs_total Jobs done.\n# TYPE jobs_total counter\njobs_total 3\n')
-  expect(isLoaded()).toBe(true)
+  expect(loadedFiles()).toHaveLength(2)
   count = 4
   expect(await metrics.text()).toContain('jobs_total 4')
 })

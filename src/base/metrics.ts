@@ -179,7 +179,7 @@ export class MetricRegistry implements Metrics {
   }
 
   async #write(): Promise<string> {
-    const { Registry } = await import('prom-client')
+    const Registry = await loadRegistry()
     for (const prepare of this.#prepare) await prepare()
     const leftOut = new Map<string, number>()
     const parts: string[] = []
@@ -220,6 +220,15 @@ export class MetricRegistry implements Metrics {
     if (this.#entries.has(entry.name)) throw new Error(`the metric ${entry.name} is already registered`)
     this.#entries.set(entry.name, entry)
   }
+}
+
+/**
+ * Loads only the two files of the library that write the text. Its index loads a hundred files, which blocks
+ * the event loop for about 80 ms, and takes 14 MB.
+ */
+async function loadRegistry(): Promise<typeof Registry> {
+  // @ts-expect-error: the library has types only for its index
+  return (await import('prom-client/lib/registry.js')).default
 }
 
 function textOf(registry: Registry, { name, kind, help }: Entry, values: Value[]): Promise<string> {
