@@ -42,6 +42,8 @@ export async function slowDisk(
     await broker.process.start()
     workload = await Workload.start(broker.process)
     await workload.progress()
+    // Both sides load code for their first request, and strace makes each system call of that very slow.
+    await answersInTime(broker, workload)
     for (let round = 1; round <= slowRounds; round++) {
       const delayMs = 100 + draw(400)
       const problems = await underSlowDisk(broker, workload, delayMs)
