@@ -10,7 +10,7 @@
  * so they are never synced, and a reader compares the process id with that of the lock's holder.
  */
 import type { Clock } from '../../base/clock.ts'
-import { type Disk, hasCode, readIfExists } from '../../base/disk.ts'
+import { type Disk, readIfExists, removeIfExists } from '../../base/disk.ts'
 import type { Address } from '../../base/network.ts'
 
 const RECORD_FILE = '.process'
@@ -63,9 +63,7 @@ export async function requestStop(disk: Disk, folder: string): Promise<void> {
 }
 
 export async function withdrawStop(disk: Disk, folder: string): Promise<void> {
-  await disk.remove(`${folder}/${REQUEST_FILE}`).catch(error => {
-    if (!hasCode(error, 'ENOENT')) throw error
-  })
+  await removeIfExists(disk, `${folder}/${REQUEST_FILE}`)
 }
 
 /**

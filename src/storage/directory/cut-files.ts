@@ -10,7 +10,7 @@
  * broker removes both files after `PIN_MS`, so a command that was killed cannot fill the disk.
  */
 import { type Clock, pause } from '../../base/clock.ts'
-import { type Disk, hasCode, readIfExists, replaceFile } from '../../base/disk.ts'
+import { type Disk, hasCode, readIfExists, removeIfExists, replaceFile } from '../../base/disk.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 
@@ -87,9 +87,7 @@ async function readAnswer(disk: Disk, root: string, requestId: string): Promise<
 
 /** Removes one of the two files, if it exists. */
 export async function removeCutFile(disk: Disk, root: string, name: string): Promise<void> {
-  await disk.remove(`${root}/${name}`).catch(error => {
-    if (!hasCode(error, 'ENOENT')) throw error
-  })
+  await removeIfExists(disk, `${root}/${name}`)
 }
 
 /** Asks the broker of a log directory for a cut. `requestId` must differ from that of every other request. */

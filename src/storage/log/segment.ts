@@ -12,7 +12,7 @@
  * This file is long because the segment's size, indexes and timestamps change together.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
-import { CorruptionError, type Disk, hasCode, readIfExists, removeIfExists } from '../../base/disk.ts'
+import { CorruptionError, type Disk, readIfExists, removeIfExists } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -394,9 +394,7 @@ export class Segment {
   async remove(): Promise<void> {
     await this.retire()
     for (const suffix of SEGMENT_SUFFIXES.filter(one => one !== '.snapshot')) {
-      await this.#environment.disk.remove(this.file(suffix)).catch(error => {
-        if (!hasCode(error, 'ENOENT')) throw error
-      })
+      await removeIfExists(this.#environment.disk, this.file(suffix))
     }
     await this.#environment.disk.syncDirectory(this.#folder).catch(() => {}) // the folder may not exist yet
   }
