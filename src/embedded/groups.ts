@@ -1,7 +1,9 @@
 /** Reads the consumer groups of the brokers in this process. */
+
 import type { BrokerContext } from '../broker/context.ts'
 import { requireSuccess } from '../client/error-response.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
 import { coordinatorPartition, GROUP_TOPIC } from '../coordinator/group-coordinator.ts'
 import { decode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -162,11 +164,15 @@ function areFetched(
  * kafkajs commits -1 to reset a group, and records may have been deleted since a commit.
  */
 function isInLog(nodes: Nodes, place: TopicPartition & { offset: number }): boolean {
-  const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
-  const partition = topic && nodes.findPartition(topic, place.partition)
+  const partition = findPartition(nodes, place)
   if (!partition) return false
   const offset = nodes.newest.gaps?.skip(partition, place.offset) ?? place.offset
   return offset >= partition.logStartOffset && offset <= partition.log.endOffset
+}
+
+function findPartition(nodes: Nodes, place: TopicPartition): Partition | undefined {
+  const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
+  return topic && nodes.findPartition(topic, place.partition)
 }
 
 function partitionsOf(nodes: Nodes, topic: string): TopicPartition[] {
@@ -197,8 +203,7 @@ async function withLags<Place extends TopicPartition & { offset?: number }>(
 ): Promise<(Place & { lag: number })[]> {
   const counted = []
   for (const place of places) {
-    const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
-    const partition = topic && nodes.findPartition(topic, place.partition)
+    const partition = findPartition(nodes, place)
     if (!partition) continue
     await awaitMarkers(nodes, partition)
     counted.push({ ...place, lag: await countUnread(partition, place.offset ?? 0) })
