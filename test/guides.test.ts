@@ -43,7 +43,7 @@ test('the first program of import.md lists the topics of Apache Kafka', async ()
 /** Returns a temporary folder, with the `loggerhead` command in `bin`. */
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'loggerhead-guide-'))
-  // A detached broker that a failed program has left behind ends when its folder is gone.
+  // If a program fails before it stops its detached broker, the broker ends when its folder is gone.
   onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }))
   mkdirSync(join(folder, 'bin'))
   symlinkSync(join(root, 'bin/loggerhead.js'), join(folder, 'bin/loggerhead'))

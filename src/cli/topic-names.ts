@@ -100,7 +100,7 @@ async function matchingTopics(client: KafkaClient, expressions: readonly string[
 }
 
 export function noMatchText(kind: 'topic' | 'group', expressions: readonly string[]): string {
-  return `no ${kind} matches ${expressions.join(' or ')} as a whole; .* stands for any text`
+  return `no ${kind} matches ${expressions.join(' or ')} as a whole; .* matches any text`
 }
 
 /**

@@ -42,7 +42,7 @@ export async function* visibleRecords(
 /**
  * Returns the number of committed records from an offset on. The distance to the end would not do: it also
  * counts markers, aborted records and the gaps of compaction, and most clients never commit past these.
- * After the first thousand records, that distance stands in for the rest.
+ * After the first thousand records, the rest is estimated by that distance.
  */
 export async function countUnread(partition: Partition, from: number): Promise<number> {
   let count = 0

@@ -95,7 +95,7 @@ test('explains why a command failed, and what to do instead', async () => {
   expect((await cli('topic', 'create', 'greetings')).code).toBe(1)
   expect((await cli('topic', 'create', 'greetings', '--if-not-exists')).code).toBe(0)
   expect((await cli('topic', 'delete', '-r', '^zz')).notes).toEqual([
-    'no topic matches ^zz as a whole; .* stands for any text',
+    'no topic matches ^zz as a whole; .* matches any text',
   ])
   expect(await cli('topic', 'describe', '-r', '[')).toMatchObject({ code: 2 })
   expect((await cli('topic', 'create', 'x', '-p', '0')).notes).toEqual(['--partitions 0: must be at least 1'])

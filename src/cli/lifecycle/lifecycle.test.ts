@@ -19,7 +19,7 @@ const env = {
 const PATIENCE = { timeout: 20_000 }
 const hasSignals = process.platform !== 'win32'
 
-/** A broker that a failed test leaves behind ends when its folder is removed. */
+/** If a test fails before it stops its broker, the broker ends when its folder is removed. */
 function detach(data: string, ...args: string[]) {
   return new Promise<{ code: unknown; stdout: string; stderr: string }>(resolve => {
     const line = [bin, 'start', '--detach', '--port', '0', '--data', data, ...args]

@@ -28,7 +28,7 @@ export interface NewToken {
 }
 
 const USER = 'User'
-/** The period that stands for the broker's default when a token is created or renewed. */
+/** The period with which a request to create or renew a token asks for the broker's default. */
 const DEFAULT_PERIOD = -1
 
 export async function createToken(client: KafkaClient, wanted: NewToken): Promise<DelegationToken> {

@@ -9,7 +9,7 @@ const ServingStatus = { UNKNOWN: 0, SERVING: 1, NOT_SERVING: 2, SERVICE_UNKNOWN:
 const HealthCheckRequest = { service: string(1) }
 const HealthCheckResponse = { status: int64(1, { values: ServingStatus }) }
 
-/** The name that stands for the whole server. As in etcd, no service has its own status. */
+/** The name of the whole server. As in etcd, no service has its own status. */
 const WHOLE_SERVER = ''
 
 export function healthMethods({ readiness }: Pick<StoreNode, 'readiness'>): EtcdMethods {
