@@ -89,7 +89,7 @@ const knownProtocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as con
 export function parseListeners(texts: ListenerTexts): ParsedListeners {
   const protocols = parseProtocolMap(texts.protocolMap)
   const forControllers = new Set(texts.controllerNames.map(name => name.toUpperCase()))
-  const all = texts.listeners.map(text => parseEndpoint('listeners', text))
+  const all = texts.listeners.map(text => parseListener('listeners', text))
   requireDistinct(all)
   const served = all.filter(({ name }) => !forControllers.has(name))
   if (served.length === 0)
@@ -170,7 +170,7 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)
 }
 
-function parseEndpoint(setting: string, text: string): Endpoint {
+function parseListener(setting: string, text: string): Endpoint {
   const [, name = '', bracketed, plain = '', digits = ''] =
     /^([\w.-]+):\/\/(?:\[([0-9a-fA-F:.]+(?:%\w+)?)\]|([\w.-]*)):(\d{1,5})$/.exec(text) ?? []
   const port = Number(digits)
@@ -227,7 +227,7 @@ function requireProtocol(
 function parseAdvertised(texts: readonly string[] | null, listeners: readonly Endpoint[]) {
   const advertised = new Map<string, { host: string; port: number }>()
   for (const text of texts ?? []) {
-    const { name, host, port } = parseEndpoint('advertised.listeners', text)
+    const { name, host, port } = parseListener('advertised.listeners', text)
     const problem = advertisedProblem(
       host,
       listeners.some(listener => listener.name === name),
