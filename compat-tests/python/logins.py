@@ -25,9 +25,11 @@ def confluent(case):
 
     def refuse(error):
         # librdkafka tries again for ever, so the first reason that it gives is the answer. The general error
-        # has no reason in it.
-        is_general = error.code() == KafkaError._ALL_BROKERS_DOWN
-        refusals.insert(len(refusals) if is_general else 0, f"{error.name()}: {error.str()}")
+        # has no reason in it, only a count of brokers that depends on timing.
+        if error.code() == KafkaError._ALL_BROKERS_DOWN:
+            refusals.append(error.name())
+        else:
+            refusals.insert(0, f"{error.name()}: {error.str()}")
 
     paths = {
         "ssl.ca.location": "authority",
