@@ -7,13 +7,12 @@
  * @module-tag system
  */
 import { spawn } from 'node:child_process'
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { freePorts } from '../compat-tests/support/process.ts'
 import { type Guide, guides, missingLines, needsDocker, needsJava, needsKafkajs } from './support/guides.ts'
 import { listKafkaFiles, readKafkaFile } from './support/kafka-log.ts'
 import { root } from './support/source-files.ts'
@@ -52,7 +51,7 @@ function newFolder(): string {
 
 /** Returns the output of a program when all its processes have ended. Fails if one of its commands does. */
 async function run({ language, program }: Guide, folder: string): Promise<string> {
-  const first = await freePorts()
+  const first = await freePortsOfCluster()
   const [kafka, http, kv] = [first, first + 3, first + 6]
   const file = language === 'sh' ? 'program.sh' : `program.m${language}`
   const typed = program
@@ -91,17 +90,4 @@ async function run({ language, program }: Guide, folder: string): Promise<string
  * Returns the first of nine free ports in a row, because the ports of three brokers count up. The brokers
  * reach each other on ports that are 10,000 higher.
  */
-async function freePorts(): Promise<number> {
-  for (;;) {
-    const first = randomInt(3_000, 9_000)
-    const offsets = [0, 1, 2, 3, 4, 5, 6, 7, 8, 10_000, 10_001, 10_002]
-    if ((await Promise.all(offsets.map(offset => isFree(first + offset)))).every(Boolean)) return first
-  }
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise(resolve => {
-    const server = createServer().once('error', () => resolve(false))
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
-  })
-}
+const freePortsOfCluster = () => freePorts([0, 1, 2, 3, 4, 5, 6, 7, 8, 10_000, 10_001, 10_002])

@@ -20,7 +20,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { kcatRead } from '../kcat/client.ts'
 import { brokerNode } from '../support/broker.ts'
-import { type Launched, launch, run, runOrThrow, until } from '../support/process.ts'
+import { freePorts, type Launched, launch, run, runOrThrow, until } from '../support/process.ts'
 import { runTool } from '../support/tool-machine.ts'
 import { startKafkajs } from './producers.ts'
 
@@ -31,7 +31,7 @@ test('a single broker becomes a cluster, and another broker joins and leaves, wh
 }, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-operations-'))
   // The cluster needs eight neighbouring ports, and those that are 10,000 higher.
-  const port = 12_000 + (process.pid % 900) * 8
+  const port = await freePorts([0, 1, 2, 3, 4, 5, 6, 7].flatMap(distance => [distance, distance + 10_000]))
   const ports = [`--port=${port}`, `--http-port=${port + 4}`, '--set=loggerhead.kv.listeners=']
   const bootstrap = [0, 1, 2].map(index => `localhost:${port + index}`).join()
   const command = (...args: string[]) =>

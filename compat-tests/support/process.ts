@@ -7,6 +7,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
+import { createSocket } from 'node:dgram'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 
@@ -167,25 +168,34 @@ function follow(child: ChildProcess): Launched {
   }
 }
 
-/** Ports that `freePort` has already returned. */
-const givenPorts = new Set<number>()
 /**
  * The ports from which `freePort` chooses. Linux uses higher ones for outgoing connections. One of these
  * could take the port of a broker while the broker restarts.
  */
 const ports = { first: 12_000, end: 32_000 }
 
-/**
- * Returns a free TCP port of the loopback address. The broker that gets it may not listen yet when the next
- * one is chosen. The function therefore remembers all ports, and never returns a port twice.
- */
-export async function freePort(): Promise<number> {
+/** Returns a free TCP port of the loopback address, which no other call returns while this process lives. */
+export const freePort = (): Promise<number> => freePorts([0])
+
+/** Like `freePort`, but reserves the ports at all these distances from the one that it returns. */
+export async function freePorts(distances: readonly number[]): Promise<number> {
   for (;;) {
-    const port = randomInt(ports.first, ports.end)
-    if (givenPorts.has(port)) continue
-    givenPorts.add(port)
-    if (await isFree(port)) return port
+    const first = randomInt(ports.first, ports.end - Math.max(...distances))
+    const isOurs = async (port: number) => (await reserve(port)) && isFree(port)
+    if ((await Promise.all(distances.map(distance => isOurs(first + distance)))).every(Boolean)) return first
   }
+}
+
+/**
+ * A broker may listen only seconds after its port was chosen, and test files run in several processes. So the
+ * UDP port with the same number serves as a lock, which the operating system releases with the process.
+ */
+function reserve(port: number): Promise<boolean> {
+  return new Promise(resolve => {
+    const socket = createSocket('udp4').unref()
+    socket.on('error', () => socket.close(() => resolve(false)))
+    socket.bind(port, '127.0.0.1', () => resolve(true))
+  })
 }
 
 function isFree(port: number): Promise<boolean> {
