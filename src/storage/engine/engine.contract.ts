@@ -183,6 +183,19 @@ export function describeEngine(
       expect(await texts(open)).toEqual(['a=2', 'b=2'])
     })
 
+    test('keeps the values of a snapshot while all keys are overwritten many times', async () => {
+      const keys = Array.from({ length: 100 }, (_, number) => `key ${number}`)
+      const writeAll = (value: string) => engine.write(keys.map(key => putText(key, value.padEnd(40))))
+      await writeAll('old')
+      const snapshot = engine.snapshot()
+      for (let round = 0; round < 10; round++) {
+        await writeAll(`new ${round}`)
+        await engine.sync()
+        for (const key of keys) expect(String(await snapshot.get(Buffer.from(key))).trim()).toBe('old')
+      }
+      snapshot.release()
+    })
+
     test('applies concurrent batches in the order of the calls', async () => {
       const writes: Promise<void>[] = []
       for (let number = 0; number < 1_500; number++) {
