@@ -157,6 +157,7 @@ const testsByFolder = {
   'src/broker/kv/': ['src/broker/kv'],
   'src/broker/transactions/': [
     'src/broker/transactions/participants.test.ts',
+    'src/broker/transactions/hanging-transactions.test.ts',
     'src/broker/late-requests.test.ts',
   ],
   'src/': ['src/storage/wal', 'src/storage/engine/logged-engine.test.ts'],
