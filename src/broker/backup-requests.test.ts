@@ -288,6 +288,20 @@ describe('a cluster', () => {
       }
     }, settingsFor(3)))
 
+  test('the backup of a follower has an acknowledged record that its own disk has not stored yet', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('events', [NODES])
+      await cluster.client.requireTopic('events')
+      await write(cluster, 'events', 'a', '')
+      await cluster.pause(1_000)
+      const host = cluster.hosts.get(3)!
+      host.disk.fail({ on: 'write', path: /\/journal\//, times: 1, wait: () => cluster.pause(3_000) })
+      await write(cluster, 'events', 'b', '')
+      const { flaws, partitions } = await backUpHost(host, ROOTS)
+      expect(flaws).toEqual([])
+      expect(partitions).toContainEqual(expect.objectContaining({ name: 'events-0', endOffset: 2 }))
+    }, settingsFor(3)))
+
   test('numbers jump after the snapshot of a stopped broker was declared with repair --copy', () =>
     SimulatedCluster.play(async cluster => {
       const witness = await writeForAWhile(cluster)
