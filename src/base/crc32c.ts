@@ -16,9 +16,9 @@ const POLYNOMIAL = 0x82f63b78
 
 /**
  * Smallest input, in bytes, for which the native module is faster than the lookup tables. In a measurement,
- * the module took 180 ns per call and 0.2 ns per byte, and the lookup tables took 1.2 ns per byte.
+ * the module took 150 ns per call and 0.04 ns per byte, and the lookup tables took 1.2 ns per byte.
  */
-const NATIVE_BYTES_MIN = 224
+const NATIVE_BYTES_MIN = 144
 
 /**
  * Total number of bytes in long inputs after which the native module is loaded. Until then, long inputs are
@@ -82,9 +82,13 @@ function buildTables(): Int32Array {
   return built
 }
 
+/**
+ * Loads `@node-rs/crc32`. Measure before you update it: 1.10.8 takes five times as long as 1.10.7
+ * (docs/internals/performance-notes.md).
+ */
 function loadNative(): NativeCrc | null {
   try {
-    return createRequire(import.meta.url)('@node-rs/crc32').crc32c
+    return createRequire(import.meta.url)('native-crc32').crc32c
   } catch {
     return null
   }
