@@ -88,7 +88,7 @@ function buildTables(): Int32Array {
  */
 function loadNative(): NativeCrc | null {
   try {
-    return createRequire(import.meta.url)('native-crc32').crc32c
+    return createRequire(import.meta.url)('@node-rs/crc32').crc32c
   } catch {
     return null
   }
