@@ -66,6 +66,10 @@ export class OffsetIndex {
     return index
   }
 
+  get sizeBytes(): number {
+    return this.#length
+  }
+
   get entryCount(): number {
     return this.#length / ENTRY_BYTES
   }

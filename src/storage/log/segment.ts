@@ -143,7 +143,7 @@ export class Segment {
   }
 
   get indexBytes(): number {
-    return Math.max(this.#offsets?.bytes().length ?? 0, this.#times?.bytes().length ?? 0)
+    return Math.max(this.#offsets?.sizeBytes ?? 0, this.#times?.sizeBytes ?? 0)
   }
 
   /**

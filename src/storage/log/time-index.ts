@@ -74,6 +74,10 @@ export class TimeIndex {
     return index
   }
 
+  get sizeBytes(): number {
+    return this.#length
+  }
+
   get entryCount(): number {
     return this.#length / ENTRY_BYTES
   }
