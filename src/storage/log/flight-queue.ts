@@ -82,7 +82,8 @@ export class FlightQueue {
   take(): Flight[] {
     const flights = this.#waiting
     this.#waiting = []
-    this.#traveling = flights
+    const isOverlapping = this.#traveling.at(-1)?.hasEnded === false
+    this.#traveling = isOverlapping ? this.#traveling.filter(one => !one.hasEnded).concat(flights) : flights
     this.waitingBytes = 0
     return flights
   }

@@ -12,6 +12,11 @@
  * Appends are grouped into flights. The appends of a flight are written together, and their producers wait
  * for the same promise.
  *
+ * Large appends pass two stages, which work at the same time:
+ *
+ *     write    │ 1 │ 2 │ 3 │ 4 │ 5 │
+ *     sync         │   1   │  2 3  │  4 5  │
+ *
  * Invariants:
  * - Appends land in the order of their offsets.
  * - Landed batches are in the segment's file, or in the tail cache (the newest batches in memory).
@@ -25,6 +30,7 @@ import type { Flight } from '../journal/flight.ts'
 import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
 import type { JournalSource, Place } from '../journal/journal-source.ts'
 import { FlightQueue } from './flight-queue.ts'
+import { endOf } from './landed-flights.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import type { LogSettings } from './log-settings.ts'
 import { LogTail, partsToKeep } from './log-tail.ts'
@@ -69,6 +75,10 @@ export class LogWriter implements JournalSource {
   #isEnlisted = false
   /** Work for which new appends wait: a direct write, a rollback, or a truncation. */
   #holding: Promise<void> | undefined
+  /** Flights that were written directly, and wait for a sync or for earlier flights. Oldest first. */
+  readonly #written: Flight[] = []
+  /** Resolves when all of `#written` have ended. */
+  #landing: Promise<void> | undefined
   #writingOut: Promise<void> | undefined
 
   constructor(environment: LogEnvironment, log: WrittenLog) {
@@ -132,11 +142,13 @@ export class LogWriter implements JournalSource {
   takeFlights(mayWriteNow: boolean, allocate: (bytes: number) => Place): readonly Flight[] {
     this.#isEnlisted = false
     if (this.#holding) return NO_FLIGHTS // the writer calls `enlist` again when this work has ended
+    // Small appends wait for the large ones before them. They can then return to the journal.
+    if (this.#written.length > 0 && !this.#hasLargeAppends) return NO_FLIGHTS
     const isDirect = this.#prefersDirectWrite
     const flights = this.#flights.take()
     if (isDirect) {
       this.#environment.journal.counters.directFlights += flights.length
-      this.#hold(this.#writeFlights(flights).catch((error: Error) => this.#rollBack(flights, error)))
+      this.#hold(this.#writeDirectly(flights))
       return NO_FLIGHTS
     }
     return mayWriteNow && this.#writeNow(flights, allocate) ? NO_FLIGHTS : flights
@@ -246,8 +258,11 @@ export class LogWriter implements JournalSource {
    *   journal would not make those writes durable.
    */
   get #prefersDirectWrite(): boolean {
-    if (this.#flights.waitingBytes >= this.#environment.directBytes) return true
-    return this.#unsynced.hasDirect && this.#flights.hasSync
+    return this.#hasLargeAppends || (this.#unsynced.hasDirect && this.#flights.hasSync)
+  }
+
+  get #hasLargeAppends(): boolean {
+    return this.#flights.waitingBytes >= this.#environment.directBytes
   }
 
   /**
@@ -298,32 +313,37 @@ export class LogWriter implements JournalSource {
     this.#log.land(flight)
   }
 
-  /**
-   * Writes flights directly to the segments. Removes each flight from the array when it has landed. If a
-   * write fails, the caller rolls back the flights that are still in the array.
-   */
-  async #writeFlights(flights: Flight[]): Promise<void> {
-    await this.#log.makeFolder()
-    if (flights.some(flight => flight.sync)) return this.#writeSynced(flights)
-    // A flight lands as soon as it is written. Its producers can then send more, while the other flights are
-    // being written.
-    while (flights.length > 0) {
-      await this.#writeFlight(flights[0]!)
-      const flight = flights.shift()!
-      this.#keepDirect(flight)
-      this.#log.land(flight)
+  /** Writes flights to the segments, one after another. Does not wait for their sync. */
+  async #writeDirectly(flights: readonly Flight[]): Promise<void> {
+    let done = 0
+    try {
+      await this.#log.makeFolder()
+      for (const flight of flights) {
+        await this.#writeFlight(flight)
+        if (flight.sync && this.#unsynced.hasJournaled) await this.writeOut()
+        done++
+        if (this.#written.push(flight) === 1) this.#landing = this.#landWritten()
+      }
+    } catch (error) {
+      await this.#landing
+      await this.#rollBack(flights.slice(done), error as Error)
     }
   }
 
-  async #writeSynced(flights: readonly Flight[]): Promise<void> {
-    for (const flight of flights) await this.#writeFlight(flight)
-    if (this.#unsynced.hasJournaled) await this.writeOut()
-    const { segment, position, bytes, endOffset } = flights[flights.length - 1]!
-    await this.syncSegments({ segment, position: position + bytes, endOffset })
-    for (const flight of flights) {
-      this.#keepDirect(flight)
-      this.#log.land(flight)
+  /** Syncs and lands the flights that are written. Those that follow during a sync share the next one. */
+  async #landWritten(): Promise<void> {
+    const written = this.#written
+    while (written.length > 0) {
+      const count = written.length
+      // A failed sync takes the directory offline, which the flights report below.
+      if (written.some(flight => flight.sync)) await this.syncSegments(endOf(written.at(-1)!)).catch(() => {})
+      const { failure } = this.#environment.journal
+      for (const flight of written.splice(0, count)) {
+        if (failure) abort(flight, new KafkaError('KAFKA_STORAGE_ERROR', failure.message))
+        else this.#landDirect(flight)
+      }
     }
+    if (!this.#flights.isEmpty) this.#enlist()
   }
 
   async #writeFlight(flight: Flight): Promise<void> {
@@ -339,9 +359,10 @@ export class LogWriter implements JournalSource {
     return !this.#log.isClosed && !this.#environment.journal.failure
   }
 
-  #keepDirect(flight: Flight): void {
+  #landDirect(flight: Flight): void {
     const { parts, refs } = partsToKeep(flight.parts, flight.refs, this.#environment.pool)
     this.#keep(flight, parts, refs, true)
+    this.#log.land(flight)
   }
 
   #keep(flight: Flight, parts: readonly Buffer[], refs: readonly BufferRef[], written: boolean): void {
@@ -368,10 +389,7 @@ export class LogWriter implements JournalSource {
     } else {
       this.#environment.fail(error)
     }
-    for (const flight of failed) {
-      for (const ref of flight.refs) ref.release()
-      flight.fail(answer)
-    }
+    for (const flight of failed) abort(flight, answer)
   }
 
   async #writeOutAll(): Promise<void> {
@@ -396,4 +414,9 @@ export class LogWriter implements JournalSource {
     if (!segment) throw new Error(`segment ${baseOffset} of a log with appends is gone`)
     return segment
   }
+}
+
+function abort(flight: Flight, error: Error): void {
+  for (const ref of flight.refs) ref.release()
+  flight.fail(error)
 }
