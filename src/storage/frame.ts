@@ -61,7 +61,7 @@ export function alignedTo(step: number, bytes: number): number {
 
 /**
  * Writes the header of a frame and the zeros at its end. The caller has already written the entries,
- * beginning at `FRAME_HEADER_BYTES`. The buffer is exactly as long as the frame with its zeros. `position` is
+ * beginning at `FRAME_HEADER_BYTES`. All the rest of the buffer is set to zero. `position` is
  * the position in the file at which the frame will be written.
  */
 export function sealFrame(frame: Buffer, header: FrameHeader, owner: Buffer, position: number): void {

@@ -10,10 +10,8 @@ import {
   readAll,
   segmentFiles,
 } from '../../../test/support/one-log.ts'
-import { BufferPool } from '../../base/buffer-pool.ts'
 import type { FaultRule } from '../../base/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { LogTail } from '../log/log-tail.ts'
 import { TailCache } from '../log/tail-cache.ts'
 
 const STORAGE_ERROR = { error: 'KAFKA_STORAGE_ERROR' }
@@ -153,20 +151,6 @@ describe('a failed write or sync', () => {
     expect(() => dead.log.read(0, 100, 1, true)).toThrow(/offline/)
     for (let i = 0; i < 20; i++) await put(alive, `k${i}`, LARGE)
     expect(cache.bytes).toBe(0)
-  })
-
-  test('does not change the memory of a write that is still in progress', async () => {
-    const pool = new BufferPool()
-    const tail = new LogTail(new TailCache(1 << 20))
-    const ref = pool.acquire(64 << 10)
-    const owner = { requestWriteOut: () => {}, dropped: () => {} }
-    const place = { segment: 0, position: 0, baseOffset: 0, endOffset: 1, bytes: 10 }
-    tail.add({ owner, ...place, parts: [ref.buffer.subarray(0, 10)], refs: [ref], written: false })
-    const run = tail.nextRun()!
-    tail.clear()
-    expect(pool.freeBytes).toBe(0)
-    tail.release(run)
-    expect(pool.freeBytes).toBe(64 << 10)
   })
 
   test('makes the next start write and sync again what the journal has', async () => {

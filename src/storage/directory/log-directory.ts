@@ -16,6 +16,7 @@
  * This file is long because adding or removing a replica changes the catalogue, the map of logs and the
  * folders together.
  */
+
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
@@ -42,6 +43,7 @@ import {
   type ReplicaCheckpoint,
 } from '../log/replica-checkpoint.ts'
 import { folderName } from '../log/segment-names.ts'
+import { Slabs } from '../log/tail/slabs.ts'
 import type { TailCache } from '../log/tail-cache.ts'
 import { BackgroundWork } from './background-work.ts'
 import { Catalogue } from './catalogue.ts'
@@ -200,6 +202,7 @@ export class LogDirectory {
       logger,
       pool,
       cache,
+      slabs: new Slabs(pool),
       readAhead: new ReadAhead(),
       producers,
       inflateLimits: options.inflateLimits ?? INFLATE_LIMITS,

@@ -10,10 +10,12 @@
  * the background.
  */
 import { type Disk, type File, parentOf } from '../../base/disk.ts'
+import { alignedTo } from '../frame.ts'
 
 /** Name of the journal's folder in a log directory. */
 export const JOURNAL_FOLDER = 'journal'
 const FIRST_FILE_BYTES = 1 << 20
+const PAGE_BYTES = 4 << 10
 
 interface JournalFile {
   name: string
@@ -106,6 +108,14 @@ export class JournalFiles {
 
   get position(): number {
     return this.#position
+  }
+
+  /**
+   * End of the page in which the last frame ends. A write fills the page with zeros up to here. Otherwise the
+   * operating system would first read the page from the disk, unless it is in the page cache.
+   */
+  get pageEnd(): number {
+    return Math.min(alignedTo(PAGE_BYTES, this.#position), this.#current!.sizeBytes)
   }
 
   /** Whether the journal and the logs may write synchronously. */

@@ -40,7 +40,6 @@ import {
 import type { JournalFiles } from './journal-files.ts'
 import { failEntries, type Note, type Round, waitingNotes } from './journal-round.ts'
 import type { JournalSource } from './journal-source.ts'
-import { Slabs } from './slabs.ts'
 
 /**
  * If the waiting appends exceed this size in bytes, the journal writes only a part of them at first. The
@@ -103,7 +102,6 @@ export class Journal {
   #durableSequence: number
   /** When the write under way has begun, on the monotonic clock; Infinity if there is none. */
   #writingSince = Infinity
-  readonly #slabs: Slabs
   #idleWaiters: (() => void)[] = []
   /**
    * Called when the appends that were waiting have been passed to the disk. Other brokers can then write them
@@ -120,7 +118,6 @@ export class Journal {
   constructor(options: JournalOptions) {
     this.#options = options
     this.#files = options.files
-    this.#slabs = new Slabs(options.pool)
     this.#nextSequence = options.nextSequence
     this.#writtenSequence = options.nextSequence - 1
     this.#durableSequence = options.nextSequence - 1
@@ -240,7 +237,6 @@ export class Journal {
     await this.drain()
     this.#isClosed = true
     await this.#files.close()
-    this.#slabs.close()
   }
 
   #schedule(): void {
@@ -333,7 +329,7 @@ export class Journal {
         this.#sources = sources.slice(i).concat(this.#sources)
         break
       }
-      for (const flight of source.takeFlights(mayWriteNow, this.#slabs.allocate)) {
+      for (const flight of source.takeFlights(mayWriteNow)) {
         round.flights.push({ source, flight })
         round.payloadBytes += ENTRY_HEADER_BYTES + flight.bytes
         if (flight.sync) round.sync = true
@@ -345,8 +341,9 @@ export class Journal {
   #writeRound(round: Round, frameBytes: number): void {
     const sequence = this.#nextSequence++
     const position = this.#files.take(frameBytes, sequence)
-    const { ref, start } = this.#slabs.allocate(frameBytes)
-    const frame = ref.buffer.subarray(start, start + frameBytes)
+    const writeBytes = this.#files.pageEnd - position
+    const ref = this.#options.pool.acquire(writeBytes)
+    const frame = ref.buffer.subarray(0, writeBytes)
     const places = this.#fill(round, frame, sequence, position)
     this.counters.rounds++
     this.counters.bytes += frameBytes
@@ -401,10 +398,7 @@ export class Journal {
       }
       at = writeEntryHeader(frame, at, source.identity, fields, flight.bytes)
       places.push(at)
-      for (const part of flight.parts) {
-        frame.set(part, at)
-        at += part.length
-      }
+      at = flight.copyTo(frame, at)
     }
     const header = {
       payloadBytes: round.payloadBytes,
@@ -426,7 +420,7 @@ export class Journal {
     for (let i = 0; i < round.flights.length; i++) {
       const { source, flight } = round.flights[i]!
       const start = places[i]!
-      source.landed(flight, frame.subarray(start, start + flight.bytes), ref)
+      source.landed(flight, frame.subarray(start, start + flight.bytes))
     }
     ref.release()
     for (const note of round.notes) note.done?.resolve()

@@ -9,6 +9,7 @@ import type { Journal } from '../journal/journal.ts'
 import type { LogIdentity } from '../journal/journal-entry.ts'
 import type { ProducerStateOptions } from './producers/producer-state.ts'
 import type { ReadAhead } from './read-ahead.ts'
+import type { Slabs } from './tail/slabs.ts'
 import type { TailCache } from './tail-cache.ts'
 
 /** Services and limits that the logs of one directory share. */
@@ -19,6 +20,7 @@ export interface LogEnvironment {
   readonly handles: FileHandles
   readonly pool: BufferPool
   readonly cache: TailCache
+  readonly slabs: Slabs
   readonly readAhead: ReadAhead
   readonly journal: Journal
   /**

@@ -28,13 +28,13 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { recordCountOf } from '../../protocol/record-batch.ts'
 import type { Flight } from '../journal/flight.ts'
 import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
-import type { JournalSource, Place } from '../journal/journal-source.ts'
+import type { JournalSource } from '../journal/journal-source.ts'
 import { FlightQueue } from './flight-queue.ts'
 import { endOf } from './landed-flights.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import type { LogSettings } from './log-settings.ts'
-import { LogTail, partsToKeep } from './log-tail.ts'
 import type { Segment } from './segment.ts'
+import { LogTail } from './tail/log-tail.ts'
 import { Unsynced } from './unsynced.ts'
 
 /** The part of a `PartitionLog` that its writer needs. */
@@ -61,7 +61,7 @@ export interface WrittenLog {
 }
 
 /** The writer asks for `writeOut` when this many bytes are only in the journal. */
-const WRITE_OUT_BYTES = 128 << 10
+const WRITE_OUT_BYTES = 512 << 10
 const NO_FLIGHTS: readonly Flight[] = []
 
 export class LogWriter implements JournalSource {
@@ -85,7 +85,7 @@ export class LogWriter implements JournalSource {
     this.#environment = environment
     this.#log = log
     this.#unsynced = new Unsynced(environment.clock)
-    this.tail = new LogTail(environment.cache)
+    this.tail = new LogTail(environment, this)
   }
 
   get identity(): LogIdentity {
@@ -139,7 +139,7 @@ export class LogWriter implements JournalSource {
     return this.#unsynced.isDue(nowMono, this.#log.settings, hasUnlanded)
   }
 
-  takeFlights(mayWriteNow: boolean, allocate: (bytes: number) => Place): readonly Flight[] {
+  takeFlights(mayWriteNow: boolean): readonly Flight[] {
     this.#isEnlisted = false
     if (this.#holding) return NO_FLIGHTS // the writer calls `enlist` again when this work has ended
     // Small appends wait for the large ones before them. They can then return to the journal.
@@ -151,15 +151,12 @@ export class LogWriter implements JournalSource {
       this.#hold(this.#writeDirectly(flights))
       return NO_FLIGHTS
     }
-    return mayWriteNow && this.#writeNow(flights, allocate) ? NO_FLIGHTS : flights
+    return mayWriteNow && this.#writeNow(flights) ? NO_FLIGHTS : flights
   }
 
-  landed(flight: Flight, bytes: Buffer, ref: BufferRef): void {
+  landed(flight: Flight, bytes: Buffer): void {
     for (const own of flight.refs) own.release()
-    if (this.#keepsTail) {
-      ref.retain()
-      this.#keep(flight, [bytes], [ref], false)
-    }
+    this.#keepCopy(flight, bytes, false)
     this.#unsynced.wroteToJournal(flight)
     this.#log.land(flight)
     if (this.tail.unwrittenBytes >= WRITE_OUT_BYTES) this.requestWriteOut()
@@ -269,7 +266,7 @@ export class LogWriter implements JournalSource {
    * Writes flights to the segment synchronously, and returns true. Returns false if this is not possible, for
    * example because a flight needs a sync.
    */
-  #writeNow(flights: readonly Flight[], allocate: (bytes: number) => Place): boolean {
+  #writeNow(flights: readonly Flight[]): boolean {
     const { handles } = this.#environment
     if (!this.#log.hasFolder) return false
     for (const flight of flights) {
@@ -281,7 +278,7 @@ export class LogWriter implements JournalSource {
     }
     for (let i = 0; i < flights.length; i++) {
       try {
-        this.#writeFlightNow(flights[i]!, allocate)
+        this.#writeFlightNow(flights[i]!)
       } catch (error) {
         this.#hold(this.#rollBack(flights.slice(i), error as Error))
         break
@@ -290,26 +287,19 @@ export class LogWriter implements JournalSource {
     return true
   }
 
-  #writeFlightNow(flight: Flight, allocate: (bytes: number) => Place): void {
+  #writeFlightNow(flight: Flight): void {
     const segment = this.#requireSegment(flight.segment)
-    const { ref, start } = allocate(flight.bytes)
-    let at = start
-    for (const part of flight.parts) {
-      ref.buffer.set(part, at)
-      at += part.length
-    }
-    const bytes = ref.buffer.subarray(start, at)
+    const ref = this.#environment.pool.acquire(flight.bytes)
     try {
+      const bytes = ref.buffer.subarray(0, flight.copyTo(ref.buffer, 0))
       this.#environment.handles.findOpen(segment.path)!.writeNow(flight.position, bytes)
-    } catch (error) {
+      this.#keepCopy(flight, bytes, true)
+    } finally {
       ref.release()
-      throw error
     }
     this.#unsynced.wroteDirectly(segment, flight)
     this.#environment.noteDirectBytes(flight.bytes)
     for (const own of flight.refs) own.release()
-    if (this.#keepsTail) this.#keep(flight, [bytes], [ref], true)
-    else ref.release()
     this.#log.land(flight)
   }
 
@@ -355,20 +345,16 @@ export class LogWriter implements JournalSource {
     this.#environment.noteDirectBytes(flight.bytes)
   }
 
-  get #keepsTail(): boolean {
-    return !this.#log.isClosed && !this.#environment.journal.failure
+  #keepCopy(flight: Flight, bytes: Buffer, isWritten: boolean): void {
+    if (this.#log.isClosed || this.#environment.journal.failure) return
+    this.tail.addCopy(flight, bytes, isWritten)
+    this.tail.limit(this.#log.settings.tailBytesMax ?? Infinity)
   }
 
   #landDirect(flight: Flight): void {
-    const { parts, refs } = partsToKeep(flight.parts, flight.refs, this.#environment.pool)
-    this.#keep(flight, parts, refs, true)
-    this.#log.land(flight)
-  }
-
-  #keep(flight: Flight, parts: readonly Buffer[], refs: readonly BufferRef[], written: boolean): void {
-    const { segment, position, baseOffset, endOffset, bytes } = flight
-    this.tail.add({ owner: this, segment, position, baseOffset, endOffset, bytes, parts, refs, written })
+    this.tail.adopt(flight)
     this.tail.limit(this.#log.settings.tailBytesMax ?? Infinity)
+    this.#log.land(flight)
   }
 
   /**

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { BufferPool, type BufferRef } from '../../base/buffer-pool.ts'
-import { LogTail } from './log-tail.ts'
 import { TailCache, type TailEntry } from './tail-cache.ts'
 
 const KIB_64 = 64 << 10
@@ -130,17 +129,4 @@ test('removes a log with many entries without searching for each of them', () =>
   cache.add(entryOf(other, 200_000, [pool.acquire(2 << 20)]))
   expect(other.dropped.slice(0, 3)).toEqual([0, 1, 2])
   expect(owner.dropped).toEqual([])
-})
-
-test('a log can keep less than the cache would', () => {
-  const pool = new BufferPool()
-  const cache = new TailCache(1 << 20)
-  const tail = new LogTail(cache)
-  const owner = newOwner()
-  for (let offset = 0; offset < 5; offset++)
-    tail.add(entryOf(owner, offset, [pool.acquire(KIB_64)], offset !== 3))
-  tail.limit(250)
-  expect([tail.first?.baseOffset, cache.bytes]).toEqual([3, 2 * KIB_64])
-  tail.limit(100) // the oldest entry is not in the segment's file yet
-  expect(tail.first?.baseOffset).toBe(3)
 })

@@ -17,8 +17,9 @@ export interface TailEntry {
   readonly segment: number
   readonly position: number
   readonly baseOffset: number
-  readonly endOffset: number
-  readonly bytes: number
+  /** The newest entry of a log can grow at its end. */
+  endOffset: number
+  bytes: number
   /** Whole batches, in order. Empty after the entry was removed from the cache. */
   parts: readonly Buffer[]
   refs: readonly BufferRef[]

@@ -1,10 +1,8 @@
 /**
- * Allocates memory for frames. Frames are encoded one after another into large buffers, called slabs. A log
- * keeps a slab in memory as long as it serves its newest batches from this slab. When its last user releases
- * a slab, the slab returns to the buffer pool.
+ * Allocates the memory of the tail cache. The entries of all logs lie one after another in large buffers,
+ * called slabs. A slab returns to the buffer pool when its last entry and its last reader have released it.
  */
-import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
-import type { Place } from './journal-source.ts'
+import type { BufferPool, BufferRef } from '../../../base/buffer-pool.ts'
 
 const SLAB_BYTES = 256 << 10
 
@@ -21,7 +19,7 @@ export class Slabs {
    * Returns a free part of a slab. The caller must release the returned reference when it no longer needs
    * this memory.
    */
-  readonly allocate = (bytes: number): Place => {
+  allocate(bytes: number): { ref: BufferRef; start: number } {
     let ref = this.#current
     if (!ref || this.#used + bytes > ref.buffer.length) {
       ref?.release()
@@ -33,10 +31,5 @@ export class Slabs {
     this.#used += bytes
     ref.retain()
     return { ref, start }
-  }
-
-  close(): void {
-    this.#current?.release()
-    this.#current = undefined
   }
 }

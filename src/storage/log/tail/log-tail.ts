@@ -2,13 +2,20 @@
  * The tail cache keeps the newest batches of all logs in memory. This file keeps the list of one log's
  * entries in this cache, oldest first. It also tracks which entries are not in the segments' files yet.
  *
+ * Small appends are copied into the log's newest entry until that is full. One entry for each append would
+ * need more memory than the records, and the garbage collector would have to move all of them.
+ *
  * Invariants:
+ * - Bytes that a reader or a write has received never change. An entry grows only behind them.
  * - The entries are contiguous, and end with the last acknowledged append.
  * - The cache drops the oldest entry first, and only after this entry was written to its segment's file.
  */
-import { assert } from '../../base/assert.ts'
-import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
-import type { TailCache, TailEntry } from './tail-cache.ts'
+
+import { assert } from '../../../base/assert.ts'
+import type { BufferRef } from '../../../base/buffer-pool.ts'
+import type { Flight } from '../../journal/flight.ts'
+import type { TailCache, TailEntry } from '../tail-cache.ts'
+import type { Slabs } from './slabs.ts'
 
 /** A run: consecutive entries of one segment that are written to its file together. */
 export interface WriteRun {
@@ -23,18 +30,32 @@ export interface WriteRun {
 
 /** Maximum number of entries that one read returns. */
 const ENTRIES_MAX = 1_024
+/** Size up to which an entry grows. A read that begins within the entry looks at all its batches. */
+const ENTRY_BYTES_MAX = 16 << 10
+/**
+ * Appends of at least this size get an entry without room to grow, because that room would often be wasted.
+ */
+const OWN_ENTRY_BYTES = 2 << 10
 
 /** The entries of one log in the tail cache, which has the newest batches of all logs. */
 export class LogTail {
   readonly #cache: TailCache
+  readonly #slabs: Slabs
+  readonly #owner: TailEntry['owner']
   #entries: TailEntry[] = []
   #head = 0
   #bytes = 0
   #unwritten: TailEntry[] = []
   #unwrittenBytes = 0
+  /** The newest entry, while it may grow. It begins at `#start` in its slab, and has `#room` bytes left. */
+  #growing: TailEntry | undefined
+  #start = 0
+  #room = 0
 
-  constructor(cache: TailCache) {
+  constructor({ cache, slabs }: { cache: TailCache; slabs: Slabs }, owner: TailEntry['owner']) {
     this.#cache = cache
+    this.#slabs = slabs
+    this.#owner = owner
   }
 
   /** The oldest entry of this log that is still in the cache. */
@@ -46,7 +67,71 @@ export class LogTail {
     return this.#unwrittenBytes
   }
 
-  add(entry: TailEntry): void {
+  /**
+   * Adds a copy of `bytes`, the batches of a flight. `isWritten` says whether the segment's file has them.
+   */
+  addCopy(flight: Flight, bytes: Buffer, isWritten: boolean): void {
+    const entry = this.#growing
+    const continues =
+      entry?.place !== undefined && entry.segment === flight.segment && entry.written === isWritten
+    if (continues && flight.bytes <= this.#room) {
+      this.#grow(entry, flight, bytes)
+      return
+    }
+    // The room doubles from one entry to the next, so that a log with few appends wastes little memory.
+    const wanted = flight.bytes < OWN_ENTRY_BYTES ? 2 * (this.#entries.at(-1)?.bytes ?? 0) : 0
+    const size = Math.max(flight.bytes, Math.min(wanted, ENTRY_BYTES_MAX))
+    const { ref, start } = this.#slabs.allocate(size)
+    ref.buffer.set(bytes, start)
+    this.#growing = this.#add(flight, [ref.buffer.subarray(start, start + flight.bytes)], [ref], isWritten)
+    this.#start = start
+    this.#room = size - flight.bytes
+  }
+
+  /**
+   * Adds a flight that is in the segment's file, and takes over its references. Copies the batches if the
+   * references hold more than twice as much memory as the batches need, or if a batch has no reference.
+   */
+  adopt(flight: Flight): void {
+    this.#growing = undefined
+    const { parts, refs, bytes } = flight
+    const held = refs.reduce((sum, ref) => sum + ref.buffer.length, 0)
+    if (refs.length === parts.length && held <= 2 * bytes) {
+      this.#add(flight, parts, refs, true)
+      return
+    }
+    const { ref, start } = this.#slabs.allocate(bytes)
+    const copy = ref.buffer.subarray(start, flight.copyTo(ref.buffer, start))
+    for (const own of refs) own.release()
+    this.#add(flight, [copy], [ref], true)
+  }
+
+  #grow(entry: TailEntry, flight: Flight, bytes: Buffer): void {
+    const { buffer } = entry.refs[0]!
+    buffer.set(bytes, this.#start + entry.bytes)
+    entry.bytes += flight.bytes
+    entry.endOffset = flight.endOffset
+    entry.parts = [buffer.subarray(this.#start, this.#start + entry.bytes)]
+    this.#room -= flight.bytes
+    this.#bytes += flight.bytes
+    if (!entry.written) this.#unwrittenBytes += flight.bytes
+  }
+
+  #add(flight: Flight, parts: readonly Buffer[], refs: readonly BufferRef[], written: boolean): TailEntry {
+    const { segment, position, baseOffset, endOffset, bytes } = flight
+    const owner = this.#owner
+    const entry = {
+      owner,
+      segment,
+      position,
+      baseOffset,
+      endOffset,
+      bytes,
+      parts,
+      refs,
+      written,
+      place: undefined,
+    }
     this.#entries.push(entry)
     this.#bytes += entry.bytes
     if (!entry.written) {
@@ -54,6 +139,7 @@ export class LogTail {
       this.#unwrittenBytes += entry.bytes
     }
     this.#cache.add(entry)
+    return entry
   }
 
   /**
@@ -123,6 +209,7 @@ export class LogTail {
     }
     for (const entry of this.#unwritten) {
       if (entry.segment !== run.segment || entry.position !== run.position + run.bytes) break
+      if (entry === this.#growing) this.#growing = undefined // what it gained would count as written
       run.entries.push(entry)
       run.parts.push(...entry.parts)
       run.refs.push(...entry.refs)
@@ -159,29 +246,4 @@ export class LogTail {
     this.#unwritten = []
     this.#unwrittenBytes = 0
   }
-}
-
-/**
- * Returns the buffers in which the tail cache keeps the batches, and the references to these buffers. Usually
- * returns `parts` and `refs` themselves. Copies the batches to a new buffer if the references hold more than
- * twice as much memory as the batches need, or if a part has no reference.
- */
-export function partsToKeep(
-  parts: Buffer[],
-  refs: BufferRef[],
-  pool: BufferPool,
-): { parts: Buffer[]; refs: BufferRef[] } {
-  const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-  const held = refs.reduce((sum, ref) => sum + ref.buffer.length, 0)
-  if (refs.length === parts.length && held <= 2 * bytes) return { parts, refs }
-  const ref = pool.acquire(bytes)
-  const kept: Buffer[] = []
-  let at = 0
-  for (const part of parts) {
-    ref.buffer.set(part, at)
-    kept.push(ref.buffer.subarray(at, at + part.length))
-    at += part.length
-  }
-  for (const own of refs) own.release()
-  return { parts: kept, refs: [ref] }
 }

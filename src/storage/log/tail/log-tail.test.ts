@@ -1,0 +1,83 @@
+import { expect, test } from 'vitest'
+import { BufferPool } from '../../../base/buffer-pool.ts'
+import { Flight } from '../../journal/flight.ts'
+import { TailCache } from '../tail-cache.ts'
+import { LogTail } from './log-tail.ts'
+import { Slabs } from './slabs.ts'
+
+/**
+ * Returns an empty tail, and a function that adds one record: `bytes` times the lowest byte of its offset.
+ */
+function openTail(cacheBytes = 64 << 20) {
+  const pool = new BufferPool()
+  const cache = new TailCache(cacheBytes)
+  const tail: LogTail = new LogTail(
+    { cache, slabs: new Slabs(pool) },
+    { requestWriteOut: () => {}, dropped: entry => tail.dropped(entry) },
+  )
+  let [offset, position] = [0, 0]
+  function add(bytes: number, { isWritten = false, segment = 0 } = {}): void {
+    const flight = new Flight(segment, position, offset, { first: -1, max: -1, maxOffset: -1 })
+    flight.bytes = bytes
+    flight.endOffset = offset + 1
+    tail.addCopy(flight, Buffer.alloc(bytes, offset++), isWritten)
+    position += bytes
+  }
+  return { pool, cache, tail, add }
+}
+
+test.each([1_000, 10_000])('%i small appends share entries of about 16 KiB', count => {
+  const { cache, tail, add } = openTail()
+  for (let i = 0; i < count; i++) add(200)
+  expect(cache.places).toBeLessThan(count / 80 + 10)
+  const expected = Buffer.concat(Array.from({ length: count }, (_, i) => Buffer.alloc(200, i)))
+  expect(Buffer.concat(tail.nextRun()!.parts).equals(expected)).toBe(true)
+})
+
+test('an append that follows the beginning of a write is left for the next write', () => {
+  const { tail, add } = openTail()
+  add(100)
+  add(10) // this entry has room for 190 more bytes
+  const run = tail.nextRun()!
+  add(10)
+  tail.wrote(run)
+  expect(tail.nextRun()).toMatchObject({ position: 110, parts: [Buffer.alloc(10, 2)] })
+})
+
+test('an entry ends with its segment, and is written either completely or not at all', () => {
+  const { tail, add } = openTail()
+  add(100)
+  add(10)
+  add(10, { isWritten: true })
+  add(10, { isWritten: true, segment: 3 })
+  expect(tail.from(0)!.map(({ endOffset }) => endOffset)).toEqual([1, 2, 3, 4])
+})
+
+test('an entry that the cache has dropped does not grow', () => {
+  const { tail, add } = openTail()
+  add(100, { isWritten: true })
+  add(10, { isWritten: true })
+  tail.dropBelow(2)
+  add(10, { isWritten: true })
+  expect(tail.from(2)).toMatchObject([{ baseOffset: 2, parts: [Buffer.alloc(10, 2)] }])
+})
+
+test('a log can keep less than the cache would, but keeps what is not written', () => {
+  const { tail, add } = openTail()
+  for (let offset = 0; offset < 5; offset++) add(4_000, { isWritten: offset !== 3 })
+  tail.limit(10_000)
+  expect(tail.first?.baseOffset).toBe(3)
+  tail.limit(4_000)
+  expect(tail.first?.baseOffset).toBe(3)
+})
+
+test('the memory of a write in progress is not reused, even if the tail is cleared', () => {
+  const { pool, tail, add } = openTail()
+  add(200 << 10)
+  const run = tail.nextRun()!
+  add(200 << 10) // begins the next slab
+  tail.clear()
+  expect(pool.freeBytes).toBe(0)
+  tail.release(run)
+  expect(pool.freeBytes).toBe(256 << 10)
+})
