@@ -75,6 +75,26 @@ test('small and large parts of one response arrive in order', async () => {
   expect(Buffer.concat(back).equals(Buffer.concat([...parts, Buffer.from('end')]))).toBe(true)
 })
 
+test('small responses arrive in order while the socket fills up and empties', async () => {
+  const server = await serve()
+  const socket = await dial(server.listener.address.port)
+  const connection = await firstServed(server)
+  const sent: Buffer[] = []
+  const send = () => {
+    const parts = [7, 9_001, 5].map((size, i) => Buffer.alloc(size, sent.length + i))
+    sent.push(...parts)
+    connection.send(parts)
+  }
+  while (connection.pendingBytes === 0) send()
+  const back: Buffer[] = []
+  socket.on('data', (chunk: Buffer) => {
+    if (back.push(chunk) < 200) send()
+  })
+  await until(() => sizeOf(back) >= sizeOf(sent))
+  expect(Buffer.concat(back).equals(Buffer.concat(sent))).toBe(true)
+  expect(connection.sendProgress).toBe(sizeOf(sent))
+})
+
 test('all connections read into one buffer with this version of Node', async () => {
   const memory = new Set<ArrayBufferLike>()
   const server = await serve(undefined, undefined, (_from, bytes) => memory.add(bytes.buffer))

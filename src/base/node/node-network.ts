@@ -6,6 +6,7 @@
  * each read, which causes a garbage collection for every 30 MB received
  * (docs/decisions/0004-one-read-buffer.md).
  */
+import { writeSync } from 'node:fs'
 import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
@@ -13,9 +14,10 @@ import type { TlsClient, TlsServer } from '../tls.ts'
 import { bindAddressOf, DIAL_OPTIONS } from './name-cache.ts'
 import { addressesOf } from './node-address.ts'
 import { NodeClock } from './node-clock.ts'
+import { withoutFirst } from './node-file.ts'
 import { onFirstByte } from './plain-or-tls.ts'
-import { readInto } from './read-into.ts'
-import { areTicksFaked } from './time/real-time.ts'
+import { isOfNode, readInto } from './read-into.ts'
+import { afterTick, areTicksFaked } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { dialWithTls, tlsErrorOf } from './tls-client.ts'
 import { adoptSecured, serveWithTls } from './tls-connection.ts'
@@ -28,6 +30,8 @@ const READ_BYTES = 256 << 10
  * time than passing each of them to the system call separately.
  */
 const JOIN_BYTES_MAX = 16 << 10
+const joinBuffer = Buffer.allocUnsafeSlow(JOIN_BYTES_MAX)
+const NOTHING: readonly Uint8Array[] = []
 const STUCK_MS = 1_000
 const FAKED_TICKS =
   'process.nextTick is faked, and no socket of Node works without it; ' +
@@ -155,10 +159,14 @@ class NodeConnection implements Connection {
   readonly remote: Address
   readonly descriptor: number | undefined
   readonly #socket: Socket
+  /** The descriptor, if bytes may be written to it without the socket's stream; otherwise −1. */
+  readonly #direct: number
+  #directBytes = 0
 
   constructor(socket: Socket) {
     this.#socket = socket
     this.descriptor = (socket as Socket & { _handle?: { fd?: number } | null })._handle?.fd
+    this.#direct = isOfNode(socket) && !('encrypted' in socket) ? (this.descriptor ?? -1) : -1
     const { local, remote } = addressesOf(socket)
     this.local = local
     this.remote = remote
@@ -170,13 +178,15 @@ class NodeConnection implements Connection {
 
   get sendProgress(): number {
     const socket = this.#socket as Socket & { _handle?: { writeQueueSize?: number } | null }
-    return socket.bytesWritten - socket.writableLength - (socket._handle?.writeQueueSize ?? 0)
+    const queued = socket.writableLength + (socket._handle?.writeQueueSize ?? 0)
+    return this.#directBytes + socket.bytesWritten - queued
   }
 
   send(parts: readonly Uint8Array[], onSent?: () => void): void {
-    const joined = parts.length === 1 ? parts : [...join(parts)]
+    const left = this.#sendDirectly(parts)
+    const joined = left.length <= 1 ? left : [...join(left)]
     if (this.#socket.destroyed || joined.length === 0) {
-      onSent?.()
+      if (onSent) afterTick(onSent)
       return
     }
     if (joined.length > 1) this.#socket.cork()
@@ -184,6 +194,28 @@ class NodeConnection implements Connection {
     if (onSent) this.#socket.write(joined[joined.length - 1]!, onSent)
     else this.#socket.write(joined[joined.length - 1]!)
     if (joined.length > 1) this.#socket.uncork()
+  }
+
+  /**
+   * Writes small parts to the descriptor, which never blocks. Returns what is left for the stream. Hot path:
+   * the stream allocates a request and a callback for each write, even if the write ends at once.
+   */
+  #sendDirectly(parts: readonly Uint8Array[]): readonly Uint8Array[] {
+    const socket = this.#socket
+    if (this.#direct < 0 || socket.writableLength > 0 || !socket.writable) return parts
+    let length = 0
+    for (const part of parts) {
+      if (length + part.length > joinBuffer.length) return parts
+      joinBuffer.set(part, length)
+      length += part.length
+    }
+    try {
+      const count = writeSync(this.#direct, joinBuffer, 0, length)
+      this.#directBytes += count
+      return count === length ? NOTHING : withoutFirst(parts, count)
+    } catch {
+      return parts // the stream waits if the socket is full, and reports any other error
+    }
   }
 
   pause(): void {

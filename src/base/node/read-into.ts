@@ -29,6 +29,11 @@ function handleOf(socket: Socket): Handle | undefined {
   return isNode && handle?.useUserBuffer ? (handle as Handle) : undefined
 }
 
+/** Returns whether a socket has the internals of Node, and not those of Bun or Deno. */
+export function isOfNode(socket: Socket): boolean {
+  return handleOf(socket) !== undefined
+}
+
 /**
  * Returns a socket for an accepted connection without TLS that reads into `buffer`. It is a new socket with
  * the handle of the accepted one, or else the accepted one itself. In both cases, it is not paused.
