@@ -78,8 +78,8 @@ export class Writer {
 
   finish(): Buffer[] {
     const { length } = this
-    const parts = this.#parts ?? []
-    if (this.#position > this.#start) parts.push(this.#buffer.subarray(this.#start, this.#position))
+    const rest = this.#position > this.#start ? [this.#buffer.subarray(this.#start, this.#position)] : []
+    const parts = this.#parts?.concat(rest) ?? rest
     if (this.#frame) parts[0]!.writeUInt32BE(length - 4, 0)
     if (this.#buffer.length === BLOCK_BYTES) {
       freeBlock = this.#buffer

@@ -11,6 +11,7 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
+import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { ErrorCode, errorName, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import {
@@ -47,19 +48,31 @@ export const produce = handler(Produce, {
   overlaps: true,
   notes: 'Versions 0 to 2 are advertised but refused, as in Kafka.',
   handle(request, context) {
-    const waits: Promise<void>[] = []
-    const responses = request.topicData.map(topic => appendTopic(topic, request, context, waits))
+    const appends: Append[] = []
+    const responses = request.topicData.map(topic => ({
+      name: topic.name,
+      topicId: topic.topicId,
+      partitionResponses: topic.partitionData.map(data => {
+        const append = new Append(request, topic, data, context)
+        if (append.done) appends.push(append)
+        return append.result
+      }),
+    }))
     const throttleTimeMs = context.broker.throttle.produced(context, context.bytes)
-    if (request.acks === 0) {
-      if (waits.length === 0) return closeIfRefused(responses)
-      return Promise.all(waits).then(() => closeIfRefused(responses))
-    }
-    const answer = () => answerWith(responses, throttleTimeMs, context)
-    if (waits.length === 0) return answer()
-    if (waits.length === 1) return waits[0]!.then(answer)
-    return Promise.all(waits).then(answer)
+    const answer = () =>
+      request.acks === 0 ? closeIfRefused(responses) : answerWith(responses, throttleTimeMs, context)
+    if (appends.length === 0) return answer()
+    if (appends.length > 1) return Promise.all(appends.map(settled)).then(answer)
+    return appends[0]!.done!.then(answer, error => {
+      appends[0]!.fail(error)
+      return answer()
+    })
   },
 })
+
+function settled(append: Append): Promise<void> {
+  return append.done!.catch(error => append.fail(error))
+}
 
 /** Builds the response. If a partition has another leader now, adds the address of that broker. */
 function answerWith(
@@ -68,13 +81,13 @@ function answerWith(
   context: RequestContext,
 ): ProduceResponse {
   const answer = throttleTimeMs > 0 ? { responses, throttleTimeMs } : { responses }
-  if (context.version < LEADERS_SINCE) return answer
-  const nodeEndpoints = endpointsOf(resultsIn(responses), context)
-  return nodeEndpoints ? { ...answer, nodeEndpoints } : answer
+  if (context.version < LEADERS_SINCE || !responses.some(namesLeader)) return answer
+  const results = responses.flatMap(topic => topic.partitionResponses)
+  return { ...answer, nodeEndpoints: endpointsOf(results, context)! }
 }
 
-function* resultsIn(responses: readonly ProduceTopicResult[]) {
-  for (const { partitionResponses } of responses) yield* partitionResponses
+function namesLeader({ partitionResponses }: ProduceTopicResult): boolean {
+  return partitionResponses.some(({ currentLeader }) => currentLeader)
 }
 
 /** The first version of Produce whose responses name the new leader of a partition (KIP-951). */
@@ -96,34 +109,108 @@ function closeIfRefused(responses: readonly ProduceTopicResult[]): null {
 
 type MutableResult = { -readonly [K in keyof ProducePartitionResult]: ProducePartitionResult[K] }
 
-function appendTopic(
-  topic: ProduceTopic,
-  request: RequestOf<typeof Produce>,
-  context: RequestContext,
-  waits: Promise<void>[],
-): ProduceTopicResult {
-  const partitionResponses = topic.partitionData.map(data => {
-    const result: MutableResult = { index: data.index, errorCode: 0, baseOffset: -1 }
-    let traffic = context.broker.cluster.partitions.strayTraffic
-    const failed = (error: unknown) => {
-      traffic.failedProduceRequests++
-      fail(result, error, context)
-      const place = { topic: topic.name, topicId: topic.topicId, index: data.index }
-      const currentLeader = currentLeaderOf(result.errorCode, place, context)
-      if (currentLeader) result.currentLeader = currentLeader
-    }
+/**
+ * The append of one partition's batch. It begins when the object is created.
+ *
+ * Hot path: one object takes less memory than the closures that its methods would be.
+ */
+class Append {
+  /** The partition's part of the response. It is final when `done` has resolved, or `fail` was called. */
+  readonly result: MutableResult
+  /** Set if the response must wait for the disk, for other brokers, or for a thread that checks the batch. */
+  readonly done: Promise<void> | undefined
+  readonly #request: RequestOf<typeof Produce>
+  readonly #topic: ProduceTopic
+  readonly #context: RequestContext
+  #traffic: TopicTraffic
+
+  constructor(
+    request: RequestOf<typeof Produce>,
+    topic: ProduceTopic,
+    { index, records }: ProducePartition,
+    context: RequestContext,
+  ) {
+    this.#request = request
+    this.#topic = topic
+    this.#context = context
+    this.#traffic = context.broker.cluster.partitions.strayTraffic
+    this.result = { index, errorCode: 0, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 }
     try {
-      const partition = findPartition(topic, data.index, context)
-      traffic = partition.traffic
-      const done = append(partition, data, request, context, result)
-      if (done) waits.push(done.catch(failed))
+      const partition = findPartition(topic, index, context)
+      this.#traffic = partition.traffic
+      const batch = requireAcceptable(partition, records, request.acks, context)
+      const verification = admit(partition, batch, request.transactionalId, context)
+      this.done = verification
+        ? this.#appendAfter(verification, partition, batch)
+        : this.#append(partition, batch)
     } catch (error) {
-      failed(error)
+      this.fail(error)
     }
-    traffic.produceRequests++
-    return result
-  })
-  return { name: topic.name, topicId: topic.topicId, partitionResponses }
+    this.#traffic.produceRequests++
+  }
+
+  fail(error: unknown): void {
+    const { result } = this
+    this.#traffic.failedProduceRequests++
+    const { errorCode, errorMessage } = wireErrorOf(error, this.#context.broker)
+    Object.assign(result, {
+      errorCode,
+      errorMessage,
+      baseOffset: -1,
+      logAppendTimeMs: -1,
+      logStartOffset: -1,
+    })
+    if (error instanceof InvalidRecordsError) {
+      result.recordErrors = error.records.map(({ batchIndex, reason }) => ({
+        batchIndex,
+        batchIndexErrorMessage: reason,
+      }))
+    }
+    const place = { topic: this.#topic.name, topicId: this.#topic.topicId, index: result.index }
+    const currentLeader = currentLeaderOf(errorCode, place, this.#context)
+    if (currentLeader) result.currentLeader = currentLeader
+  }
+
+  /** Appends the batch later. Until then, the memory of the request must not be reused. */
+  async #appendAfter(verification: Promise<void>, partition: Partition, batch: Buffer): Promise<void> {
+    const { ref } = this.#context
+    ref?.retain()
+    try {
+      await verification
+      await this.#append(partition, batch)
+    } finally {
+      ref?.release()
+    }
+  }
+
+  #append(partition: Partition, batch: Buffer): Promise<void> | undefined {
+    const answer = partition.append(batch, this.#context.ref, this.#request.acks)
+    // The count is read now, because the memory of the batch may be reused before a promise resolves.
+    const count = recordCountOf(batch, 0)
+    if (isPromise(answer)) return answer.then(this.#appended.bind(this, partition, batch.length, count))
+    return this.#appended(partition, batch.length, count, answer)
+  }
+
+  #appended(
+    partition: Partition,
+    bytes: number,
+    count: number,
+    answer: AppendResponse,
+  ): Promise<void> | undefined {
+    const { result } = this
+    const { broker } = this.#context
+    const { acks, timeoutMs } = this.#request
+    result.baseOffset = answer.baseOffset
+    result.logAppendTimeMs = answer.logAppendTimeMs
+    result.logStartOffset = answer.logStartOffset
+    broker.space.wrote(partition.log.root, bytes)
+    partition.traffic.messagesIn += count
+    partition.traffic.bytesIn += bytes
+    if (acks !== 0)
+      return partition.replica.isReplicated ? broker.ackDeadlines.limit(answer.done, timeoutMs) : answer.done
+    answer.done.catch(() => {}) // the client does not wait for the disk, so this error is ignored
+    return undefined
+  }
 }
 
 function findPartition(topic: ProduceTopic, index: number, context: RequestContext): Partition {
@@ -136,17 +223,13 @@ function findPartition(topic: ProduceTopic, index: number, context: RequestConte
   return partitions.requireById(topic.topicId, index)
 }
 
-/**
- * Appends the batch of one partition. Returns a promise if the response must wait for the disk, or for
- * another thread that checks a large batch.
- */
-function append(
+/** Returns the batch, unless the broker refuses it whatever its records are. */
+function requireAcceptable(
   partition: Partition,
-  { records }: ProducePartition,
-  { acks, transactionalId, timeoutMs }: RequestOf<typeof Produce>,
+  records: Buffer | null,
+  acks: number,
   context: RequestContext,
-  result: MutableResult,
-): Promise<void> | undefined {
+): Buffer {
   if (acks < -1 || acks > 1) throw new KafkaError('INVALID_REQUIRED_ACKS')
   if (records === null || records.length === 0) {
     throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
@@ -158,28 +241,7 @@ function append(
   requireCodecOf(context.version, records)
   const refusal = context.broker.refusesAppends(partition)
   if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
-  const finish = (answer: AppendResponse) => {
-    result.baseOffset = answer.baseOffset
-    result.logAppendTimeMs = answer.logAppendTimeMs
-    result.logStartOffset = answer.logStartOffset
-    context.broker.space.wrote(partition.log.root, bytes)
-    partition.traffic.messagesIn += count
-    partition.traffic.bytesIn += bytes
-    if (acks !== 0) {
-      if (!partition.replica.isReplicated) return answer.done
-      return context.broker.ackDeadlines.limit(answer.done, timeoutMs)
-    }
-    answer.done.catch(() => {}) // the client does not wait for the disk, so this error is ignored
-    return undefined
-  }
-  const { length: bytes } = records
-  const count = recordCountOf(records, 0)
-  const appendNow = () => {
-    const answer = partition.append(records, context.ref, acks)
-    return isPromise(answer) ? answer.then(finish) : finish(answer)
-  }
-  const verification = admit(partition, records, transactionalId, context)
-  return verification ? appendAfter(verification, context, appendNow) : appendNow()
+  return records
 }
 
 /** The first version of Produce whose clients know TRANSACTION_ABORTABLE (KIP-890). */
@@ -212,21 +274,6 @@ function admit(
   })
 }
 
-/** Appends a batch later. Until then, the memory of the request must not be reused. */
-async function appendAfter(
-  verification: Promise<void>,
-  { ref }: RequestContext,
-  appendNow: () => Promise<void> | undefined,
-): Promise<void> {
-  ref?.retain()
-  try {
-    await verification
-    await appendNow()
-  } finally {
-    ref?.release()
-  }
-}
-
 /** The first version of Produce in which batches may be compressed with zstd (KIP-110). */
 const ZSTD_SINCE = 7
 
@@ -242,19 +289,4 @@ function requireCodecOf(version: number, records: Buffer): void {
  */
 function isAdminClient({ clientId, session }: RequestContext): boolean {
   return clientId === '__admin_client' && session.listenerName !== SERVICE_LISTENER
-}
-
-function fail(result: MutableResult, error: unknown, context: RequestContext): void {
-  const { errorCode, errorMessage } = wireErrorOf(error, context.broker)
-  result.errorCode = errorCode
-  result.errorMessage = errorMessage
-  if (error instanceof InvalidRecordsError) {
-    result.recordErrors = error.records.map(({ batchIndex, reason }) => ({
-      batchIndex,
-      batchIndexErrorMessage: reason,
-    }))
-  }
-  result.baseOffset = -1
-  result.logAppendTimeMs = -1
-  result.logStartOffset = -1
 }

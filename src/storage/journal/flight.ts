@@ -33,9 +33,6 @@ class Outcome {
   get promise(): Promise<void> {
     if (!this.#waiting) {
       this.#waiting = Promise.withResolvers()
-      // Without this handler, a rejection would end the process if no caller waits any more. Callers that do
-      // wait still get the error.
-      this.#waiting.promise.catch(() => {})
       this.#tell()
     }
     return this.#waiting.promise
@@ -48,8 +45,15 @@ class Outcome {
   }
 
   #tell(): void {
-    if (this.#error) this.#waiting?.reject(this.#error)
-    else if (this.#error === null) this.#waiting?.resolve()
+    if (this.#error === undefined || !this.#waiting) return
+    if (this.#error === null) {
+      this.#waiting.resolve()
+      return
+    }
+    // Without this handler, a rejection would end the process if no caller waits any more. Callers that do
+    // wait still get the error.
+    this.#waiting.promise.catch(() => {})
+    this.#waiting.reject(this.#error)
   }
 }
 
