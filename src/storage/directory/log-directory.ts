@@ -16,7 +16,6 @@
  * This file is long because adding or removing a replica changes the catalogue, the map of logs and the
  * folders together.
  */
-
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
@@ -43,6 +42,7 @@ import {
   type ReplicaCheckpoint,
 } from '../log/replica-checkpoint.ts'
 import { folderName } from '../log/segment-names.ts'
+import { LogSweep } from '../log/tail/log-sweep.ts'
 import { Slabs } from '../log/tail/slabs.ts'
 import type { TailCache } from '../log/tail-cache.ts'
 import { BackgroundWork } from './background-work.ts'
@@ -114,6 +114,7 @@ export class LogDirectory {
   readonly #options: LogDirectoryOptions
   readonly #environment: LogEnvironment
   readonly #logs = new Map<string, PartitionLog>()
+  readonly #sweep = new LogSweep(this.#logs)
   readonly #catalogue: Catalogue
   readonly #entries: Map<string, JournalEntry[]>
   readonly #isClean: boolean
@@ -155,7 +156,7 @@ export class LogDirectory {
    * is missing in Loggerhead's own checkpoint.
    */
   #logStarts: Promise<ReadonlyMap<string, number>> | undefined
-  #sweep: Timer | undefined
+  #sweepTimer: Timer | undefined
   #isStarted = false
 
   private constructor(
@@ -636,7 +637,7 @@ export class LogDirectory {
   async close(): Promise<void> {
     if (this.#environment.isClosing) return
     this.#environment.isClosing = true
-    this.#sweep?.cancel()
+    this.#sweepTimer?.cancel()
     await this.#background.settle()
     await Promise.allSettled(this.#busyFolders.values())
     if (this.#isStarted && !this.isOffline)
@@ -678,7 +679,7 @@ export class LogDirectory {
 
   #scheduleSweep(): void {
     if (this.#environment.isClosing) return
-    this.#sweep = this.#options.clock.after(
+    this.#sweepTimer = this.#options.clock.after(
       SWEEP_MS,
       () => {
         this.#background.add(this.#sweepOnce())
@@ -688,19 +689,9 @@ export class LogDirectory {
     )
   }
 
-  /**
-   * Writes to the segments all records that are only in the journal. Also syncs each log whose `flush.ms` has
-   * passed.
-   */
   async #sweepOnce(): Promise<void> {
-    const now = this.#options.clock.mono()
-    for (const log of this.#logs.values()) {
-      if (log.isClosed || log.damage) continue
-      if (log.unwrittenBytes > 0) log.requestWriteOut()
-      if (!log.isSyncDue(now)) continue
-      await log.sync()
-      await this.journal.sync()
-    }
+    this.#background.add(this.#sweep.writeOut())
+    await this.#sweep.syncDue(this.#options.clock.mono(), this.journal)
     // The journal requests a checkpoint when half of its files are full. If that checkpoint has failed, it is
     // repeated here.
     if (this.#files.isUnderPressure) await this.#checkpoints.request()

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/one-log.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { FRAME_HEADER_BYTES } from '../frame.ts'
@@ -43,6 +43,18 @@ test('counts the time that the disk needs for synced writes', async () => {
   await append(one, [{ key: 'k', value: 'v' }])
   expect(counters.syncedRounds).toBe(syncedRounds + 1)
   expect(syncSeconds.sum).toBeCloseTo(sum + 0.007, 6)
+})
+
+test('a write ends with a whole page, and fills it with zeros', async () => {
+  const one = await openOneLog()
+  await fill(one, 1, 3_000) // leaves other bytes in the buffer of the frames
+  await fill(one, 1, 5_000)
+  const write = vi.spyOn(Object.getPrototypeOf(await one.disk.open(`${ROOT}/x`, { mode: 'create' })), 'write')
+  await fill(one, 1, 1)
+  const [position, [frame]] = write.mock.calls[0] as [number, [Buffer]]
+  write.mockRestore()
+  expect((position + frame.length) % 4_096).toBe(0)
+  expect(frame.subarray(512)).toEqual(Buffer.alloc(frame.length - 512))
 })
 
 test('files are reused many times, and no record is lost', async () => {

@@ -536,11 +536,6 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     return this.#writer.writeOut()
   }
 
-  /** Starts `writeOut`, and does not wait for its end. If the disk is full, a later call tries again. */
-  requestWriteOut(): void {
-    this.#writer.requestWriteOut()
-  }
-
   /**
    * Returns true if some bytes have been unsynced for `flush.ms` or longer. The caller must then sync the
    * log.

@@ -6,7 +6,7 @@
  * need more memory than the records, and the garbage collector would have to move all of them.
  *
  * Invariants:
- * - Bytes that a reader or a write has received never change. An entry grows only behind them.
+ * - Bytes that a reader or a write has received never change. An entry grows only after them.
  * - The entries are contiguous, and end with the last acknowledged append.
  * - The cache drops the oldest entry first, and only after this entry was written to its segment's file.
  */

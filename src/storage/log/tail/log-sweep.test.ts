@@ -1,0 +1,35 @@
+import { expect, test, vi } from 'vitest'
+import { openOneLog } from '../../../../test/support/one-log.ts'
+import { buildBatch } from '../../../protocol/record.ts'
+import { DEFAULT_LOG_SETTINGS } from '../log-settings.ts'
+
+test('logs take turns to write their segments, two at a time', async () => {
+  const { directory, clock, disk, close } = await openOneLog({}, { cacheBytes: 8 << 20 })
+  const open = (_: unknown, partition: number) =>
+    directory.openLog(
+      { topicId: Buffer.alloc(16, 9), partition, incarnation: 0 },
+      'wide',
+      DEFAULT_LOG_SETTINGS,
+    )
+  const logs = await Promise.all(Array.from({ length: 200 }, open))
+  await Promise.all(logs.map(log => directory.beginTerm(log)))
+  const appendToAll = () =>
+    Promise.all(logs.map(log => log.append(buildBatch([{ key: 'k' }]), log.term).flight.committed))
+  const written = () => logs.filter(log => log.unwrittenBytes === 0)
+  const slowDisk = Promise.withResolvers<void>()
+  const wait = vi.fn(() => slowDisk.promise)
+  disk.fail({ on: 'write', path: '.log', wait, times: Infinity })
+  await appendToAll()
+  await clock.advance(2_000)
+  await vi.waitUntil(() => wait.mock.calls.length >= 2, { interval: 1 })
+  expect(wait).toHaveBeenCalledTimes(2)
+  slowDisk.resolve()
+  await vi.waitUntil(() => written().length >= 128, { interval: 1 })
+  const skipped = logs.filter(log => log.unwrittenBytes > 0)
+  expect(skipped).toHaveLength(72)
+  await appendToAll()
+  await clock.advance(500)
+  await vi.waitUntil(() => written().length >= 128, { interval: 1 })
+  expect(skipped.filter(log => log.unwrittenBytes > 0)).toHaveLength(0)
+  await close()
+})

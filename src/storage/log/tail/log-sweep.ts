@@ -1,0 +1,64 @@
+/**
+ * The periodic work on the logs of a directory. It syncs the logs whose `flush.ms` has passed, and copies
+ * records that are only in the journal to their segments. Checkpoints and a full tail cache copy them too
+ * when they must; the sweep keeps their work small, and the segments' files up to date.
+ *
+ * The journal's synced write uses the same thread pool. If all logs wrote at once, it would wait for all of
+ * them, and so would every producer. The logs therefore take turns (round robin).
+ */
+import { forEachConcurrently } from '../../../base/semaphore.ts'
+import type { Journal } from '../../journal/journal.ts'
+import type { PartitionLog } from '../partition-log.ts'
+
+/** Node's pool has four threads. */
+const CONCURRENT_LOGS = 2
+/** With thousands of busy partitions, each is written less often, and in larger pieces. */
+const LOGS_PER_RUN = 128
+
+export class LogSweep {
+  readonly #logs: ReadonlyMap<string, PartitionLog>
+  /** Continues after the last log that had its turn. It also finds the logs that were added since. */
+  #cursor: Iterator<PartitionLog>
+  #isWriting = false
+
+  constructor(logs: ReadonlyMap<string, PartitionLog>) {
+    this.#logs = logs
+    this.#cursor = logs.values()
+  }
+
+  /** Writes the next logs, unless the last run has not ended. A log whose write fails gets another turn. */
+  async writeOut(): Promise<void> {
+    if (this.#isWriting) return
+    this.#isWriting = true
+    await forEachConcurrently(CONCURRENT_LOGS, this.#nextLogs(), async log => {
+      if (needsWrite(log)) await log.writeOut().catch(() => {})
+    })
+    this.#isWriting = false
+  }
+
+  /** Syncs each log whose `flush.ms` has passed at `nowMono`. */
+  async syncDue(nowMono: number, journal: Journal): Promise<void> {
+    for (const log of this.#logs.values()) {
+      if (log.isClosed || log.damage || !log.isSyncDue(nowMono)) continue
+      await log.sync()
+      await journal.sync()
+    }
+  }
+
+  #nextLogs(): PartitionLog[] {
+    const logs: PartitionLog[] = []
+    for (let left = this.#logs.size; left > 0 && logs.length < LOGS_PER_RUN; left--) {
+      let next = this.#cursor.next()
+      if (next.done) {
+        this.#cursor = this.#logs.values()
+        next = this.#cursor.next()
+      }
+      if (needsWrite(next.value)) logs.push(next.value)
+    }
+    return logs
+  }
+}
+
+function needsWrite(log: PartitionLog): boolean {
+  return !log.isClosed && !log.damage && log.unwrittenBytes > 0
+}
