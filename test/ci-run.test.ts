@@ -47,7 +47,7 @@ onLinux('the three slices together have every step of --all, and each says what 
   expect(all.stdout).not.toContain('LEFT OUT')
   for (const [index, { calls, stdout }] of runs.entries()) {
     expect(calls).toEqual(
-      expect.arrayContaining(['test', 'run test:system', `run crash -- --slice ${index + 1}`]),
+      expect.arrayContaining(['test', 'run test:system', 'run costs', `run crash -- --slice ${index + 1}`]),
     )
     expect(stdout).toMatch(/^LEFT OUT: \w+: the whole step/m)
   }

@@ -83,6 +83,16 @@ export class RawClient {
     this.send(Buffer.concat(encodeRequest(api, version, header, body)))
   }
 
+  /** Calls `send`, and passes all that it sends at once to the operating system. Returns its result. */
+  together<T>(send: () => T): T {
+    this.#socket.cork()
+    try {
+      return send()
+    } finally {
+      this.#socket.uncork()
+    }
+  }
+
   /** Stops reading what the broker sends. */
   stopReading(): void {
     this.#socket.pause()

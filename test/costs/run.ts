@@ -1,0 +1,81 @@
+/**
+ * Counts the costs of a request that do not depend on the machine: `node test/costs/run.ts [--record]`.
+ *
+ * The run fails if a cost has grown by a tenth over its figure in `recorded.json`. With `--record`, it writes
+ * that file instead. The last line of the output is `N passed, N failed`.
+ */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { withinTime } from '../../src/base/clock.ts'
+import { nodeClock } from '../../src/base/node/node-clock.ts'
+import { injectionObstacle } from '../crash/injection.ts'
+import { Report } from '../crash/report.ts'
+import { RawClient } from '../support/raw-client.ts'
+import { type Costs, combine, compare, describeCosts } from './costs.ts'
+import { type CountedBrokers, startCounted } from './counted-brokers.ts'
+import { type Setup, type Step, setups } from './loads.ts'
+
+/** The first round does not count, because the broker compiles its code then. */
+const ROUNDS = 6
+const STEPS_IN_ROUND = 40
+const ROUND_MS_MAX = 60_000
+const RECORD = 'npm run costs -- --record'
+
+/** Yields the name and the costs of each load. */
+async function* countLoads({ nodes, settings, loads }: Setup): AsyncGenerator<[string, Costs]> {
+  const brokers = await startCounted(nodes, settings)
+  try {
+    const client = await RawClient.connect(brokers.ports[0]!)
+    const steps = new Map<string, Step>()
+    for (const [name, load] of Object.entries(loads))
+      steps.set(name, await load(client, `topic-${steps.size}`, nodes))
+    for (const [name, step] of steps) {
+      const hangs = () => new Error(`${name}: no response. Does a request wait for a timer?`)
+      const rounds: Costs[] = []
+      while (rounds.length < ROUNDS)
+        rounds.push(await withinTime(nodeClock, ROUND_MS_MAX, countRound(brokers, step), hangs, 'round'))
+      yield [name, combine(rounds.slice(1), trimmedMean)]
+    }
+  } finally {
+    await brokers.close()
+  }
+}
+
+/** Returns the costs of one request. */
+async function countRound(brokers: CountedBrokers, step: Step): Promise<Costs> {
+  const before = await brokers.count()
+  let requests = 0
+  for (let steps = 0; steps < STEPS_IN_ROUND; steps++) requests += await step()
+  const after = await brokers.count()
+  return combine([before, after], ([from, to]) => (to! - from!) / requests)
+}
+
+/** Leaves out the extremes, and so work that happens once, such as creating the files of the journal. */
+function trimmedMean(values: number[]): number {
+  const middle = values.sort((a, b) => a - b).slice(1, -1)
+  return Number((middle.reduce((sum, value) => sum + value) / middle.length).toPrecision(3))
+}
+
+const { values } = parseArgs({ options: { record: { type: 'boolean', default: false } } })
+const file = join(import.meta.dirname, 'recorded.json')
+const report = new Report()
+const obstacle = await injectionObstacle()
+if (obstacle) {
+  report.skip('the costs of requests', obstacle)
+  process.exit(report.finish() || Number(values.record))
+}
+
+const recorded: Record<string, Costs> = values.record ? {} : JSON.parse(readFileSync(file, 'utf8'))
+for (const setup of setups)
+  for await (const [name, costs] of countLoads(setup)) {
+    if (values.record) recorded[name] = costs
+    const { grown, fallen } = recorded[name]
+      ? compare(recorded[name], costs)
+      : { grown: ['no figures'], fallen: [] }
+    const advice = grown.length > 0 ? [`if that is intended, run: ${RECORD}`] : []
+    report.judge(`${name}: ${describeCosts(costs)}`, [...grown, ...advice])
+    for (const gain of fallen) console.log(`STALE: ${name}: ${gain}; keep the gain with: ${RECORD}`)
+  }
+if (values.record) writeFileSync(file, `${JSON.stringify(recorded, null, 2)}\n`)
+process.exit(report.finish())
