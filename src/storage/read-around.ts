@@ -5,30 +5,36 @@
  * of the operating system. But a synchronous read that misses the page cache blocks the event loop until the
  * disk has answered, and Node cannot tell in advance whether a read will miss.
  *
- * So a file is divided into extents. The first read in an extent waits for the thread pool, which brings the
- * whole extent into the page cache. Later reads in this extent are synchronous. Meanwhile the thread pool
- * loads the other extents of the file:
+ * So a file is divided into extents, which the thread pool loads into the page cache. Reads in a loaded
+ * extent are synchronous. Any other read fetches only its own piece in the thread pool, and may start a load
+ * in the background. That loads the piece's extent, and then the rest of its section in order, because a disk
+ * is twice as fast if the operating system reads ahead:
  *
  * ```txt
- *  extent      0            1            2            3
- *         ├────────────┼────────────┼────────────┼────────────┤
- *                         ▲    ▲       loaded       loaded
- *                   waits │    │       next         after that
- *                              └ is synchronous
+ *  section │                       0                       │           1
+ *  extent  ├─ 0 ─┼─ 1 ─┼─ 2 ─┼─ 3 ─┼─ 4 ─┼─ 5 ─┼─ 6 ─┼─ 7 ─┼─ 8 ─┼─ 9 ─┼─ …
+ *  loaded    4th   5th   6th   7th   8th   1st   2nd   3rd
+ *                                           ▲
+ *                                           └ a read waits for its piece
  * ```
  *
  * Invariants:
  * - A read is synchronous only if its extents were loaded less than `TRUST_MS` ago.
  * - The operating system may evict an extent earlier. Then synchronous reads can be slow. They block the
- *   event loop for at most about one percent of the time. After that, no extent is trusted until it is loaded
- *   again.
- * - Extents are loaded only as long as this pays. If the reads are spread over more data than is soon read
- *   again, most of them read only the bytes that they need.
+ *   event loop for at most about one percent of the time, plus the time that quick reads have saved it. After
+ *   that, no extent is trusted until it is loaded again.
+ * - Apart from a first credit, loads take no more time than synchronous reads have saved, and a small part of
+ *   the time that other reads have waited.
+ *
+ * `docs/decisions/0070-loading-cold-stores.md` has the reasons.
  */
 import type { Clock } from '../base/clock.ts'
 import type { File } from '../base/disk.ts'
 
-const EXTENT_BYTES = 512 << 10
+const EXTENT_BYTES = 2 << 20
+const SECTION_EXTENTS = 8
+/** Two loads keep the disk busy, and leave two of Node's four threads to other work. */
+const CONCURRENT_LOADS = 2
 /** Larger pieces are read in the thread pool, because copying them takes longer than waking up a thread. */
 const PIECE_BYTES_MAX = 64 << 10
 const TRUST_MS = 60_000
@@ -37,57 +43,91 @@ const TRUST_MS = 60_000
 const QUICK_MS = 0.2
 /** The inverse of the part of the time in which slow reads may block the event loop. */
 const REST_FACTOR = 100
-/** Time that slow reads may block the event loop at once. A busy processor can also make a read slow. */
+/** Time that slow reads may block the event loop at once. The next slow read ends the trust. */
 const SLOW_MS_MAX = 5
-
 /**
- * The budget for loading extents. A synchronous read earns 1, because it saves the time for waking up a
- * thread. Loading an extent takes as much time as eight such reads save.
+ * The time of the event loop that a quick read saves, and that slow reads may take instead. A busy processor
+ * also makes some reads slow, but only a few among thousands.
  */
-const CREDIT_MAX = 512
-const CREDIT_FOR_LOAD = 8
-/** Because of this, one waiting read in 16 loads an extent even if the earlier extents have not paid. */
-const CREDIT_FOR_WAITING = 0.5
+const SLOW_MS_FOR_QUICK = 0.01
 
-/** Decides when reads may be synchronous. All files of an engine share one object. */
+/** A program that reads only a few pieces loads nothing. */
+const WAITS_BEFORE_LOADS = 8
+/**
+ * The time that loads may take before they have paid. It is a time, so that a slow disk loads less than a
+ * fast one. With its credit, an SSD loads all of a small store. In a large store, few reads would find the
+ * loaded part.
+ */
+const CREDIT_MS = { smallStore: 500, largeStore: 30 }
+const SMALL_STORE_BYTES_MAX = 512 << 20
+/** The time that a synchronous read saves, because it wakes up no thread. */
+const REPAID_MS_BY_QUICK = 0.08
+/** Because of this, loads go on slowly even if the earlier ones have not paid yet. */
+const REPAID_MS_BY_WAITING = 0.04
+/** The most that one load costs. A longer one has rather waited for a busy event loop or a stalled disk. */
+const LOAD_MS_MAX = 20
+
+export interface ReadAroundOptions {
+  clock: Pick<Clock, 'mono'>
+  /** Returns the present size of all files that are read in pieces. */
+  storeBytes(): number
+}
+
+/** Decides when reads may be synchronous, and when extents are loaded. An engine's files share one object. */
 export class ReadAround {
   readonly clock: Pick<Clock, 'mono'>
   /** Extents that were loaded before this time are not trusted. The time can be in the future. */
   trustedFrom = Number.NEGATIVE_INFINITY
-  credit = CREDIT_MAX
+  /** The number of loads in progress. */
+  loads = 0
+  readonly #storeBytes: () => number
+  /** The time that loads have taken, and reads have not repaid yet. */
+  #debtMs = 0
+  #waits = 0
   /** The time at which the part of the time that slow reads have blocked will be small enough again. */
   #restedAt = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Pick<Clock, 'mono'>) {
-    this.clock = clock
+  constructor(options: ReadAroundOptions) {
+    this.clock = options.clock
+    this.#storeBytes = options.storeBytes
   }
 
   open(file: File): PieceReader {
     return new PieceReader(this, file)
   }
 
-  /** Returns whether to load the extent of a read that has to wait anyway. */
-  pays(): boolean {
-    if (this.clock.mono() < this.trustedFrom) return false
-    if (this.credit >= CREDIT_FOR_LOAD) return true
-    this.credit += CREDIT_FOR_WAITING
-    return false
+  /** Whether there is credit for a load, and its extent would be trusted. */
+  get pays(): boolean {
+    if (this.#waits <= WAITS_BEFORE_LOADS || this.clock.mono() < this.trustedFrom) return false
+    const isSmall = this.#storeBytes() <= SMALL_STORE_BYTES_MAX
+    return this.#debtMs < (isSmall ? CREDIT_MS.smallStore : CREDIT_MS.largeStore)
   }
 
-  /** Whether to load extents that no read has asked for. */
-  get paysWell(): boolean {
-    return this.credit > CREDIT_MAX / 2 && this.clock.mono() >= this.trustedFrom
+  /** Counts a read that waits for the thread pool. */
+  countWait(): void {
+    this.#waits++
+    this.#repay(REPAID_MS_BY_WAITING)
+  }
+
+  countLoad(ms: number): void {
+    this.#debtMs += Math.min(ms, LOAD_MS_MAX)
   }
 
   /** Counts a synchronous read that has just ended. */
-  count(began: number, now: number): void {
+  countRead(began: number, now: number): void {
     const ms = now - began
     if (ms <= QUICK_MS) {
-      if (this.credit < CREDIT_MAX) this.credit++
+      this.#repay(REPAID_MS_BY_QUICK)
+      this.#restedAt -= SLOW_MS_FOR_QUICK * REST_FACTOR
       return
     }
+    const isTooMuch = this.#restedAt - began > SLOW_MS_MAX * REST_FACTOR
     this.#restedAt = Math.max(this.#restedAt, now) + ms * REST_FACTOR
-    if (this.#restedAt - now > SLOW_MS_MAX * REST_FACTOR) this.trustedFrom = this.#restedAt
+    if (isTooMuch) this.trustedFrom = this.#restedAt
+  }
+
+  #repay(ms: number): void {
+    this.#debtMs = Math.max(this.#debtMs - ms, 0)
   }
 }
 
@@ -96,10 +136,11 @@ export class PieceReader {
   readonly #around: ReadAround
   readonly #file: File
   /** The time at which each extent was last loaded, by the number of the extent. */
-  readonly #loadedAt: number[] = []
-  /** The extents that are being loaded. Each promise resolves with the number of bytes in the extent. */
-  readonly #loads = new Map<number, Promise<number>>()
-  #isLoadingOthers = false
+  readonly #loadedAt = new Map<number, number>()
+  /** The extents that are being loaded. */
+  readonly #preloads = new Map<number, Promise<unknown>>()
+  /** The sections in which a load is in progress. */
+  readonly #busySections = new Set<number>()
 
   constructor(around: ReadAround, file: File) {
     this.#around = around
@@ -113,17 +154,18 @@ export class PieceReader {
   readNow(position: number, into: Uint8Array): number | undefined {
     const around = this.#around
     const began = around.clock.mono()
-    const isTrusted =
+    const isQuick =
+      into.length <= PIECE_BYTES_MAX &&
       this.#isTrusted(extentOf(position), began) &&
       this.#isTrusted(extentOf(position + into.length - 1), began)
-    if (!isTrusted) return undefined
+    if (!isQuick) return undefined
     let length: number
     try {
       length = this.#file.readNow(position, into)
     } catch {
       return undefined // `read` rejects with the reason
     }
-    around.count(began, around.clock.mono())
+    around.countRead(began, around.clock.mono())
     return length
   }
 
@@ -131,45 +173,62 @@ export class PieceReader {
   async read(position: number, into: Uint8Array): Promise<number> {
     if (into.length > PIECE_BYTES_MAX) return this.#file.read(position, into)
     const extent = extentOf(position)
-    const load = this.#loads.get(extent) ?? (this.#around.pays() ? this.#load(extent) : undefined)
-    if (!load) return this.#file.read(position, into)
-    // If the disk cannot read another part of the extent, it may still be able to read the piece.
-    await load.catch(() => {})
-    return this.readNow(position, into) ?? this.#file.read(position, into)
+    // The operating system would make the piece wait for this load anyway.
+    const preload = this.#preloads.get(extent)
+    if (preload) await preload.catch(() => {})
+    const length = this.readNow(position, into)
+    if (length !== undefined) return length
+    // The piece is requested first, so that the disk reads it before the load.
+    const reading = this.#file.read(position, into)
+    this.#around.countWait()
+    // A load only saves time. If the piece itself cannot be read, `reading` rejects with the reason.
+    this.#loadSection(extent).catch(() => {})
+    return reading
   }
 
   #isTrusted(extent: number, now: number): boolean {
-    const loadedAt = this.#loadedAt[extent]
+    const loadedAt = this.#loadedAt.get(extent)
     return loadedAt !== undefined && loadedAt >= this.#around.trustedFrom && now - loadedAt < TRUST_MS
   }
 
-  #load(extent: number): Promise<number> {
-    const load = this.#preload(extent).finally(() => this.#loads.delete(extent))
-    this.#loads.set(extent, load)
-    if (!this.#isLoadingOthers) void this.#loadOthers(extent).catch(() => {}) // only saves time
-    return load
-  }
-
-  async #preload(extent: number): Promise<number> {
-    const began = this.#around.clock.mono()
-    this.#around.credit -= CREDIT_FOR_LOAD
-    const length = await this.#file.preload(extent * EXTENT_BYTES, EXTENT_BYTES)
-    while (this.#loadedAt.length < extent) this.#loadedAt.push(Number.NEGATIVE_INFINITY)
-    this.#loadedAt[extent] = began
-    return length
-  }
-
-  /** Loads the other extents of the file, one after another, as long as there is enough credit. */
-  async #loadOthers(first: number): Promise<void> {
-    this.#isLoadingOthers = true
+  /** Loads an extent and then the rest of its section, as long as this pays. */
+  async #loadSection(first: number): Promise<void> {
+    const around = this.#around
+    const section = Math.floor(first / SECTION_EXTENTS)
+    if (around.loads >= CONCURRENT_LOADS || this.#busySections.has(section) || !around.pays) return
+    around.loads++
+    this.#busySections.add(section)
     try {
-      for (let extent = first + 1; extent !== first && this.#around.paysWell; ) {
-        const isKnown = this.#isTrusted(extent, this.#around.clock.mono())
-        const length = isKnown ? EXTENT_BYTES : await (this.#loads.get(extent) ?? this.#load(extent))
-        extent = length < EXTENT_BYTES ? 0 : extent + 1
-      }
+      const start = section * SECTION_EXTENTS
+      await this.#loadExtents(first, start + SECTION_EXTENTS)
+      await this.#loadExtents(start, first)
     } finally {
-      this.#isLoadingOthers = false
+      this.#busySections.delete(section)
+      around.loads--
+    }
+  }
+
+  /** Loads extents one after another, until the file or the credit ends. `end` is excluded. */
+  async #loadExtents(first: number, end: number): Promise<void> {
+    for (let extent = first; extent < end && this.#around.pays; extent++) {
+      if (this.#isTrusted(extent, this.#around.clock.mono())) continue
+      if ((await this.#load(extent)) < EXTENT_BYTES) return
+    }
+  }
+
+  /** Loads an extent, and returns its number of bytes. */
+  async #load(extent: number): Promise<number> {
+    const { clock } = this.#around
+    const began = clock.mono()
+    const preload = this.#file.preload(extent * EXTENT_BYTES, EXTENT_BYTES)
+    this.#preloads.set(extent, preload)
+    try {
+      const length = await preload
+      this.#loadedAt.set(extent, began)
+      return length
+    } finally {
+      this.#preloads.delete(extent)
+      this.#around.countLoad(clock.mono() - began)
     }
   }
 }

@@ -104,9 +104,10 @@ async function openTree(options: BtreeOptions) {
     const head = Buffer.alloc(PAGE_BYTES_MAX + PAGE_BYTES_MIN)
     const bytes = head.subarray(0, await handle.read(0, head))
     const meta = decodeMeta(bytes, path)
-    const file = new PageFile(handle, meta.pageBytes, new ReadAround(clock))
+    const around = new ReadAround({ clock, storeBytes: () => freelist.pageCount * meta.pageBytes })
+    const file = new PageFile(handle, meta.pageBytes, around)
     await repairMeta(file, meta, bytes)
-    const freelist = new Freelist(meta.pageCount, await readFreePages(file, meta))
+    const freelist: Freelist = new Freelist(meta.pageCount, await readFreePages(file, meta))
     const pool = new PagePool(file, freelist, poolBytes)
     return { tree: new Tree(pool, freelist, pageLimits(meta.pageBytes), meta.root), file, meta }
   } catch (error) {

@@ -82,8 +82,7 @@ export class Levels {
   }
 
   get diskBytes(): number {
-    let bytes = this.#manifest.bytes
-    for (const table of this.#version.tables()) bytes += table.description.bytes
+    let bytes = this.#manifest.bytes + this.#version.tableBytes
     for (const values of this.#version.valueFiles().keys()) bytes += values.bytes
     return bytes
   }

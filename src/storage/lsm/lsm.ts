@@ -55,7 +55,7 @@ const UNFINISHED_MANIFEST = `${MANIFEST_NAME}.tmp`
  */
 export async function openLsm(options: LsmOptions): Promise<KeyValueEngine> {
   const settings = settingsOf(options)
-  const { disk, folder } = settings
+  const { disk, clock, folder } = settings
   await disk.makeDirectory(folder)
   await disk.syncDirectory(parentOf(folder))
   const names = await disk.list(folder)
@@ -65,8 +65,9 @@ export async function openLsm(options: LsmOptions): Promise<KeyValueEngine> {
   // A process that has lost the lock may still remove its leftovers, so their numbers are not used again.
   for (const name of names) if (TREE_FILE.test(name)) manifest.reserve(Number.parseInt(name, 10))
   if (manifest.isNew) await manifest.begin()
-  const context = lsmContext(disk, folder, settings.cacheBytes, new ReadAround(settings.clock))
-  const levels = await Levels.open(context, manifest)
+  const around = new ReadAround({ clock, storeBytes: () => levels.version.tableBytes })
+  const context = lsmContext(disk, folder, settings.cacheBytes, around)
+  const levels: Levels = await Levels.open(context, manifest)
   try {
     // If a file is damaged, the folder stays as it is. So nothing is written before everything has been read.
     const recovered = await recover(settings, manifest)

@@ -42,6 +42,8 @@ const search = new BlockSearch()
 
 export class Version {
   readonly levels: readonly (readonly Table[])[]
+  /** The size of all tables, without value files. */
+  readonly tableBytes: number = 0
   readonly #values: ValueFiles
   #references = 1
   #released: Promise<unknown> = Promise.resolve()
@@ -49,7 +51,10 @@ export class Version {
   constructor(levels: readonly (readonly Table[])[], values: ValueFiles) {
     this.levels = levels
     this.#values = values
-    for (const table of this.tables()) table.retain()
+    for (const table of this.tables()) {
+      table.retain()
+      this.tableBytes += table.description.bytes
+    }
   }
 
   *tables(): Iterable<Table> {
