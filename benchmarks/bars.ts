@@ -40,7 +40,7 @@ const colours = [
   ['#bcc3cb', '#565e68'],
 ] as const
 
-const WIDTH = 960
+export const WIDTH = 960
 const BAR = 11
 const ROW_GAP = 12
 const HEAD = 84
@@ -53,21 +53,28 @@ export function drawBars({ title, series, rowTitles, panels }: Picture): string 
   const heights = rowTitles.map((_, row) => Math.max(...panels.map(({ rows }) => rows[row]!.length)) * BAR)
   const tops = heights.map((_, row) => HEAD + sum(heights.slice(0, row)) + row * ROW_GAP)
   const height = HEAD + sum(heights) + rowTitles.length * ROW_GAP + MARGIN / 2
-  const parts = [
-    `<rect class="ground" width="${WIDTH}" height="${height}" rx="8"/>`,
-    text(MARGIN, 28, title, 'title'),
-    ...legend(series),
+  return drawFrame({ title, series, height }, [
     ...rowTitles.map((name, row) => text(MARGIN, tops[row]! + heights[row]! / 2 + 4, name)),
     ...panels.flatMap(panel => [
       text(panel.x, HEAD - 12, panel.title, 'quiet'),
       ...panel.rows.flatMap((bars, row) => drawRow(panel, bars, tops[row]!)),
     ]),
-  ]
+  ])
+}
+
+/** Returns a whole picture: the background, the title, the legend, and the given elements. */
+export function drawFrame(
+  { title, series, height }: Pick<Picture, 'title' | 'series'> & { height: number },
+  parts: readonly string[],
+): string {
   const size = `width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}"`
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img">`,
     `<title>${title}</title>`,
     style(),
+    `<rect class="ground" width="${WIDTH}" height="${height}" rx="8"/>`,
+    text(MARGIN, 28, title, 'title'),
+    ...legend(series),
     ...parts,
     '</svg>',
     '',
@@ -93,7 +100,7 @@ function legend(series: readonly string[]): string[] {
   })
 }
 
-function text(x: number, y: number, content: string, name = ''): string {
+export function text(x: number, y: number, content: string, name = ''): string {
   const safe = content.replaceAll('&', '&amp;').replaceAll('<', '&lt;')
   return `<text${name && ` class="${name}"`} x="${x}" y="${y}">${safe}</text>`
 }
@@ -102,12 +109,12 @@ function style(): string {
   const rules = (ground: string, ink: string, quiet: string, shade: 0 | 1) =>
     [
       `.ground { fill: ${ground} } text { fill: ${ink} } .quiet, .small { fill: ${quiet} }`,
-      ...colours.map((pair, i) => `.s${i} { fill: ${pair[shade]} }`),
+      ...colours.map((pair, i) => `.s${i} { fill: ${pair[shade]} } .l${i} { stroke: ${pair[shade]} }`),
     ].join(' ')
   return [
     '<style>',
     'text { font: 12px system-ui, "Segoe UI", "DejaVu Sans", sans-serif } .small { font-size: 10px }',
-    '.title { font-size: 15px; font-weight: 600 }',
+    '.title { font-size: 15px; font-weight: 600 } polyline { fill: none; stroke-width: 2 }',
     rules('#ffffff', '#1f2328', '#59636e', 0),
     `@media (prefers-color-scheme: dark) { ${rules('#0d1117', '#e6edf3', '#9198a1', 1)} }`,
     '</style>',

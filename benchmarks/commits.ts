@@ -14,15 +14,12 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { startAll } from '../test/chaos/cluster.ts'
-import { createLoggerhead } from '../test/chaos/loggerhead-cluster.ts'
-import { prepareBroker, unsynced } from './brokers.ts'
+import { type Broker, prepareBroker, unsynced } from './brokers.ts'
 import { median } from './finding.ts'
-import { commandIn, installCommit, installPackage } from './install.ts'
-import { buildLoad, load, type Mode, type Shape } from './load.ts'
+import { installCommit, installPackage } from './install.ts'
+import { buildLoad, load } from './load.ts'
 import { chooseLoads } from './loads.ts'
 import { settleDisk } from './machine.ts'
-import { cpuSeconds, createTopic, open } from './three-nodes.ts'
 
 const usage = `npm run bench -- commits --base REF [options]
   --loads a,b     small, wide, batches, bulk, fetch, tail (small,wide,batches,bulk,tail)
@@ -54,65 +51,28 @@ type Loads = ReturnType<typeof chooseLoads>
 /** The CPU time per request in microseconds, in each round. */
 type Samples = [now: number[], base: number[]]
 
-/** One of the two builds that are compared. */
-interface Side {
-  prepare(topic: string, partitions: number): Promise<unknown>
-  /** Runs a load, and returns the CPU time per request in microseconds. */
-  run(mode: Mode, shape: Shape): Promise<number>
-  remove(): Promise<void>
-}
-
-async function startOne(parent: string): Promise<Side> {
+async function startBuild(parent: string): Promise<Broker> {
   const settings = values.unsynced ? unsynced : {}
-  const broker = await prepareBroker('broker', { kind: 'loggerhead', settings }, parent)
+  const broker = await prepareBroker(
+    'broker',
+    { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 },
+    parent,
+  )
   await broker.start()
-  return {
-    prepare: (topic, partitions) => load('ready', broker, { topic, partitions, seconds: 60 }),
-    run: async (mode, shape) => (await load(mode, broker, shape)).cpuMicrosecondsPerRequest,
-    remove: () => broker.remove(),
-  }
-}
-
-async function startThree(parent: string): Promise<Side> {
-  const command = commandIn(parent)
-  const folder = await mkdtemp(join(parent, 'nodes-'))
-  const cluster = await createLoggerhead({
-    folder,
-    count: 3,
-    hasDisk: false,
-    hasProxies: false,
-    command,
-  })
-  await startAll(cluster.nodes)
-  const client = open(cluster)
-  const { port, pid } = cluster.nodes[0]!
-  return {
-    prepare: (topic, partitions) => createTopic(client, topic, partitions),
-    async run(mode, shape) {
-      const before = await cpuSeconds(cluster)
-      const { requests } = await load(mode, { address: `localhost:${port}`, pid }, shape)
-      return (((await cpuSeconds(cluster)) - before) / requests) * 1e6
-    },
-    async remove() {
-      client.close()
-      await cluster.end()
-      await rm(folder, { recursive: true })
-    },
-  }
+  return broker
 }
 
 async function main(base: string): Promise<number> {
   const chosen = chooseLoads(values.loads.split(','))
   const folder = await mkdtemp(join(values.folder, 'loggerhead-commits-'))
-  const brokers: Side[] = []
+  const brokers: Broker[] = []
   try {
     await buildLoad()
     await installPackage(join(folder, 'now'))
     await installCommit(join(folder, 'base'), base)
     const samples = new Map(chosen.map(({ name }) => [name, [[], []] as Samples]))
     for (let start = 0; start < Number(values.starts); start++) {
-      for (const name of ['now', 'base'])
-        brokers.push(await (values.cluster ? startThree : startOne)(join(folder, name)))
+      for (const name of ['now', 'base']) brokers.push(await startBuild(join(folder, name)))
       for (const one of chosen) await alternate(one, brokers, folder, samples.get(one.name)!)
       for (const broker of brokers.splice(0)) await broker.remove()
     }
@@ -144,25 +104,23 @@ function compareLoads(samples: ReadonlyMap<string, Samples>): number {
 /** Measures one load on both brokers, and adds the rounds to `samples`. */
 async function alternate(
   { name, mode, shape }: Loads[number],
-  brokers: readonly Side[],
+  brokers: readonly Broker[],
   folder: string,
   samples: Samples,
 ): Promise<void> {
   const topic = name
-  const partitions = shape.partitions ?? 1
+  const run = (broker: Broker, seconds: number) => load(mode, broker, { ...shape, topic, seconds })
   for (const broker of brokers) {
-    await broker.prepare(topic, partitions)
-    if (mode === 'fetch') await broker.run('produce', { ...shape, topic, seconds: 60, 'bytes-max': 1e9 })
+    await broker.createTopic(topic, shape.partitions)
+    if (mode === 'fetch') await load('produce', broker, { ...shape, topic, seconds: 60, 'bytes-max': 1e9 })
     // Warms up the broker, so that V8 has compiled the code before the first measurement.
-    for (let slice = 0; slice < 3; slice++) await broker.run(mode, { ...shape, topic, seconds: 3 })
+    for (let slice = 0; slice < 3; slice++) await run(broker, 3)
   }
   for (let round = 0; round < Number(values.rounds); round++) {
     const order = round % 2 === 0 ? [0, 1] : [1, 0]
     for (const index of order) {
       await settleDisk(folder)
-      samples[index]!.push(
-        await brokers[index]!.run(mode, { ...shape, topic, seconds: Number(values.seconds) }),
-      )
+      samples[index]!.push((await run(brokers[index]!, Number(values.seconds))).cpuMicrosecondsPerRequest)
     }
   }
 }

@@ -15,9 +15,10 @@ export function spread(samples: readonly number[]): string {
   return `${middle} (${figure(Math.min(...samples))}–${figure(Math.max(...samples))})`
 }
 
-export function mustText({ must, unit }: Finding): string {
+export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string {
   if (!must) return '–'
   const [sign, bound] = must.atLeast === undefined ? ['≤', must.atMost!] : ['≥', must.atLeast]
   const number = bound < 1 && !Number.isInteger(bound * 10) ? `1/${Math.round(1 / bound)}` : String(bound)
-  return must.of === 'ratio' ? `${sign} ${number} ×` : `${sign} ${number} ${unit}`.trimEnd()
+  const goal = `${sign} ${number} ${{ ratio: '×', limit: '× the limit', value: unit }[must.of]}`.trimEnd()
+  return must.or ? `${goal}, or ${mustText({ must: must.or, unit })}` : goal
 }

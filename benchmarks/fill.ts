@@ -43,7 +43,7 @@ const client = new KafkaClient({
 try {
   await Promise.all(cluster.nodes.map(node => node.start()))
   const [first, second, third] = cluster.nodes
-  const target = { address: `localhost:${first!.port}`, pid: first!.pid }
+  const target = { address: `localhost:${first!.port}`, pids: [first!.pid] }
   const topicOn = (name: string, brokerIds: number[]) => {
     const assignments = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
       partitionIndex,

@@ -7,12 +7,16 @@
  */
 export interface Must {
   /**
-   * `ratio`: the goal applies to our figure divided by the figure that it is compared with. `value`: the goal
-   * applies to our figure alone.
+   * `ratio`: the goal applies to our figure divided by the figure that it is compared with. `limit`: to our
+   * figure divided by what the machine allows. `value`: to our figure alone.
    */
-  of: 'ratio' | 'value'
+  of: 'ratio' | 'limit' | 'value'
   atLeast?: number
   atMost?: number
+  /** Another goal that suffices too. */
+  or?: Must
+  /** A bound beyond the goal that is worth further work. To miss it is no failure. */
+  aim?: number
 }
 
 export interface Finding {
@@ -20,6 +24,8 @@ export interface Finding {
   unit: string
   ours: readonly number[]
   theirs: readonly number[]
+  /** What the machine allows: the quantity without a broker. */
+  limit?: readonly number[]
   must?: Must
   note?: string
 }
@@ -31,16 +37,31 @@ export function median(samples: readonly number[]): number {
   return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2
 }
 
-export function ratios({ ours, theirs }: Finding): number[] {
+export function ratios({ ours, theirs }: Pick<Finding, 'ours' | 'theirs'>): number[] {
   return ours.slice(0, theirs.length).map((value, round) => value / theirs[round]!)
 }
+
+export const ratiosToLimit = ({ ours, limit = [] }: Finding) => ratios({ ours, theirs: limit })
 
 export type Verdict = 'pass' | 'fail' | '–'
 
 export function verdict(finding: Finding): Verdict {
-  const { must } = finding
-  if (!must) return '–'
-  const judged = must.of === 'ratio' ? median(ratios(finding)) : median(finding.ours)
-  const { atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY } = must
-  return judged >= atLeast && judged <= atMost ? 'pass' : 'fail'
+  if (!finding.must) return '–'
+  return meets(finding, finding.must) ? 'pass' : 'fail'
+}
+
+export function meetsAim(finding: Finding): boolean {
+  if (finding.must?.aim === undefined) return false
+  const { of, aim, atLeast } = finding.must
+  return meets(finding, atLeast === undefined ? { of, atMost: aim } : { of, atLeast: aim })
+}
+
+/** Returns the figure that a goal applies to. */
+export const judged = (finding: Finding, of: Must['of']) =>
+  median({ ratio: ratios(finding), limit: ratiosToLimit(finding), value: finding.ours }[of])
+
+function meets(finding: Finding, must: Must): boolean {
+  const value = judged(finding, must.of)
+  const { atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY, or } = must
+  return (value >= atLeast && value <= atMost) || (or !== undefined && meets(finding, or))
 }

@@ -1,17 +1,13 @@
 /**
- * Runs the load generator (benchmarks/load). Go builds the generator into the cache folder, and each
- * measurement runs it as a new process. If the broker returns an error, the measurement is invalid, and
- * `load` throws.
+ * Runs the load generator (benchmarks/load). Each measurement runs it as a new process. If the broker returns
+ * an error, the measurement is invalid, and `load` throws.
  */
-import { mkdir } from 'node:fs/promises'
-import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { run, runOrThrow } from '../compat-tests/support/process.ts'
 
-export const cacheFolder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'loggerhead')
 const source = fileURLToPath(new URL('load', import.meta.url))
-const binary = join(cacheFolder, 'load')
+export const generator = join(source, 'load')
 
 /**
  * The line of JSON that the generator prints (load/modes.go). Fields that a mode does not measure are absent.
@@ -29,19 +25,30 @@ export interface LoadReport {
   cpuSeconds: number
   cpuSecondsPerGB: number
   cpuMicrosecondsPerRequest: number
-  residentBytesBefore: number
-  residentBytesAfter: number
+  compilerSeconds: number
+  residentBytes: number
   readyAtUnixMs: number
   groupMs: number
   groupMembers: number
   generations: number[]
 }
 
-export type Mode = 'produce' | 'latency' | 'transactions' | 'fetch' | 'ready' | 'group' | 'syncs' | 'idle'
+export type Mode =
+  | 'produce'
+  | 'latency'
+  | 'transactions'
+  | 'fetch'
+  | 'ready'
+  | 'delete'
+  | 'group'
+  | 'usage'
+  | 'disk'
+  | 'syncs'
 
 export interface Target {
   address: string
-  pid: number
+  /** The processes whose CPU time and memory count. */
+  pids: readonly number[]
   /** A file with the authority of the broker's certificate, if it has TLS. */
   authority?: string | undefined
 }
@@ -61,22 +68,31 @@ export interface Shape {
   rate?: number
   tail?: number
   once?: true
+  cold?: true
+  spread?: true
+  replicas?: number
   folder?: string
+  sync?: 'fdatasync' | 'O_DSYNC' | 'O_DIRECT'
+  layout?: 'appended' | 'allocated' | 'overwritten'
+  followers?: string
+  sendfile?: true
   /** The path of a file with the batch to send. By default, the generator sends a batch of random letters. */
   batch?: string
 }
 
 /** Builds the generator. Go's cache makes this fast if nothing has changed. */
 export async function buildLoad(): Promise<void> {
-  await mkdir(cacheFolder, { recursive: true })
-  await runOrThrow('go', ['build', '-o', binary, '.'], { cwd: source, timeoutMs: 300_000 })
+  await runOrThrow('go', ['build', '-o', generator, '.'], { cwd: source, timeoutMs: 300_000 })
 }
 
-export async function load(mode: Mode, target: Target | undefined, shape: Shape): Promise<LoadReport> {
-  const flags = Object.entries(shape).map(([name, value]) => `-${name}=${value}`)
-  if (target) flags.push(`-broker=${target.address}`, `-pid=${target.pid}`)
+export const flagsOf = (shape: Shape) => Object.entries(shape).map(([name, value]) => `-${name}=${value}`)
+
+export async function load(mode: Mode, target: Target | undefined, shape: Shape = {}): Promise<LoadReport> {
+  const flags = flagsOf(shape)
+  if (target) flags.push(`-broker=${target.address}`, `-pid=${target.pids.join(',')}`)
   if (target?.authority) flags.push(`-authority=${target.authority}`)
-  const { code, stdout, stderr } = await run(binary, [mode, ...flags], { timeoutMs: 900_000 })
+  const timeoutMs = ((shape.seconds ?? 0) + 120) * 1_000
+  const { code, stdout, stderr } = await run(generator, [mode, ...flags], { timeoutMs })
   if (code !== 0) throw new Error(stderr.trim() || `load ${mode}: exit ${code}`)
   const report = JSON.parse(stdout) as LoadReport
   if (report.errors) throw new Error(`void: the broker answered errors ${JSON.stringify(report.errors)}`)

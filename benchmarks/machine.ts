@@ -2,15 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
-import { kafkaVersion } from '../compat-tests/support/kafka-jars.ts'
-import { run, runOrThrow } from '../compat-tests/support/process.ts'
+import { runOrThrow } from '../compat-tests/support/process.ts'
 import { node } from './install.ts'
-import { load } from './load.ts'
-
-export async function machineFacts(folder: string): Promise<string[]> {
-  const java = await run('java', ['-version'])
-  return hostFacts(folder, `Apache Kafka ${kafkaVersion} on ${java.stderr.split('\n', 1)[0]!.trim()}`)
-}
 
 /** Returns lines of text about the machine. `others` names the software that Loggerhead is compared with. */
 export async function hostFacts(folder: string, others: string): Promise<string[]> {
@@ -39,9 +32,4 @@ export async function dropCaches(folder: string): Promise<boolean> {
   } catch {
     return false
   }
-}
-
-export async function fdatasyncP50(folder: string): Promise<string> {
-  const { p50Ms } = await load('syncs', undefined, { folder })
-  return `fdatasync p50 ${p50Ms.toFixed(2)} ms`
 }

@@ -1,18 +1,16 @@
 /**
  * Runs the benchmark that the first argument names:
  *
- * - `npm run bench` compares the broker with Apache Kafka.
+ * - `npm run bench` compares one broker, and three, with Apache Kafka.
  * - `npm run bench -- engines` compares the storage engines with LevelDB and LMDB.
  * - `npm run bench -- offsets` compares the engines that can store committed offsets.
- * - `npm run bench -- cluster` compares three nodes with three of Apache Kafka.
  * - `npm run bench -- fill` measures how fast new replicas are filled.
  * - `npm run bench -- kv` compares the key-value store with etcd.
  * - `npm run bench -- commits` compares the checkout with an older commit.
  */
 if (process.argv[2] === 'engines') await import('./engines/run.ts')
 else if (process.argv[2] === 'offsets') await import('./offsets/run.ts')
-else if (process.argv[2] === 'cluster') await import('./cluster.ts')
 else if (process.argv[2] === 'fill') await import('./fill.ts')
 else if (process.argv[2] === 'kv') await import('./kv/run.ts')
 else if (process.argv[2] === 'commits') await import('./commits.ts')
-else await import('./beside-kafka.ts')
+else await import('./kafka/run.ts')

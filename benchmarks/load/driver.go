@@ -86,7 +86,7 @@ func (d *driver) open() (err error) {
 		return err
 	}
 	for i, s := range d.streams {
-		if err := d.watch(syscall.EPOLL_CTL_ADD, s.fd, i, syscall.EPOLLIN); err != nil {
+		if err := watch(d.epoll, syscall.EPOLL_CTL_ADD, s.fd, i, syscall.EPOLLIN); err != nil {
 			return err
 		}
 	}
@@ -95,11 +95,11 @@ func (d *driver) open() (err error) {
 	if d.timer, err = newTimer(d.pace.interval); err != nil {
 		return err
 	}
-	return d.watch(syscall.EPOLL_CTL_ADD, d.timer, len(d.streams), syscall.EPOLLIN)
+	return watch(d.epoll, syscall.EPOLL_CTL_ADD, d.timer, len(d.streams), syscall.EPOLLIN)
 }
 
-func (d *driver) watch(operation, fd, index, events int) error {
-	return syscall.EpollCtl(d.epoll, operation, fd, &syscall.EpollEvent{Events: uint32(events), Fd: int32(index)})
+func watch(epoll, operation, fd, index, events int) error {
+	return syscall.EpollCtl(epoll, operation, fd, &syscall.EpollEvent{Events: uint32(events), Fd: int32(index)})
 }
 
 func (d *driver) serve(event syscall.EpollEvent) error {
@@ -110,7 +110,7 @@ func (d *driver) serve(event syscall.EpollEvent) error {
 	s := d.streams[index]
 	if event.Events&syscall.EPOLLOUT != 0 {
 		s.full = false
-		if err := d.watch(syscall.EPOLL_CTL_MOD, s.fd, index, syscall.EPOLLIN); err != nil {
+		if err := watch(d.epoll, syscall.EPOLL_CTL_MOD, s.fd, index, syscall.EPOLLIN); err != nil {
 			return err
 		}
 	}
@@ -146,7 +146,7 @@ func (d *driver) send(index, n int, due time.Time) error {
 		return err
 	}
 	if s.full && !wasFull {
-		return d.watch(syscall.EPOLL_CTL_MOD, s.fd, index, syscall.EPOLLIN|syscall.EPOLLOUT)
+		return watch(d.epoll, syscall.EPOLL_CTL_MOD, s.fd, index, syscall.EPOLLIN|syscall.EPOLLOUT)
 	}
 	return nil
 }

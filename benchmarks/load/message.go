@@ -1,9 +1,9 @@
 package main
 
 // Encodes the few requests that the load generator needs, each in one fixed version: Produce v7, Fetch v11,
-// Metadata v4, CreateTopics v4, ListOffsets v2, FindCoordinator v1, InitProducerId v1, JoinGroup v5,
-// SyncGroup v3, and DescribeGroups v0. None of these versions is a flexible one, so a frame consists of plain big-endian
-// fields.
+// Metadata v4, CreateTopics v4, CreatePartitions v1, DeleteTopics v1, ListOffsets v2, FindCoordinator v1,
+// InitProducerId v1, JoinGroup v5, SyncGroup v3, and DescribeGroups v0. None of these versions is a flexible
+// one, so a frame consists of plain big-endian fields.
 
 import (
 	"encoding/binary"
@@ -12,20 +12,23 @@ import (
 )
 
 const (
-	apiProduce         = 0
-	apiFetch           = 1
-	apiListOffsets     = 2
-	apiMetadata        = 3
-	apiFindCoordinator = 10
-	apiJoinGroup       = 11
-	apiSyncGroup       = 14
-	apiDescribeGroups  = 15
-	apiCreateTopics    = 19
+	apiProduce          = 0
+	apiFetch            = 1
+	apiListOffsets      = 2
+	apiMetadata         = 3
+	apiFindCoordinator  = 10
+	apiJoinGroup        = 11
+	apiSyncGroup        = 14
+	apiDescribeGroups   = 15
+	apiCreateTopics     = 19
+	apiDeleteTopics     = 20
+	apiCreatePartitions = 37
 )
 
 var versionOf = map[int16]int16{
 	apiProduce: 7, apiFetch: 11, apiListOffsets: 2, apiMetadata: 4, apiFindCoordinator: 1,
 	apiInitProducerID: 1, apiJoinGroup: 5, apiSyncGroup: 3, apiDescribeGroups: 0, apiCreateTopics: 4,
+	apiDeleteTopics: 1, apiCreatePartitions: 1,
 }
 
 // frame builds one request: its length, its header (version 1) and its body.
@@ -120,35 +123,52 @@ func produceFrame(topic string, partition int, acks int16, batch []byte) []byte 
 // the partition's index.
 func produceErrorAt(topic string) int { return 4 + 4 + 4 + 2 + len(topic) + 4 + 4 }
 
+const (
+	fetchBytesMax      = 1 << 20           // for a partition; the default of Kafka's clients
+	fetchOffsetFromEnd = 8 + 8 + 4 + 4 + 2 // the position of the offset in fetchFrame
+)
+
 func fetchFrame(topic string, partition int, offset int64) []byte {
 	f := newFrame(apiFetch).int32(-1).int32(500).int32(1).int32(50 << 20).int8(0).int32(0).int32(-1)
-	f.int32(1).string(topic).int32(1).int32(partition).int32(-1).int64(offset).int64(-1).int32(1 << 20)
+	f.int32(1).string(topic).int32(1).int32(partition).int32(-1).int64(offset).int64(-1).int32(fetchBytesMax)
 	return f.int32(0).string("").done() // no forgotten topics, no rack
 }
 
-func createTopicFrame(topic string, partitions int) []byte {
-	f := newFrame(apiCreateTopics).int32(1).string(topic).int32(partitions).int16(1).int32(0).int32(0)
-	return f.int32(60_000).int8(0).done()
+// createTopicFrame puts each partition on the brokers 1 to `replicas`, so that the first one leads it.
+func createTopicFrame(topic string, partitions, replicas int) []byte {
+	f := newFrame(apiCreateTopics).int32(1).string(topic)
+	if replicas == 1 {
+		f.int32(partitions).int16(1).int32(0)
+	} else {
+		f.int32(-1).int16(-1).int32(partitions)
+		for partition := range partitions {
+			f.int32(partition).int32(replicas)
+			for id := range replicas {
+				f.int32(id + 1)
+			}
+		}
+	}
+	return f.int32(0).int32(60_000).int8(0).done()
 }
 
-func createTopicError(b []byte) (int16, error) {
-	a := &answer{b: b}
-	a.int32() // throttle time
-	a.count()
-	a.string()
-	code := a.int16()
-	return code, a.err
+func createPartitionsFrame(topic string, partitions int) []byte {
+	return newFrame(apiCreatePartitions).int32(1).string(topic).int32(partitions).int32(-1).int32(60_000).int8(0).done()
+}
+
+func deleteTopicFrame(topic string) []byte {
+	return newFrame(apiDeleteTopics).int32(1).string(topic).int32(60_000).done()
 }
 
 func metadataFrame(topic string) []byte {
 	return newFrame(apiMetadata).int32(1).string(topic).int8(0).done()
 }
 
-// leadersIn counts the partitions of the topic that have a leader and no error.
-func leadersIn(b []byte) (leaders int, err error) {
+// countMetadata counts the brokers, and the partitions of the topic that have a leader and no error.
+func countMetadata(b []byte) (brokers, leaders int, err error) {
 	a := &answer{b: b}
 	a.int32() // throttle time
-	for brokers := a.count(); brokers > 0; brokers-- {
+	brokers = a.count()
+	for range brokers {
 		a.int32()
 		a.string()
 		a.int32()
@@ -157,7 +177,7 @@ func leadersIn(b []byte) (leaders int, err error) {
 	a.string() // cluster id
 	a.int32()  // controller
 	if a.count() == 0 {
-		return 0, a.err
+		return brokers, 0, a.err
 	}
 	a.int16()
 	a.string()
@@ -173,7 +193,7 @@ func leadersIn(b []byte) (leaders int, err error) {
 			leaders++
 		}
 	}
-	return leaders, a.err
+	return brokers, leaders, a.err
 }
 
 func listOffsetsFrame(topic string, partition int, timestamp int64) []byte {

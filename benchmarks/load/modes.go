@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -29,9 +28,8 @@ type report struct {
 	CPUSeconds        float64        `json:"cpuSeconds"`
 	CPUPerGB          float64        `json:"cpuSecondsPerGB,omitempty"`
 	CPUPerRequest     float64        `json:"cpuMicrosecondsPerRequest,omitempty"`
-	LoadCPUSeconds    float64        `json:"loadCpuSeconds,omitempty"`
-	ResidentBefore    int64          `json:"residentBytesBefore,omitempty"`
-	ResidentAfter     int64          `json:"residentBytesAfter,omitempty"`
+	CompilerSeconds   float64        `json:"compilerSeconds"`
+	ResidentBytes     int64          `json:"residentBytes,omitempty"`
 	ReadyAtUnixMs     float64        `json:"readyAtUnixMs,omitempty"`
 	GroupMs           float64        `json:"groupMs,omitempty"`
 	GroupMembers      int            `json:"groupMembers,omitempty"`
@@ -47,16 +45,9 @@ func (r *report) latencies(l []time.Duration) {
 	r.P50Ms, r.P99Ms, r.P999Ms, r.MaxMs = at(0.5), at(0.99), at(0.999), at(1)
 }
 
-// charge records the CPU time that the broker and the load generator have used since `before` and
-// `loadBefore` were taken. It also records the broker's memory then and now.
-func (r *report) charge(pid int, before, loadBefore usage) {
-	after, load := usageOf(pid), usageOf(os.Getpid())
-	r.LoadCPUSeconds = load.cpuSeconds - loadBefore.cpuSeconds
-	if pid == 0 {
-		return
-	}
-	r.CPUSeconds = after.cpuSeconds - before.cpuSeconds
-	r.ResidentBefore, r.ResidentAfter = before.residentBytes, after.residentBytes
+// charge records the CPU time that the brokers have used since `before` was taken.
+func (r *report) charge(pids string, before usage) {
+	r.CPUSeconds = usageOf(pids).cpuSeconds - before.cpuSeconds
 	if r.Bytes > 0 {
 		r.CPUPerGB = r.CPUSeconds / (float64(r.Bytes) / 1e9)
 	}
@@ -84,13 +75,13 @@ func runProduce(o options) (r report, err error) {
 	}
 	streams := make([]*stream, o.connections)
 	for i := range streams {
-		streams[i], err = newStream(o.broker, o.topic, i%o.partitions, int16(o.acks), batch, o.inFlight)
+		streams[i], err = newStream(o, i, batch)
 		if err != nil {
 			return r, err
 		}
 	}
-	before, loadBefore := usageOf(o.pid), usageOf(os.Getpid())
-	seen, err := drive(streams, p, time.Duration(o.seconds*float64(time.Second)), o.bytesMax/streams[0].frameBytes)
+	before := usageOf(o.pids)
+	seen, err := drive(streams, p, o.duration(), o.bytesMax/len(streams[0].frame))
 	if err != nil {
 		return r, err
 	}
@@ -98,7 +89,7 @@ func runProduce(o options) (r report, err error) {
 	r.Bytes, r.Seconds = int64(seen.requests)*int64(len(batch)), seen.elapsed.Seconds()
 	r.rates()
 	r.latencies(seen.latencies)
-	r.charge(o.pid, before, loadBefore)
+	r.charge(o.pids, before)
 	for code, n := range seen.errors {
 		if r.Errors == nil {
 			r.Errors = map[string]int{}
@@ -126,37 +117,48 @@ func runFetch(o options) (r report, err error) {
 		batches := o.tailBytes / len(newBatch(o.records, o.valueBytes, 1))
 		from = max(from, end-int64(batches*o.records))
 	}
-	before, loadBefore := usageOf(o.pid), usageOf(os.Getpid())
-	start := time.Now()
-	deadline := start.Add(time.Duration(o.seconds * float64(time.Second)))
-	for offset := from; time.Now().Before(deadline) && r.Bytes < int64(o.bytesMax); {
-		if offset >= end {
-			if o.once {
-				break
+	before := usageOf(o.pids)
+	for isOver := false; !isOver; {
+		if o.cold {
+			if err := evict(o.folder, o.topic); err != nil {
+				return r, err
 			}
-			offset = from
 		}
+		if isOver, err = fetchPass(s, o, from, end, &r); err != nil {
+			return r, err
+		}
+	}
+	r.rates()
+	r.charge(o.pids, before)
+	return r, nil
+}
+
+// fetchPass reads the offsets from `offset` to `end` once, and adds that to the report.
+func fetchPass(s *socket, o options, offset, end int64, r *report) (isOver bool, err error) {
+	start, before := time.Now(), r.Seconds
+	for !isOver {
 		body, err := s.call(fetchFrame(o.topic, o.partition, offset))
 		if err != nil {
-			return r, err
+			return true, err
 		}
 		records, err := fetchedRecords(body)
 		if err != nil {
-			return r, err
+			return true, err
 		}
 		whole, next := endOfBatches(records)
 		if whole == 0 || next <= offset {
-			return r, fmt.Errorf("no records at offset %d of %d", offset, end)
+			return true, fmt.Errorf("no records at offset %d of %d", offset, end)
 		}
 		r.Requests++
 		r.Bytes += int64(whole)
 		r.Records += int(next - offset)
-		offset = next
+		r.Seconds = before + time.Since(start).Seconds()
+		isOver = r.Seconds >= o.seconds || r.Bytes >= int64(o.bytesMax)
+		if offset = next; offset >= end {
+			break
+		}
 	}
-	r.Seconds = time.Since(start).Seconds()
-	r.rates()
-	r.charge(o.pid, before, loadBefore)
-	return r, nil
+	return isOver || o.once, nil
 }
 
 func fetchedRecords(body []byte) ([]byte, error) {
@@ -186,7 +188,7 @@ func fetchedRecords(body []byte) ([]byte, error) {
 // necessary, retries until every partition has acknowledged a record, and reports the time at which this
 // happened.
 func runReady(o options) (r report, err error) {
-	deadline := time.Now().Add(time.Duration(o.seconds * float64(time.Second)))
+	deadline := time.Now().Add(o.duration())
 	for time.Now().Before(deadline) {
 		if err = produceToEach(o, deadline); err == nil {
 			r.ReadyAtUnixMs = float64(time.Now().UnixMicro()) / 1_000
@@ -203,24 +205,27 @@ func produceToEach(o options, deadline time.Time) error {
 		return err
 	}
 	defer s.close()
-	if err := createTopic(s, o.topic, o.partitions, time.Until(deadline)); err != nil {
+	if err := createTopic(s, o, deadline); err != nil {
 		return err
 	}
 	batch := newBatch(1, o.valueBytes, 1)
-	var frames []byte
-	for partition := 0; partition < o.partitions; partition++ {
-		frames = append(frames, produceFrame(o.topic, partition, int16(o.acks), batch)...)
-	}
-	if err := s.send(frames); err != nil {
-		return err
-	}
-	for partition := 0; partition < o.partitions; partition++ {
-		body, err := s.receive()
-		if err != nil {
+	for first := 0; first < o.partitions; first += partitionsAtOnce {
+		end := min(first+partitionsAtOnce, o.partitions)
+		var frames []byte
+		for partition := first; partition < end; partition++ {
+			frames = append(frames, produceFrame(o.topic, partition, int16(o.acks), batch)...)
+		}
+		if err := s.send(frames); err != nil {
 			return err
 		}
-		if code := int16(binary.BigEndian.Uint16(body[produceErrorAt(o.topic)-8:])); code != 0 {
-			return fmt.Errorf("Produce answers error %d in partition %d", code, partition)
+		for partition := first; partition < end; partition++ {
+			body, err := s.receive()
+			if err != nil {
+				return err
+			}
+			if code := int16(binary.BigEndian.Uint16(body[produceErrorAt(o.topic)-8:])); code != 0 {
+				return fmt.Errorf("Produce answers error %d in partition %d", code, partition)
+			}
 		}
 	}
 	return nil
@@ -273,59 +278,9 @@ func runGroup(o options) (r report, err error) {
 	return r, nil
 }
 
-// runIdle measures the CPU time and memory that the broker uses while it receives no requests.
-func runIdle(o options) (r report, err error) {
-	before := usageOf(o.pid)
-	time.Sleep(time.Duration(o.seconds * float64(time.Second)))
-	r.charge(o.pid, before, usage{})
-	return r, nil
-}
-
-// runSyncs measures how long a small synced write takes in the folder. Like a journal, it overwrites 4 KiB of
-// a preallocated file, then calls fdatasync. No broker that syncs before it responds can be faster. If a rate
-// is given, writes are due at fixed times, and the latency of a write is measured from the time at which it
-// was due.
-func runSyncs(o options) (r report, err error) {
-	const blocks, each = 500, 4 << 10
-	count, interval := blocks, time.Duration(0)
-	if o.rate > 0 {
-		count, interval = int(o.rate*o.seconds), time.Duration(float64(time.Second)/o.rate)
-	}
-	path := fmt.Sprintf("%s/fdatasync-%d", o.folder, os.Getpid())
-	file, err := os.Create(path)
-	if err != nil {
-		return r, err
-	}
-	defer os.Remove(path)
-	defer file.Close()
-	if _, err := file.Write(make([]byte, blocks*each)); err != nil {
-		return r, err
-	}
-	if err := file.Sync(); err != nil {
-		return r, err
-	}
-	block := make([]byte, each)
-	latencies := make([]time.Duration, count)
-	begin := time.Now()
-	for i := range latencies {
-		binary.BigEndian.PutUint64(block, uint64(i+1))
-		start := time.Now()
-		if interval > 0 {
-			start = begin.Add(time.Duration(i) * interval)
-			// time.Sleep can wake up to a millisecond late, so this calls nanosleep.
-			pause := syscall.NsecToTimespec(max(0, time.Until(start).Nanoseconds()))
-			if err := syscall.Nanosleep(&pause, nil); err != nil && err != syscall.EINTR {
-				return r, err
-			}
-		}
-		if _, err := file.WriteAt(block, int64(i%blocks*each)); err != nil {
-			return r, err
-		}
-		if err := syscall.Fdatasync(int(file.Fd())); err != nil {
-			return r, err
-		}
-		latencies[i] = time.Since(start)
-	}
-	r.latencies(latencies)
+// runUsage reports the memory of the brokers, and the CPU time that they have used since they started.
+func runUsage(o options) (r report, err error) {
+	now := usageOf(o.pids)
+	r.CPUSeconds, r.ResidentBytes, r.CompilerSeconds = now.cpuSeconds, now.residentBytes, compilerSeconds(o.pids)
 	return r, nil
 }

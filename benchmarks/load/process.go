@@ -1,7 +1,6 @@
 package main
 
-// Reads the CPU time and the resident memory of a broker from /proc. Both include the broker's child
-// processes.
+// Reads the CPU time and the resident memory of brokers from /proc. Both include their child processes.
 
 import (
 	"fmt"
@@ -18,29 +17,49 @@ type usage struct {
 	residentBytes int64
 }
 
-func usageOf(pid int) (total usage) {
-	if pid == 0 {
-		return total
-	}
-	for _, p := range append(descendants(pid), pid) {
-		fields := statOf(p)
-		if len(fields) < 22 {
-			continue
-		}
-		user, _ := strconv.ParseFloat(fields[11], 64)
-		system, _ := strconv.ParseFloat(fields[12], 64)
-		pages, _ := strconv.ParseInt(fields[21], 10, 64)
-		total.cpuSeconds += (user + system) / clockTicksPerSecond
-		total.residentBytes += pages * int64(os.Getpagesize())
+func usageOf(pids string) (total usage) {
+	for _, pid := range processes(pids) {
+		_, one := statOf(fmt.Sprintf("/proc/%d/stat", pid))
+		total.cpuSeconds += one.cpuSeconds
+		total.residentBytes += one.residentBytes
 	}
 	return total
 }
 
-// statOf returns the fields of /proc/PID/stat that follow the name of the command. The first of them is the
-// state of the process.
-func statOf(pid int) []string {
-	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	return strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
+// compilerSeconds returns the CPU time of a JVM's just-in-time compilers. Other programs have no such threads.
+func compilerSeconds(pids string) (seconds float64) {
+	for _, pid := range processes(pids) {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+		for _, thread := range threads {
+			if name, one := statOf(thread); strings.Contains(name, " CompilerThre") {
+				seconds += one.cpuSeconds
+			}
+		}
+	}
+	return seconds
+}
+
+// statOf reads the stat file of a process or a thread. One that has ended uses nothing.
+func statOf(path string) (name string, u usage) {
+	b, _ := os.ReadFile(path)
+	nameEnd := strings.LastIndexByte(string(b), ')') + 1
+	fields := strings.Fields(string(b[nameEnd:]))
+	if len(fields) < 22 {
+		return "", u
+	}
+	user, _ := strconv.ParseFloat(fields[11], 64)
+	system, _ := strconv.ParseFloat(fields[12], 64)
+	pages, _ := strconv.ParseInt(fields[21], 10, 64)
+	return string(b[:nameEnd]), usage{(user + system) / clockTicksPerSecond, pages * int64(os.Getpagesize())}
+}
+
+func processes(pids string) (found []int) {
+	for _, text := range strings.Split(pids, ",") {
+		if pid, err := strconv.Atoi(text); err == nil {
+			found = append(append(found, pid), descendants(pid)...)
+		}
+	}
+	return found
 }
 
 func descendants(pid int) (found []int) {

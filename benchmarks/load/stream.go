@@ -7,61 +7,57 @@ import (
 	"time"
 )
 
-const (
-	copiedBytesMax = 64 << 10 // the maximum size of a write that combines small frames
-	unreadBytesMax = 64 << 10
-)
+const unreadBytesMax = 64 << 10
 
 // stream is one connection that sends the same prebuilt Produce frame repeatedly.
 type stream struct {
-	fd         int
-	copies     []byte // the frame several times in a row, so that one write can send several frames
-	frameBytes int
-	errorAt    int         // position of the error code in a response
-	written    int         // bytes of the current frame that are already written
-	owed       int         // bytes that flush must still write
-	dueAt      []time.Time // due times of the requests in flight, oldest first
-	unread     []byte      // bytes of responses that are still incomplete
-	full       bool        // the socket's buffer is full; epoll reports when it has space
+	fd               int
+	frame            []byte
+	partition        []byte      // the field in the frame
+	step, partitions uint32      // each frame goes to a partition that is `step` further
+	errorAt          int         // position of the error code in a response
+	written          int         // bytes of the current frame that are already written
+	owed             int         // frames that flush must still write
+	dueAt            []time.Time // due times of the requests in flight, oldest first
+	unread           []byte      // bytes of responses that are still incomplete
+	full             bool        // the socket's buffer is full; epoll reports when it has space
 }
 
-func newStream(address, topic string, partition int, acks int16, batch []byte, inFlight int) (*stream, error) {
-	s, err := dial(address)
+func newStream(o options, index int, batch []byte) (*stream, error) {
+	socket, err := dial(o.broker)
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.SetNonblock(s.fd, true); err != nil {
-		return nil, err
+	s := &stream{
+		fd: socket.fd, frame: produceFrame(o.topic, index%o.partitions, int16(o.acks), batch),
+		partitions: uint32(o.partitions), errorAt: produceErrorAt(o.topic), unread: make([]byte, 0, unreadBytesMax),
 	}
-	one := produceFrame(topic, partition, acks, batch)
-	copies := append([]byte{}, one...)
-	for n := 1; n < inFlight && len(copies)+len(one) <= copiedBytesMax; n++ {
-		copies = append(copies, one...)
+	s.partition = s.frame[len(s.frame)-len(batch)-8:]
+	if o.spread {
+		s.step = uint32(o.connections)
 	}
-	return &stream{
-		fd: s.fd, copies: copies, frameBytes: len(one), errorAt: produceErrorAt(topic),
-		unread: make([]byte, 0, unreadBytesMax),
-	}, nil
+	return s, syscall.SetNonblock(s.fd, true)
 }
 
-// owe adds n frames to the bytes that flush must write, and stores when these requests were due.
+// owe adds n frames to those that flush must write, and stores when these requests were due.
 func (s *stream) owe(n int, due time.Time) {
-	s.owed += n * s.frameBytes
+	s.owed += n
 	for ; n > 0; n-- {
 		s.dueAt = append(s.dueAt, due)
 	}
 }
 
-// flush writes the owed bytes until the socket's buffer is full. All frames are identical, so the rest of a
-// partly written frame can be taken from the first copy.
+// flush writes the owed frames until the socket's buffer is full. Each frame has a write of its own, as with
+// real clients. One write for several would favour a broker that takes several requests with one read.
 func (s *stream) flush() error {
 	for s.owed > 0 && !s.full {
-		end := min(s.written+s.owed, len(s.copies))
-		n, err := syscall.Write(s.fd, s.copies[s.written:end])
+		n, err := syscall.Write(s.fd, s.frame[s.written:])
 		switch err {
 		case nil:
-			s.owed -= n
-			s.written = (s.written + n) % s.frameBytes
+			if s.written += n; s.written == len(s.frame) {
+				s.owed, s.written = s.owed-1, 0
+				binary.BigEndian.PutUint32(s.partition, (binary.BigEndian.Uint32(s.partition)+s.step)%s.partitions)
+			}
 		case syscall.EAGAIN:
 			s.full = true
 		case syscall.EINTR:

@@ -8,33 +8,71 @@ import (
 const (
 	errorNone                = 0
 	errorTopicExists         = 36
+	errorInvalidPartitions   = 37 // the topic has these partitions already
 	errorMemberIDRequired    = 79
 	errorRebalanceInProgress = 27
 )
 
+// partitionsAtOnce limits a step. Apache Kafka refuses to create 10,000 partitions with one request.
+const partitionsAtOnce = 1_000
+
 // createTopic creates the topic if it does not exist, and waits until every partition has a leader.
-func createTopic(s *socket, topic string, partitions int, patience time.Duration) error {
-	body, err := s.call(createTopicFrame(topic, partitions))
+func createTopic(s *socket, o options, deadline time.Time) error {
+	if o.replicas > 1 {
+		// Otherwise the topic would begin with another leader, or with fewer replicas in sync.
+		if err := awaitMetadata(s, o.topic, o.replicas, 0, deadline); err != nil {
+			return err
+		}
+	}
+	first := createTopicFrame(o.topic, min(o.partitions, partitionsAtOnce), o.replicas)
+	if err := changeTopic(s, first, errorTopicExists); err != nil {
+		return fmt.Errorf("CreateTopics: %w", err)
+	}
+	for has := partitionsAtOnce; has < o.partitions; has += partitionsAtOnce {
+		more := createPartitionsFrame(o.topic, min(o.partitions, has+partitionsAtOnce))
+		if err := changeTopic(s, more, errorInvalidPartitions); err != nil {
+			return fmt.Errorf("CreatePartitions: %w", err)
+		}
+	}
+	return awaitMetadata(s, o.topic, 0, o.partitions, deadline)
+}
+
+func runDelete(o options) (r report, err error) {
+	s, err := dial(o.broker)
+	if err != nil {
+		return r, err
+	}
+	return r, changeTopic(s, deleteTopicFrame(o.topic), errorNone)
+}
+
+// changeTopic sends CreateTopics, CreatePartitions or DeleteTopics, whose responses begin alike.
+func changeTopic(s *socket, request []byte, harmless int16) error {
+	body, err := s.call(request)
 	if err != nil {
 		return err
 	}
-	if code, err := createTopicError(body); err != nil || code != errorNone && code != errorTopicExists {
-		return fmt.Errorf("CreateTopics answers error %d (%w)", code, err)
+	a := &answer{b: body}
+	a.int32() // throttle time
+	a.count()
+	a.string()
+	if code := a.int16(); code != errorNone && code != harmless {
+		return fmt.Errorf("the broker answers error %d", code)
 	}
-	for give := time.Now().Add(patience); ; time.Sleep(2 * time.Millisecond) {
+	return a.err
+}
+
+func awaitMetadata(s *socket, topic string, brokersMin, leadersMin int, deadline time.Time) error {
+	for ; ; time.Sleep(2 * time.Millisecond) {
 		body, err := s.call(metadataFrame(topic))
 		if err != nil {
 			return err
 		}
-		leaders, err := leadersIn(body)
-		if err != nil {
+		brokers, leaders, err := countMetadata(body)
+		if err != nil || brokers >= brokersMin && leaders >= leadersMin {
 			return err
 		}
-		if leaders >= partitions {
-			return nil
-		}
-		if time.Now().After(give) {
-			return fmt.Errorf("%d of %d partitions of %s have a leader", leaders, partitions, topic)
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%d brokers run, and %d partitions of %s have a leader", brokers, leaders, topic)
 		}
 	}
 }

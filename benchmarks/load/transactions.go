@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"sync"
 	"time"
 )
@@ -164,8 +163,8 @@ func runTransactions(o options) (r report, err error) {
 			return r, err
 		}
 	}
-	before, loadBefore, start := usageOf(o.pid), usageOf(os.Getpid()), time.Now()
-	deadline := start.Add(time.Duration(o.seconds * float64(time.Second)))
+	before, start := usageOf(o.pids), time.Now()
+	deadline := start.Add(o.duration())
 	var running sync.WaitGroup
 	for _, t := range transactors {
 		running.Add(1)
@@ -187,6 +186,6 @@ func runTransactions(o options) (r report, err error) {
 	r.Records, r.Bytes = r.Requests*o.records, int64(r.Requests)*int64(len(transactors[0].batch))
 	r.rates()
 	r.latencies(latencies)
-	r.charge(o.pid, before, loadBefore)
+	r.charge(o.pids, before)
 	return r, nil
 }

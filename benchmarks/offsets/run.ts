@@ -69,7 +69,7 @@ async function measureStart(broker: Broker, hasGroups: boolean): Promise<Start> 
   const deadline = performance.now() + LOADED_MS_MAX
   while (hasGroups && (await loads()).length === 0 && performance.now() < deadline) await setTimeout(100)
   await setTimeout(2_000)
-  const status = await readFile(`/proc/${broker.pid}/status`, 'utf8')
+  const status = await readFile(`/proc/${broker.pids[0]}/status`, 'utf8')
   const residentMiB = Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024
   return { readyMs: Math.max(0, ...(await loads())), residentMiB }
 }

@@ -3,24 +3,21 @@
  * coordinator has many committed offsets to take over.
  */
 
-import type { World } from '../src/base/world.ts'
-import { errorOf } from '../src/client/error-response.ts'
-import { KafkaClient } from '../src/client/kafka-client.ts'
-import { CreateTopics } from '../src/protocol/messages/create-topics.ts'
-import { FindCoordinator } from '../src/protocol/messages/find-coordinator.ts'
-import { OffsetCommit } from '../src/protocol/messages/offset-commit.ts'
-import { OffsetFetch } from '../src/protocol/messages/offset-fetch.ts'
-import type { Cluster } from '../test/chaos/cluster.ts'
+import { sleep } from '../../compat-tests/support/process.ts'
+import { errorOf } from '../../src/client/error-response.ts'
+import { KafkaClient } from '../../src/client/kafka-client.ts'
+import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
+import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
+import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
+import { OffsetFetch } from '../../src/protocol/messages/offset-fetch.ts'
+import type { Broker } from '../brokers.ts'
+import { addressesOf, connect, restart, world } from './client.ts'
 
 const PARTITIONS = 1_000
 /** Number of partitions of `__consumer_offsets`. */
 const COORDINATORS = 50
 const ATTEMPT_MS = 50
 const COMMITTED = 12
-
-type ClientWorld = Pick<World, 'clock' | 'network' | 'random'>
-
-const sleep = (ms: number) => new Promise(resolve => setTimeout(resolve, ms))
 
 /** Returns the partition of `__consumer_offsets` that has a group's offsets. */
 function partitionOf(groupId: string): number {
@@ -41,11 +38,10 @@ function groupsOf(count: number): string[] {
  * Commits offsets, then kills their coordinator several times. Returns the time of each gap in milliseconds.
  */
 export async function measureTakeovers(
-  cluster: Cluster,
-  client: KafkaClient,
-  world: ClientWorld,
+  cluster: Broker,
   { offsets, kills }: { offsets: number; kills: number },
 ): Promise<number[]> {
+  await using client = connect(cluster)
   const topic = {
     name: 'offsets',
     numPartitions: PARTITIONS,
@@ -60,15 +56,13 @@ export async function measureTakeovers(
   for (let kill = 0; kill < kills; kill++) {
     await sleep(5_000)
     const coordinator = await client.findCoordinator(groups[0]!)
-    const node = cluster.nodes.find(({ id }) => id === coordinator)!
-    const bootstrap = cluster.nodes
-      .filter(one => one !== node)
-      .map(({ port }) => ({ host: 'localhost', port }))
-    await node.kill()
+    const node = cluster.nodes.find(({ place }) => place.id === coordinator)!
+    const bootstrap = addressesOf(cluster.nodes.filter(one => one !== node))
+    await node.end('SIGKILL')
     const began = performance.now()
     while (!(await canFetch({ bootstrap, world, timeoutMs: ATTEMPT_MS }, groups.at(-1)!))) await sleep(5)
     gaps.push(performance.now() - began)
-    await node.start()
+    await restart(node)
   }
   return gaps
 }

@@ -1,0 +1,32 @@
+/** Connects the project's own client to brokers, for rows that must follow leaders and coordinators. */
+import { isServing } from '../../compat-tests/support/broker.ts'
+import { until } from '../../compat-tests/support/process.ts'
+import { NodeClock } from '../../src/base/node/node-clock.ts'
+import { NodeNetwork } from '../../src/base/node/node-network.ts'
+import { NodeRandom } from '../../src/base/node/node-random.ts'
+import { KafkaClient } from '../../src/client/kafka-client.ts'
+import type { Broker, BrokerNode } from '../brokers.ts'
+
+const host = '127.0.0.1'
+
+export const world = {
+  clock: new NodeClock({ keepsAlive: true }),
+  network: new NodeNetwork(),
+  random: new NodeRandom(),
+}
+
+export const addressesOf = (nodes: readonly BrokerNode[]) =>
+  nodes.map(({ place }) => ({ host, port: place.port }))
+
+export function connect({ nodes }: Broker): KafkaClient & AsyncDisposable {
+  const client = new KafkaClient({ bootstrap: addressesOf(nodes), world, timeoutMs: 60_000 })
+  return Object.assign(client, { [Symbol.asyncDispose]: async () => client.close() })
+}
+
+/** Starts a node that was killed, and waits until it serves clients. */
+export async function restart(node: BrokerNode): Promise<void> {
+  await Promise.race([
+    node.launch(),
+    until('the node to serve', () => isServing(host, node.place.port), 120_000),
+  ])
+}

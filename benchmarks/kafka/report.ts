@@ -1,0 +1,72 @@
+/** Formats the result of a row for the terminal, and as lines of a table. */
+import { figure, mustText, spread } from '../figure-text.ts'
+import { type Finding, median, meetsAim, ratios, ratiosToLimit, verdict } from '../finding.ts'
+
+/** One measurement of a row, with all that is needed to repeat it. */
+export interface Result {
+  id: string
+  date: string
+  commit: string
+  /** The options that differ from the defaults, such as `--rounds 12`. */
+  options: string
+  machine: string
+  /** How long each side was warmed up, such as `Loggerhead 9 s, Kafka 45 s`. */
+  warmUp: string
+  findings: readonly Finding[]
+}
+
+const nameOf = ({ what, unit, note }: Finding) => `${what}${unit && `, ${unit}`}${note ? ` (${note})` : ''}`
+
+const aimText = (finding: Finding) =>
+  finding.must?.aim === undefined ? '–' : `${finding.must.aim} ×${meetsAim(finding) ? ', met' : ''}`
+
+export function findingText(finding: Finding): string {
+  const { ours, theirs, limit = [], must } = finding
+  const parts = [
+    `ours ${spread(ours)}`,
+    theirs.length > 0 && `Kafka ${spread(theirs)}, ratio ${spread(ratios(finding))}`,
+    limit.length > 0 && `limit ${spread(limit)}, ratio ${figure(median(ratiosToLimit(finding)))}`,
+    must && `must ${mustText(finding)}`,
+    must?.aim && `aim ${aimText(finding)}`,
+  ]
+  const mark = { pass: 'pass', fail: 'FAIL', '–': '    ' }[verdict(finding)]
+  return `  ${mark} ${nameOf(finding)}: ${parts.filter(Boolean).join('; ')}`
+}
+
+export const tableLine = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
+
+/** Returns the title of a row, where its figures come from, and its table without empty columns. */
+export function resultMarkdown(
+  title: string,
+  { id, date, commit, options, warmUp, findings }: Result,
+): string {
+  const head = [
+    '',
+    'Loggerhead',
+    'Apache Kafka',
+    'ratio',
+    'limit',
+    'ratio to the limit',
+    'must',
+    'result',
+    'aim',
+  ]
+  const lines = findings.map(finding => [
+    nameOf(finding),
+    spread(finding.ours),
+    spread(finding.theirs),
+    spread(ratios(finding)),
+    spread(finding.limit ?? []),
+    figure(median(ratiosToLimit(finding))),
+    mustText(finding),
+    verdict(finding),
+    aimText(finding),
+  ])
+  const isUsed = (_: string, column: number) => lines.some(cells => cells[column] !== '–')
+  const command = `--rows ${id} ${options}`.trimEnd()
+  return [
+    `**${title}.** \`${command}\` on ${date}, commit ${commit}.${warmUp && ` Warm-up: ${warmUp}.`}`,
+    '',
+    ...[head, head.map(() => '---'), ...lines].map(cells => tableLine(cells.filter(isUsed))),
+  ].join('\n')
+}

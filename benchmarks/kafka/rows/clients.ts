@@ -1,0 +1,143 @@
+/**
+ * Rows with real clients: Kafka's own tools, and two clients for Node. They take more CPU time than the
+ * broker, on the same cores, so they show what users see and not what a broker can do. They have no limit,
+ * because they cannot talk to a bare server.
+ */
+import { join } from 'node:path'
+import { toolClasses } from '../../../compat-tests/support/kafka-jars.ts'
+import { runOrThrow } from '../../../compat-tests/support/process.ts'
+import { installLocked } from '../../../scripts/install-locked.mjs'
+import type { Broker } from '../../brokers.ts'
+import { node, repository } from '../../install.ts'
+import { javaArguments } from '../../kafka-release.ts'
+import { load } from '../../load.ts'
+import type { Bench } from '../bench.ts'
+import { compare } from '../turns.ts'
+import { atLeast, atMost, figures, finding, type Row } from './row.ts'
+
+const topic = 'clients'
+const timeoutMs = 90_000
+const recordsPerSecond = { unit: 'records/s', must: atLeast(1) }
+const cpuPerRecord = { what: "the broker's CPU time", unit: 'µs/record' }
+
+interface Outcome {
+  records: number
+  /** Records per second. */
+  requestsPerSecond: number
+}
+
+/**
+ * Compares the shared brokers with a client that runs on an empty topic, and adds the CPU time of the broker.
+ */
+async function compareWith<T extends Outcome>(
+  bench: Bench,
+  partitions: number,
+  client: (broker: Broker) => Promise<T>,
+) {
+  const run = async (broker: Broker) => {
+    await bench.createTopic(broker, topic, partitions)
+    const before = await load('usage', broker)
+    const outcome = await client(broker)
+    const cpuSeconds = (await load('usage', broker)).cpuSeconds - before.cpuSeconds
+    await bench.deleteTopic(broker, topic)
+    return { ...outcome, cpuMicrosecondsPerRequest: (cpuSeconds / outcome.records) * 1e6 }
+  }
+  return compare(bench, await bench.sharedPair(), run, { roundsFactor: 2 / 3 })
+}
+
+/** Runs a tool with its defaults, and returns the numbers of the last line that matches. */
+async function runTool(
+  tool: keyof typeof toolClasses,
+  broker: Broker,
+  options: string,
+  result: RegExp,
+): Promise<number[]> {
+  const args = ['--bootstrap-server', broker.address, '--topic', topic, ...options.split(' ')]
+  // Other languages write numbers in other ways.
+  const java = ['-Duser.language=en', ...javaArguments('tool', toolClasses[tool], args)]
+  const output = await runOrThrow('java', java, { timeoutMs })
+  const match = [...output.matchAll(result)].at(-1)
+  if (!match) throw new Error(`${tool} printed no result, or lost records:\n${output}`)
+  return match.slice(1).map(Number)
+}
+
+export const perfTests: Row = {
+  id: 'perf-test',
+  title:
+    "Kafka's producer-perf-test writes 500,000 records of 1 kB to 6 partitions, and consumer-perf-test reads them",
+  async measure(bench) {
+    const records = 500_000 * bench.options.scale
+    const samples = await compareWith(bench, 6, async broker => {
+      const [written, p99Ms] = await runTool(
+        'kafka-producer-perf-test',
+        broker,
+        `--num-records ${records} --record-size 1000 --throughput -1`,
+        new RegExp(`^${records} records sent, ([\\d.]+) records/sec.* (\\d+) ms 99th`, 'gm'),
+      )
+      // The last column is the rate without the time to join the group.
+      const [count, read] = await runTool(
+        'kafka-consumer-perf-test',
+        broker,
+        `--num-records ${records}`,
+        /^(?:[^,\n]+, ){4}(\d+), .*, ([\d.]+)$/gm,
+      )
+      if (count! < records) throw new Error(`consumer-perf-test read ${count} of ${records} records`)
+      return { records, requestsPerSecond: written!, p99Ms: p99Ms!, read: read! }
+    })
+    return [
+      finding(samples, 'requestsPerSecond', { what: 'producer', ...recordsPerSecond }),
+      finding(samples, 'p99Ms', { what: 'p99 of the producer' }),
+      { what: 'consumer', ...figures(samples, ({ read }) => read), ...recordsPerSecond },
+      finding(samples, 'cpuMicrosecondsPerRequest', cpuPerRecord),
+    ]
+  },
+}
+
+export const endToEnd: Row = {
+  id: 'end-to-end',
+  title: "Kafka's end-to-end latency: 3,000 records of 100 B, one after another, from producer to consumer",
+  async measure(bench) {
+    const records = 3_000 * bench.options.scale
+    const samples = await compareWith(bench, 1, async broker => {
+      const [meanMs, p99Ms] = await runTool(
+        'kafka-e2e-latency',
+        broker,
+        `--num-records ${records} --record-size 100 --producer-acks all`,
+        /^Avg latency: ([\d.]+) ms\s+Percentiles: .*? 99th = (\d+)/gm,
+      )
+      return { records, requestsPerSecond: 1_000 / meanMs!, meanMs: meanMs!, p99Ms: p99Ms! }
+    })
+    return [
+      { what: 'mean', unit: 'ms', ...figures(samples, ({ meanMs }) => meanMs), must: atMost(1) },
+      finding(samples, 'p99Ms', { note: 'the tool prints whole milliseconds' }),
+    ]
+  },
+}
+
+const nodeClient = (id: string, name: string): Row => ({
+  id,
+  title: `${name} from producer to consumer: 4 × 100 records of 100 B in flight, and then one record at a time`,
+  async measure(bench) {
+    const folder = join(repository, 'benchmarks/kafka/clients')
+    if (!installLocked(folder, 'bench: installing the clients (once)', ['--ignore-scripts']))
+      throw new Error('`npm ci` failed; its message is above')
+    const samples = await compareWith(bench, 1, async broker => {
+      const args = [join(folder, 'pipeline.mjs'), id, broker.address, topic, `${bench.options.seconds}`]
+      return JSON.parse(await runOrThrow(node, args, { timeoutMs })) as Outcome & {
+        p50Ms: number
+        p99Ms: number
+      }
+    })
+    return [
+      finding(samples, 'requestsPerSecond', recordsPerSecond),
+      finding(samples, 'p50Ms', { what: 'p50 of one record' }),
+      finding(samples, 'p99Ms', { what: 'p99 of one record', must: atMost(1) }),
+      finding(samples, 'cpuMicrosecondsPerRequest', cpuPerRecord),
+    ]
+  },
+})
+
+export const nodeClients = [
+  nodeClient('kafkajs', 'kafkajs'),
+  nodeClient('platformatic', '@platformatic/kafka'),
+]

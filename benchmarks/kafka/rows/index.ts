@@ -1,0 +1,25 @@
+/** All rows, in the order in which they run. The rows of a group share their warm brokers. */
+import { endToEnd, nodeClients, perfTests } from './clients.ts'
+import { compressed, group, transactions } from './features.ts'
+import { cached, catchUp, firstRead } from './fetch.ts'
+import { curve, latency } from './latency.ts'
+import { batches, bulk, memory, partitionRows, small, wideRows } from './produce.ts'
+import type { Row } from './row.ts'
+import { idle, ready, recovery, reopen } from './start.ts'
+import { failover, takeover, threeNodeRows } from './three-nodes.ts'
+import { encrypted, logins } from './tls.ts'
+
+export const groups: Readonly<Record<string, readonly Row[]>> = {
+  one: [
+    ...[small, ...wideRows, batches, latency, curve, bulk, cached, firstRead, memory],
+    ...[perfTests, endToEnd, ...nodeClients, catchUp, transactions, compressed],
+    // 10,000 partitions come last, so that nobody has to delete them one by one.
+    ...partitionRows,
+  ],
+  three: threeNodeRows,
+  start: [idle, ready, reopen, recovery, failover],
+  // The logins come last, because they lower the priority of this process.
+  more: [encrypted, group, takeover, logins],
+}
+
+export const rows = Object.values(groups).flat()

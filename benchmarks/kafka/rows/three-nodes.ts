@@ -1,0 +1,119 @@
+/**
+ * Rows with three nodes on the same cores and the same disk. Each partition has three replicas. The first
+ * node leads all of them, because the load generator talks to one broker. CPU time is that of all nodes.
+ */
+import { until } from '../../../compat-tests/support/process.ts'
+import { Producer } from '../../../src/client/producer.ts'
+import type { Broker } from '../../brokers.ts'
+import type { Must } from '../../finding.ts'
+import { contenders } from '../bench.ts'
+import { connect, restart } from '../client.ts'
+import { measureTakeovers } from '../takeover.ts'
+import { compare, inTurn } from '../turns.ts'
+import { latencies } from './latency.ts'
+import { bareWriter, largeBatches, producing, requestRates, smallRequests } from './produce.ts'
+import { atLeast, atMost, figures, finding, type Row } from './row.ts'
+import { whileIdle } from './start.ts'
+
+const nodes = 3
+const small = { ...smallRequests, partitions: 20 }
+
+const smallRow = (inFlight: number, must: Must): Row => ({
+  id: `three-${inFlight}`,
+  title: `Three nodes: 20 connections on 20 partitions, ${inFlight} in flight, 1 record of 100 B`,
+  measure: bench => requestRates(bench, { ...small, 'in-flight': inFlight }, must, { nodes }),
+})
+
+const latency: Row = {
+  id: 'three-latency',
+  title: 'Three nodes: 500 requests/s on 20 connections, 1 record of 100 B',
+  measure: async bench =>
+    latencies(bench, { ...small, rate: 500 }, atMost(0.7, 0.4), {
+      nodes,
+      limit: await bareWriter(bench, small, nodes),
+    }),
+}
+
+const bulk: Row = {
+  id: 'three-bulk',
+  title: 'Three nodes: 1 connection, 5 in flight, batches of 1 MB',
+  async measure(bench) {
+    const sides = { ...(await bench.sharedPair(nodes)), limit: await bareWriter(bench, largeBatches, nodes) }
+    const samples = await compare(bench, sides, producing(bench, largeBatches), { roundsFactor: 2 / 3 })
+    return [finding(samples, 'megabytesPerSecond', { must: atLeast(1) }), finding(samples, 'cpuSecondsPerGB')]
+  },
+}
+
+export const threeNodeRows = [smallRow(5, atLeast(4.5, 8)), smallRow(1, atLeast(3, 5)), latency, bulk]
+
+/**
+ * Kills the leader of a partition. Returns the milliseconds until a producer has its next acknowledgement.
+ */
+async function killLeader(cluster: Broker, topic: string): Promise<number> {
+  await using client = connect(cluster)
+  const producer = new Producer(client)
+  const write = async () => {
+    await producer.send(topic, { key: null, value: null, headers: [], timestamp: Date.now(), partition: 0 })
+    await producer.flush()
+  }
+  const partitions = async () => (await client.requireTopic(topic)).partitions
+  const isInSync = async () => (await partitions()).every(({ inSync }) => inSync.length === nodes)
+  await until('the node of the last kill to catch up', isInSync, 60_000, 500)
+  await write()
+  const { leader } = (await partitions())[0]!
+  const node = cluster.nodes.find(({ place }) => place.id === leader)!
+  const killedAt = performance.now()
+  await node.end('SIGKILL')
+  await write()
+  const gap = performance.now() - killedAt
+  await restart(node)
+  return gap
+}
+
+export const failover: Row = {
+  id: 'failover',
+  title: 'Three new nodes with 1,000 partitions: idle, and then the leader is killed',
+  async measure(bench) {
+    const topic = 'thousand'
+    const ours = await bench.started({ ...contenders.ours, nodes })
+    const kafka = await bench.started({ ...contenders.kafka, nodes })
+    for (const cluster of [ours, kafka]) await cluster.createTopic(topic, 1_000 * bench.options.scale)
+    const idle = await whileIdle(bench, { ours, kafka })
+    const gaps = await inTurn(bench, { ours, kafka }, (cluster: Broker) => killLeader(cluster, topic), {
+      roundsFactor: 1 / 2,
+    })
+    return [
+      {
+        what: 'resident memory of a node',
+        unit: 'MB',
+        ...figures(idle, one => one.megabytes / nodes),
+        must: atMost(1 / 4),
+      },
+      {
+        what: 'CPU time of a node',
+        unit: '% of a core',
+        ...figures(idle, one => one.cpuPercent / nodes),
+        must: { of: 'value', atMost: 1 },
+      },
+      {
+        what: 'from the kill to the next acknowledgement',
+        unit: 'ms',
+        ...figures(gaps, Number),
+        must: { of: 'value', atMost: 500 },
+      },
+    ]
+  },
+}
+
+export const takeover: Row = {
+  id: 'takeover',
+  title: 'Three nodes: the coordinator of 1,000,000 offsets is killed',
+  async measure(bench) {
+    const { rounds, scale } = bench.options
+    const cluster = await bench.started({ ...contenders.ours, nodes })
+    const ours = await measureTakeovers(cluster, { offsets: 1e6 * scale, kills: rounds })
+    return [
+      { what: 'until another one answers', unit: 'ms', ours, theirs: [], must: { of: 'value', atMost: 300 } },
+    ]
+  },
+}

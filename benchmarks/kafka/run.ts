@@ -1,0 +1,147 @@
+/**
+ * `npm run bench`: compares Loggerhead with Apache Kafka on this machine. A row is printed, and with
+ * `--write` stored, as soon as it is complete. A row that ends with an error does not stop the others. The
+ * exit code is 1 if a row has an error or misses a goal.
+ */
+import { rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { run } from '../../compat-tests/support/process.ts'
+import { figure } from '../figure-text.ts'
+import { verdict } from '../finding.ts'
+import { installPackage, repository } from '../install.ts'
+import { ensureKafka, kafkaVersion } from '../kafka-release.ts'
+import { buildLoad } from '../load.ts'
+import { hostFacts } from '../machine.ts'
+import { Bench } from './bench.ts'
+import { writePages } from './pages.ts'
+import { findingText, type Result } from './report.ts'
+import { groups } from './rows/index.ts'
+import type { Row } from './rows/row.ts'
+
+const usage = `npm run bench -- [options]
+  --rows a,b      rows, or groups of them (all)
+${Object.entries(groups)
+  .map(([name, rows]) => `                    ${name}: ${rows.map(({ id }) => id).join(', ')}`)
+  .join('\n')}
+  --rounds N      rounds in which the sides take turns; some rows take more or fewer (6)
+  --seconds N     seconds of a turn (1)
+  --warm-up N     the most seconds for which a load warms up one side; a new JVM gets four times that (25)
+  --quick         only tries the rows: hardly any warm-up, short turns, a twentieth of the data
+  --folder DIR    the folder for the brokers' data, up to 20 GB (the system's temporary folder)
+  --write         replaces these rows in results.jsonl, docs/reference/performance.md and README.md
+  --pages         measures nothing, and writes these pages from results.jsonl
+  --peer-only     a second Apache Kafka in place of Loggerhead, to show how much equal brokers differ
+The variable KAFKA_VERSION selects the release of Apache Kafka (${kafkaVersion}).`
+
+const { values } = parseArgs({
+  options: {
+    rows: { type: 'string', default: Object.keys(groups).join(',') },
+    rounds: { type: 'string' },
+    seconds: { type: 'string' },
+    'warm-up': { type: 'string' },
+    quick: { type: 'boolean', default: false },
+    folder: { type: 'string', default: tmpdir() },
+    write: { type: 'boolean', default: false },
+    pages: { type: 'boolean', default: false },
+    'peer-only': { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
+  },
+})
+
+/** Returns the chosen rows of each group. */
+function chosenGroups(): Row[][] {
+  const wanted = values.rows.split(',')
+  const known = Object.entries(groups).flatMap(([name, rows]) => [name, ...rows.map(({ id }) => id)])
+  const unknown = wanted.filter(name => !known.includes(name))
+  if (unknown.length > 0) throw new Error(`no row ${unknown.join(', ')}\n${usage}`)
+  return Object.entries(groups).map(([name, rows]) =>
+    rows.filter(({ id }) => wanted.includes(name) || wanted.includes(id)),
+  )
+}
+
+type Origin = Pick<Result, 'commit' | 'options' | 'machine'>
+
+async function originOf(folder: string): Promise<Origin> {
+  const git = async (...args: string[]) => (await run('git', args, { cwd: repository })).stdout.trim()
+  const hasChanges = (await git('status', '--porcelain', 'src', 'bin')) !== ''
+  const java = /version "([^"]+)"/.exec((await run('java', ['-version'])).stderr)?.[1]
+  const facts = await hostFacts(folder, `Apache Kafka ${kafkaVersion} on Java ${java}`)
+  console.log(facts.join('\n'))
+  const given = (['rounds', 'seconds', 'warm-up'] as const).filter(name => values[name])
+  return {
+    commit: `${await git('rev-parse', '--short=8', 'HEAD')}${hasChanges ? ' with changes' : ''}`,
+    options: given.map(name => `--${name} ${values[name]}`).join(' '),
+    machine: facts.filter(fact => !fact.startsWith('load average')).join('; '),
+  }
+}
+
+function warmUpText({ warmUp }: Bench): string {
+  const names: Record<string, string> = { ours: 'Loggerhead', unsynced: 'without syncs', kafka: 'Kafka' }
+  const texts = [...warmUp.seconds].map(
+    ([side, seconds]) =>
+      `${names[side]} ${Math.round(seconds)} s${warmUp.unfinished.has(side) ? ' (not enough)' : ''}`,
+  )
+  return texts.join(', ')
+}
+
+/** Measures, prints and stores a row. Returns whether it has met all its goals. */
+async function measure(row: Row, bench: Bench, origin: Origin): Promise<boolean> {
+  const began = performance.now()
+  const findings = await row.measure(bench)
+  const warmUp = warmUpText(bench)
+  for (const finding of findings) console.log(findingText(finding))
+  console.log(
+    `       ${Math.round((performance.now() - began) / 1_000)} s${warmUp && `; warm-up: ${warmUp}`}`,
+  )
+  if (values.write)
+    writePages({ id: row.id, date: new Date().toISOString().slice(0, 10), ...origin, warmUp, findings })
+  return findings.every(finding => verdict(finding) !== 'fail')
+}
+
+async function main(): Promise<void> {
+  if (values.write && (values.quick || values['peer-only']))
+    throw new Error('--write stores real comparisons: leave out --quick and --peer-only')
+  const chosen = chosenGroups()
+  await buildLoad()
+  await ensureKafka()
+  const folder = await mkdtemp(join(values.folder, 'loggerhead-bench-'))
+  // This also runs after Ctrl-C, when the brokers have been killed.
+  process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
+  const bench = new Bench({
+    folder,
+    rounds: Number(values.rounds ?? (values.quick ? 1 : 6)),
+    seconds: Number(values.seconds ?? (values.quick ? 0.3 : 1)),
+    warmUpSecondsMax: Number(values['warm-up'] ?? (values.quick ? 0.1 : 25)),
+    scale: values.quick ? 0.05 : 1,
+    peerOnly: values['peer-only'],
+  })
+  await installPackage(folder)
+  const origin = await originOf(folder)
+  const missed: string[] = []
+  const broken: string[] = []
+  for (const rows of chosen)
+    for (const row of rows) {
+      console.log(`${row.id}: ${row.title}`)
+      try {
+        if (!(await measure(row, bench, origin))) missed.push(row.id)
+        await bench.endRow({ keepsShared: row !== rows.at(-1) })
+      } catch (error) {
+        console.log(`  ERROR ${(error as Error).message}`)
+        broken.push(row.id)
+        // After an error, nobody knows the state of the brokers.
+        await bench.endRow({ keepsShared: false })
+      }
+    }
+  console.log(`The run took ${figure(performance.now() / 60_000)} minutes.`)
+  if (missed.length > 0) console.log(`These rows missed a goal: --rows ${missed.join(',')}`)
+  if (broken.length > 0) console.log(`These rows had an error: --rows ${broken.join(',')}`)
+  // A row with an error may have left a client that would try again for minutes.
+  process.exit(missed.length + broken.length > 0 ? 1 : 0)
+}
+
+if (values.help) console.log(usage)
+else if (values.pages) writePages()
+else await main()
