@@ -1,5 +1,5 @@
 /**
- * Reuses JavaScript strings for short ASCII texts that occur in many messages.
+ * Reuses JavaScript strings for short texts that occur in many messages.
  *
  * Hot path: the same topic names and client ids occur in every request. A reused string needs no allocation.
  * It also has a cached hash, which makes a search in a `Map` fast. The table of strings has a fixed size. If
@@ -15,7 +15,15 @@ const table: string[] = new Array(slots).fill('')
  * ASCII.
  */
 export function internedAscii(bytes: Buffer, start: number, length: number): string | undefined {
-  if (length > lengthMax) return undefined
+  return length > lengthMax ? undefined : interned(bytes, start, length, 0x7f)
+}
+
+/** Returns a few bytes as a string with one character for each byte, for use as the key of a map. */
+export function internedKey(bytes: Buffer, start: number, length: number): string {
+  return interned(bytes, start, length, 0xff)!
+}
+
+function interned(bytes: Buffer, start: number, length: number, byteMax: number): string | undefined {
   let hash = length
   let union = 0
   for (let i = start; i < start + length; i++) {
@@ -23,7 +31,7 @@ export function internedAscii(bytes: Buffer, start: number, length: number): str
     union |= byte
     hash = (Math.imul(hash, 31) + byte) | 0
   }
-  if (union > 0x7f) return undefined
+  if (union > byteMax) return undefined
   const slot = (hash ^ (hash >>> 10) ^ (hash >>> 20)) & (slots - 1)
   const known = table[slot]!
   if (known.length === length && equals(known, bytes, start)) return known

@@ -38,8 +38,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     breaks: 'messages leave before the hard state is durable',
     file: group,
-    text: 'isPromise && this.#persistedChanges < this.#changes',
-    instead: '!isPromise && this.#persistedChanges < this.#changes',
+    text: 'if (this.#persistedChanges < this.#changes) this.#held',
+    instead: 'if (false) this.#held',
   },
   {
     breaks: 'a candidate raises the term before it knows whether it would win',

@@ -13,6 +13,7 @@ import type { BufferRef } from '../../base/buffer-pool.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { encoderOf } from '../../protocol/codec.ts'
+import { internedKey } from '../../protocol/interned-strings.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Encodable, Fields, Message as SchemaMessage } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
@@ -88,6 +89,7 @@ export interface Frame {
 export const SIZE_BYTES = 4
 const PREFIX_BYTES = 13
 const GROUP_BYTES = 24
+const NO_BYTES: Buffer = Buffer.alloc(0)
 const types = ['vote request', 'vote response', 'append request', 'append response', 'timeout now'] as const
 
 /** Encodes a frame. `write` writes the header, and `records` follow it without being copied. */
@@ -171,16 +173,19 @@ export function encodeGroups(messages: readonly OutgoingMessage[]): Buffer[] {
   return encodeFrame(FrameKind.GROUPS, write, records)
 }
 
-/** Yields the messages of a frame that `encodeGroups` has encoded. */
-export function* decodeGroups({ reader, records }: Frame): Generator<IncomingMessage> {
-  let at = 0
-  while (reader.remaining > 0) {
-    const key = reader.raw(GROUP_BYTES, 'group').toString('latin1')
-    const bytes = reader.uint32('bytes')
-    const message = readMessage(reader)
-    yield { key, message, bytes: records.subarray(at, at + bytes) }
-    at += bytes
+/** Returns the messages of a frame that `encodeGroups` has encoded. */
+export function decodeGroups({ reader, records }: Frame): IncomingMessage[] {
+  const messages: IncomingMessage[] = []
+  for (let at = 0; reader.remaining > 0; ) {
+    if (reader.remaining < GROUP_BYTES) reader.fail('group', 'the frame ends in its key', 0)
+    const key = internedKey(reader.buffer, reader.position, GROUP_BYTES)
+    reader.position += GROUP_BYTES
+    const length = reader.uint32('bytes')
+    const bytes = length === 0 ? NO_BYTES : records.subarray(at, at + length)
+    messages.push({ key, message: readMessage(reader), bytes })
+    at += length
   }
+  return messages
 }
 
 function writeMessage(writer: Writer, message: Message): void {
@@ -224,19 +229,21 @@ function writeMessage(writer: Writer, message: Message): void {
   }
 }
 
+/** Hot path: here and below, spread syntax and `Array.from` would take longer than all the rest. */
 function readMessage(reader: Reader): Message {
   const type = types[reader.int8('type')]
-  const envelope = {
-    from: reader.string('from'),
-    to: reader.string('to'),
-    term: reader.int32('term'),
-    voters: readVoters(reader),
-  }
+  const from = reader.string('from')
+  const to = reader.string('to')
+  const term = reader.int32('term')
+  const voters = readVoters(reader)
   switch (type) {
     case 'vote request':
       return {
-        ...envelope,
         type,
+        from,
+        to,
+        term,
+        voters,
         isPreVote: reader.bool(),
         isTransfer: reader.bool(),
         newestTerm: reader.int32(),
@@ -244,16 +251,22 @@ function readMessage(reader: Reader): Message {
       }
     case 'vote response':
       return {
-        ...envelope,
         type,
+        from,
+        to,
+        term,
+        voters,
         isPreVote: reader.bool(),
         isGranted: reader.bool(),
         startOffset: reader.int64(),
       }
     case 'append request':
       return {
-        ...envelope,
         type,
+        from,
+        to,
+        term,
+        voters,
         previousOffset: reader.int64(),
         previousTerm: reader.int32(),
         endOffset: reader.int64(),
@@ -266,22 +279,27 @@ function readMessage(reader: Reader): Message {
       }
     case 'append response':
       return {
-        ...envelope,
         type,
+        from,
+        to,
+        term,
+        voters,
         isMatch: reader.bool(),
         endOffset: reader.int64(),
         startOffset: reader.int64(),
       }
     case 'timeout now':
-      return { ...envelope, type }
+      return { type, from, to, term, voters }
     default:
       throw new CorruptionError('a frame of another broker', reader.position, 'a message has an unknown type')
   }
 }
 
 function readTerms(reader: Reader): TermStart[] {
-  const count = reader.uint16('terms')
-  return Array.from({ length: count }, () => ({ term: reader.int32(), offset: reader.int64() }))
+  const terms: TermStart[] = []
+  for (let left = reader.uint16('terms'); left > 0; left--)
+    terms.push({ term: reader.int32(), offset: reader.int64() })
+  return terms
 }
 
 function writeVoters(writer: Writer, { version, members, learners }: Voters): void {
@@ -300,6 +318,7 @@ function readVoters(reader: Reader): Voters {
 }
 
 function readIds(reader: Reader): ReplicaId[] {
-  const count = reader.uint16('voters')
-  return Array.from({ length: count }, () => reader.string('voter'))
+  const ids: ReplicaId[] = []
+  for (let left = reader.uint16('voters'); left > 0; left--) ids.push(reader.string('voter'))
+  return ids
 }

@@ -26,7 +26,7 @@
  * be understood alone have their own files: who may win (`election`), what a leader knows about its followers
  * (`leadership`, `progress`), and where two logs differ (`log-matching`).
  */
-import { assert } from '../../base/assert.ts'
+import { AssertionError, assert } from '../../base/assert.ts'
 import { Election, isUpToDate } from './election.ts'
 import { Leadership, NOBODY } from './leadership.ts'
 import { findConflict, type GroupLog, isMatching, nextComparison } from './log-matching.ts'
@@ -427,8 +427,12 @@ export class RaftNode {
     const isBase = progress.nextOffset < log.baseOffset
     const previousOffset = isBase ? log.baseOffset : Math.min(progress.nextOffset, log.endOffset)
     const end = Math.max(previousOffset, Math.min(endOffset, log.endOffset))
-    this.#send(id, {
+    this.#deliver({
       type: 'append request',
+      from: this.id,
+      to: id,
+      term: this.term,
+      voters: this.voters,
       previousOffset,
       previousTerm: log.termAt(previousOffset - 1),
       endOffset: end,
@@ -497,7 +501,7 @@ export class RaftNode {
       return
     }
     this.#adoptTerm(term)
-    assert(this.#leadership === null, `${from} and ${this.id} both lead term ${term}`)
+    if (this.#leadership) throw new AssertionError(`${from} and ${this.id} both lead term ${term}`)
     this.#election = null
     this.#leader = from
 
@@ -554,8 +558,9 @@ export class RaftNode {
   }
 
   #answer(leader: ReplicaId, isMatch: boolean, endOffset: number): void {
+    const { id: from, term, voters } = this
     const startOffset = this.#log.durableStart
-    this.#send(leader, { type: 'append response', isMatch, endOffset, startOffset })
+    this.#promise({ type: 'append response', from, to: leader, term, voters, isMatch, endOffset, startOffset })
   }
 
   // --- Both
@@ -587,11 +592,13 @@ export class RaftNode {
     this.#toDo().change = ++this.#changes
   }
 
-  #send(to: ReplicaId, content: Unaddressed<Message>, term = this.term): void {
-    const message = { ...content, from: this.id, to, term, voters: this.voters } as Message
-    const isPromise = message.type !== 'append request'
-    if (isPromise && this.#persistedChanges < this.#changes)
-      this.#held.push({ change: this.#changes, message })
+  #send(to: ReplicaId, content: Unaddressed<VoteRequest | VoteResponse | TimeoutNow>, term = this.term): void {
+    this.#promise({ ...content, from: this.id, to, term, voters: this.voters })
+  }
+
+  /** Sends a message as soon as all changes so far are durable. Only appends need not wait for that. */
+  #promise(message: Message): void {
+    if (this.#persistedChanges < this.#changes) this.#held.push({ change: this.#changes, message })
     else this.#deliver(message)
   }
 

@@ -31,7 +31,14 @@ export function isForcedBetween(earlier: number, later: number): boolean {
 /** Returns the greatest value that a majority of the voters has reached. */
 export function majorityValue({ members }: Voters, reached: (id: ReplicaId) => number): number {
   if (members.length === 1) return reached(members[0]!)
-  const values = members.map(reached).sort((a, b) => b - a)
+  // Hot path: for three or five values, an insertion sort is several times as fast as `Array.sort`.
+  const values: number[] = []
+  for (const id of members) {
+    const value = reached(id)
+    let at = values.length
+    for (; at > 0 && values[at - 1]! < value; at--) values[at] = values[at - 1]!
+    values[at] = value
+  }
   return values[members.length >> 1] ?? Number.NEGATIVE_INFINITY
 }
 

@@ -77,10 +77,9 @@ export class GroupFrames {
   }
 
   #send(nodeId: number, messages: readonly Outgoing[], stream?: string): void {
-    const refs = messages.flatMap(({ attachment }) => attachment?.refs ?? [])
     const { sender } = messages[0]!
     const onSent = () => {
-      for (const ref of refs) ref.release()
+      for (const { attachment } of messages) if (attachment) for (const ref of attachment.refs) ref.release()
       if (stream !== undefined && !sender.isLeader) this.#repeatResignation(sender)
     }
     this.#links.send(nodeId, encodeGroups(messages), onSent, stream)

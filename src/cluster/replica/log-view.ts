@@ -18,7 +18,10 @@ export class LogView implements GroupLog {
   /** The beginning of the oldest segment that is needed. A segment always begins with a whole batch. */
   get baseOffset(): number {
     const { startOffset, segments } = this.log
-    return segments.findLast(({ baseOffset }) => baseOffset <= startOffset)?.baseOffset ?? startOffset
+    // Hot path: the segment is nearly always the first one, and a log may have thousands.
+    let index = 0
+    while (index < segments.length && segments[index]!.baseOffset <= startOffset) index++
+    return index === 0 ? startOffset : segments[index - 1]!.baseOffset
   }
 
   get durableStart(): number {
@@ -40,10 +43,9 @@ export class LogView implements GroupLog {
   termsBetween(from: number, to: number): readonly TermStart[] {
     if (from >= to) return []
     const { epochs } = this.log
-    const later = epochs.entries.filter(({ startOffset }) => startOffset > from && startOffset < to)
-    return [
-      { term: epochs.epochAt(from), offset: from },
-      ...later.map(({ epoch, startOffset }) => ({ term: epoch, offset: startOffset })),
-    ]
+    const terms = [{ term: epochs.epochAt(from), offset: from }]
+    for (const { epoch, startOffset } of epochs.entries)
+      if (startOffset > from && startOffset < to) terms.push({ term: epoch, offset: startOffset })
+    return terms
   }
 }

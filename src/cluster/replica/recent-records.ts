@@ -24,23 +24,22 @@ const CATCH_UP_BYTES = 1 << 20
  * The caller releases the references.
  */
 export function recentRecords(log: PartitionLog, from: number): LogSlice | undefined {
-  const slice: LogSlice = { parts: [], refs: [], bytes: 0, nextOffset: from }
-  if (from < log.durableEnd) {
-    const landed = log.read(from, Number.MAX_SAFE_INTEGER, log.durableEnd, true)
-    if (isPromise(landed)) {
-      landed.then(release, () => {})
-      return undefined
-    }
-    addTo(slice, landed)
-  }
-  if (slice.nextOffset < log.durableEnd) {
-    release(slice)
+  if (from >= log.durableEnd) return unlandedRecords(log, from)
+  const landed = log.read(from, Number.MAX_SAFE_INTEGER, log.durableEnd, true)
+  if (isPromise(landed)) {
+    landed.then(release, () => {})
     return undefined
   }
-  const { parts, refs } = log.unlandedFrom(slice.nextOffset)
-  const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-  addTo(slice, { parts, refs, bytes, nextOffset: log.endOffset })
-  return slice
+  if (landed.nextOffset >= log.durableEnd) return joined(landed, unlandedRecords(log, landed.nextOffset))
+  release(landed)
+  return undefined
+}
+
+function unlandedRecords(log: PartitionLog, from: number): LogSlice {
+  const { parts, refs } = log.unlandedFrom(from)
+  let bytes = 0
+  for (const part of parts) bytes += part.length
+  return { parts, refs, bytes, nextOffset: log.endOffset }
 }
 
 /**
@@ -56,17 +55,18 @@ export async function recordsToCatchUp(
   if (slice.nextOffset < log.durableEnd || log.durableEnd === log.endOffset) return slice
   // Only records that are still being written are missing. With them, the follower is in step again.
   const rest = recentRecords(log, slice.nextOffset)
-  if (rest) addTo(slice, rest)
-  return slice
+  return rest ? joined(slice, rest) : slice
 }
 
 export function release({ refs }: LogSlice): void {
   for (const ref of refs) ref.release()
 }
 
-function addTo(slice: LogSlice, more: LogSlice): void {
-  slice.parts.push(...more.parts)
-  slice.refs.push(...more.refs)
-  slice.bytes += more.bytes
-  slice.nextOffset = more.nextOffset
+function joined(first: LogSlice, second: LogSlice): LogSlice {
+  return {
+    parts: first.parts.concat(second.parts),
+    refs: first.refs.concat(second.refs),
+    bytes: first.bytes + second.bytes,
+    nextOffset: second.nextOffset,
+  }
 }

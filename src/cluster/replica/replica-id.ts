@@ -1,6 +1,8 @@
 /** Names the replicas of a group. */
 import type { ReplicaId } from '../raft/voters.ts'
 
+const ZERO = '0'.charCodeAt(0)
+
 /**
  * Returns the name of a replica in its group. If a broker leaves the group and joins again, it gets another
  * name, so that messages from its earlier stay are not believed.
@@ -9,9 +11,11 @@ export function replicaIdOf({ nodeId, joinedVersion }: { nodeId: number; joinedV
   return `${nodeId}.${joinedVersion}`
 }
 
-/** Returns the id of the broker that has the replica. */
+/** Returns the id of the broker that has the replica. Hot path: `parseInt` would call into V8's runtime. */
 export function nodeOf(id: ReplicaId): number {
-  return Number.parseInt(id, 10)
+  let nodeId = 0
+  for (let at = 0; at < id.length && id[at] !== '.'; at++) nodeId = nodeId * 10 + id.charCodeAt(at) - ZERO
+  return nodeId
 }
 
 /** Returns the version of the voters in which the replica joined. */

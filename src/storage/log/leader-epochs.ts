@@ -67,9 +67,9 @@ export class LeaderEpochs {
    * epochs have no records, or the log was truncated. Returns true if the list has changed.
    */
   assign(epoch: number, startOffset: number): boolean {
-    assert(epoch >= 0 && epoch <= EPOCH_MAX && startOffset >= 0, `not an epoch: ${epoch} at ${startOffset}`)
     const latest = this.#starts.at(-1)
     if (latest && latest.epoch === epoch && startOffset >= latest.startOffset) return false
+    assert(epoch >= 0 && epoch <= EPOCH_MAX && startOffset >= 0, `not an epoch: ${epoch} at ${startOffset}`)
     // An older epoch stays where it began, even when the record comes after the line of a newer, empty one.
     const isChanged = this.#dropWhile(start => start.startOffset >= startOffset || start.epoch > epoch)
     if (this.latestEpoch === epoch) return isChanged

@@ -317,7 +317,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * records before it from the leader's log, the caller fills the gap first.
    */
   appendCopy(batch: Buffer, ref: BufferRef | null): void {
-    assert(baseOffsetOf(batch, 0) === this.#endOffset, `a copied batch continues ${this.folder}`)
+    assert(baseOffsetOf(batch, 0) === this.#endOffset, 'a copied batch continues the log')
     this.#add(batch, leaderEpochOf(batch, 0), ref)
   }
 

@@ -235,7 +235,7 @@ export class ProducerState implements ProducerHolder {
   append(batch: Buffer, at: number): void {
     const baseOffset = baseOffsetOf(batch, at)
     const offset = lastOffsetOf(batch, at)
-    assert(baseOffset >= this.#committedOffset, `batch ${baseOffset} is below ${this.#committedOffset}`)
+    assert(baseOffset >= this.#committedOffset, 'a batch begins below the commit offset')
     const producerId = producerIdOf(batch, at)
     if (producerId < 0) return
     const producerEpoch = producerEpochOf(batch, at)
@@ -409,7 +409,7 @@ export class ProducerState implements ProducerHolder {
    * each commit would copy the array.
    */
   #sweepQueue(): void {
-    if (this.#pendingAt < this.#pending.length / 2) return
+    if (this.#pendingAt === 0 || this.#pendingAt < this.#pending.length / 2) return
     this.#pending = this.#pending.slice(this.#pendingAt)
     this.#pendingAt = 0
   }
