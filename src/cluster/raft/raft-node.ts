@@ -560,7 +560,16 @@ export class RaftNode {
   #answer(leader: ReplicaId, isMatch: boolean, endOffset: number): void {
     const { id: from, term, voters } = this
     const startOffset = this.#log.durableStart
-    this.#promise({ type: 'append response', from, to: leader, term, voters, isMatch, endOffset, startOffset })
+    this.#promise({
+      type: 'append response',
+      from,
+      to: leader,
+      term,
+      voters,
+      isMatch,
+      endOffset,
+      startOffset,
+    })
   }
 
   // --- Both
@@ -592,7 +601,11 @@ export class RaftNode {
     this.#toDo().change = ++this.#changes
   }
 
-  #send(to: ReplicaId, content: Unaddressed<VoteRequest | VoteResponse | TimeoutNow>, term = this.term): void {
+  #send(
+    to: ReplicaId,
+    content: Unaddressed<VoteRequest | VoteResponse | TimeoutNow>,
+    term = this.term,
+  ): void {
     this.#promise({ ...content, from: this.id, to, term, voters: this.voters })
   }
 

@@ -47,7 +47,7 @@ export interface ReplicaNetwork {
   readonly catchUp: CatchUpWindow
   /** The moment on the monotonic clock since which a follower must have caught up to be in sync. */
   readonly lagLimit: number
-  /** Sends a message at the end of this turn of the event loop. */
+  /** Sends a message, at the latest at the end of this turn of the event loop. */
   send(replica: Replica, message: Message, attachment: Attachment | null): void
   /** Calls `replicate` as soon as the records that the replica has appended are being written. */
   appended(replica: Replica): void

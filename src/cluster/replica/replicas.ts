@@ -95,6 +95,8 @@ export class Replicas implements ReplicaNetwork {
   /** The newest vote request for each group whose replica is not open yet. */
   readonly #early = new Map<string, Message>()
   #isFlushing = false
+  #isAnswering = false
+  #isReplicating = false
   #nudges: Timer | undefined
   #lastWatch: number
   #isClosed = false
@@ -244,7 +246,8 @@ export class Replicas implements ReplicaNetwork {
 
   send(replica: Replica, message: Message, attachment: Attachment | null): void {
     this.#frames.add(replica, message, attachment)
-    this.#flushSoon()
+    if (message.type === 'append response') this.#answerSoon()
+    else if (!this.#isReplicating) this.#flushSoon()
     if (message.type === 'vote response' && message.isGranted && replica.leaderId === -1)
       this.campaigns.awaitElection(replica)
     // A new leader serves nobody before a majority has its first appends. So it repeats lost ones.
@@ -262,7 +265,7 @@ export class Replicas implements ReplicaNetwork {
 
   replicateSoon(replica: Replica): void {
     this.appended(replica)
-    this.#options.clock.soon(() => this.replicate())
+    this.#flushSoon()
   }
 
   /**
@@ -270,21 +273,40 @@ export class Replicas implements ReplicaNetwork {
    * records: then the disks of all replicas work at the same time, and each of them needs few writes.
    */
   replicate(): void {
+    this.#isReplicating = true
     for (const replica of this.#appended) replica.replicate()
+    this.#isReplicating = false
     this.#appended.clear()
     this.#flush()
+  }
+
+  #flush(): void {
+    this.#sendClaims()
+    this.#frames.flush()
+  }
+
+  /**
+   * Sends the answers to leaders when all records of the journal's write have landed. If this broker has
+   * appends of its own, it waits for the end of the turn, so that each other broker gets one frame with both.
+   */
+  #answerSoon(): void {
+    if (this.#appended.size > 0) this.#flushSoon()
+    else if (!this.#isAnswering) {
+      this.#isAnswering = true
+      void RESOLVED.then(() => {
+        this.#isAnswering = false
+        this.#flush()
+      })
+    }
   }
 
   #flushSoon(): void {
     if (this.#isFlushing) return
     this.#isFlushing = true
-    this.#options.clock.soon(() => this.#flush())
-  }
-
-  #flush(): void {
-    this.#isFlushing = false
-    this.#sendClaims()
-    this.#frames.flush()
+    this.#options.clock.soon(() => {
+      this.#isFlushing = false
+      this.replicate()
+    })
   }
 
   // --- Receiving
@@ -456,3 +478,4 @@ export class Replicas implements ReplicaNetwork {
 }
 
 const NOTHING = Buffer.alloc(0)
+const RESOLVED = Promise.resolve()

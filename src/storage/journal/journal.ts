@@ -104,8 +104,8 @@ export class Journal {
   #writingSince = Infinity
   #idleWaiters: (() => void)[] = []
   /**
-   * Called when the appends that were waiting have been passed to the disk. Other brokers can then write them
-   * at the same time.
+   * Called just before the waiting appends are passed to the disk. Other brokers can then write them at the
+   * same time. They get them first, because their way to the commit is longer.
    */
   onRound: () => void = () => {}
   /** Called once when the journal has failed, after `onFailure` of the options. */
@@ -243,6 +243,7 @@ export class Journal {
     if (this.#isScheduled || this.#isRunning || this.#failure || this.#isClosed) return
     this.#isScheduled = true
     this.#options.clock.soon(() => {
+      if (!this.#failure && !this.#isClosed) this.onRound()
       this.#isScheduled = false
       this.#startRound()
     })
@@ -255,7 +256,6 @@ export class Journal {
     if (round.flights.length === 0 && round.notes.length === 0) this.#wakeIdle()
     else if (this.#files.hasRoom(frameBytes)) this.#writeRound(round, frameBytes)
     else this.#waitForFile(round, frameBytes)
-    this.onRound()
   }
 
   /** Writes a round (the contents of one write) as soon as a journal file has room for it. */
