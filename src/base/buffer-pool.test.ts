@@ -31,7 +31,7 @@ test('refuses to retain or release a buffer that was released', () => {
   ref.release()
   expect(() => ref.release()).toThrow(/was released/)
   expect(() => ref.retain()).toThrow(/was released/)
-  expect(pool.freeBytes).toBe(64 * KIB)
+  expect(pool.freeBytes).toBe(4 * KIB)
 })
 
 test('keeps no more bytes than its limit', () => {
@@ -75,4 +75,24 @@ test('frees buffers that it does not keep at once', () => {
   const ref = pool.acquire(3 * MIB)
   ref.release()
   expect(ref.buffer.buffer.byteLength).toBe(0)
+})
+
+test('rounds small sizes up to a power of two', () => {
+  const pool = new BufferPool()
+  const sizes = [1, 4 * KIB, 4 * KIB + 1, 20 * KIB, 64 * KIB, 64 * KIB + 1]
+  expect(sizes.map(bytes => pool.acquire(bytes).buffer.length / KIB)).toEqual([4, 4, 8, 32, 64, 128])
+})
+
+test('frees the buffers that were not needed for five seconds', () => {
+  const pool = new BufferPool()
+  const refs = [1, 2, 3].map(() => pool.acquire(MIB))
+  for (const ref of refs) ref.release()
+  pool.trim(0)
+  pool.acquire(MIB).release()
+  pool.trim(4_999)
+  expect(pool.freeBytes).toBe(3 * MIB)
+  pool.trim(5_000)
+  expect(refs.map(({ buffer }) => buffer.length)).toEqual([0, 0, MIB])
+  pool.trim(10_000)
+  expect(pool.freeBytes).toBe(0)
 })

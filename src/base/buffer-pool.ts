@@ -2,18 +2,22 @@
  * Reuses large buffers. Each buffer has a count of its references.
  *
  * Hot path: the operating system clears each page of newly allocated memory when the page is first written.
- * Reused memory does not have this cost.
+ * Reused memory does not have this cost. Besides, V8 collects the garbage of its whole heap after about every
+ * 64 MB of new buffers.
  *
  * A caller gets a buffer in a `BufferRef`, which counts references, and begins with one. When the last one is
  * released, the buffer returns to the pool. If one is never released, the garbage collector frees its buffer.
  *
- * A buffer of up to 2 MiB has a size that is a multiple of 64 KiB. A larger buffer has exactly the requested
- * size, and its memory is freed after use. No buffer is a slice of Node's shared pool, because a small slice
- * would keep that whole pool in memory.
+ * The size of a buffer is a power of two from 4 to 64 KiB, and a multiple of 64 KiB up to 2 MiB. A larger
+ * buffer has exactly the requested size, and its memory is freed after use. No buffer is a slice of Node's
+ * shared pool, because a small slice would keep that whole pool in memory.
  */
 
+const CLASS_BYTES_MIN = 4 << 10
 const CLASS_STEP_BYTES = 64 << 10
 const CLASS_BYTES_MAX = 2 << 20
+/** Time in milliseconds for which a buffer must be unused before `trim` frees it. */
+const UNUSED_MS = 5_000
 
 /** The right to use a pooled buffer, with a count of references. */
 export interface BufferRef {
@@ -24,10 +28,20 @@ export interface BufferRef {
   release(): void
 }
 
+/**
+ * The unused buffers of one size. The last one is reused first, because it may be in the processor's cache.
+ */
+interface FreeList {
+  readonly buffers: Buffer[]
+  /** Number of buffers at the start of the list that were not needed since the last trim. */
+  unneeded: number
+}
+
 export class BufferPool {
   readonly #bytesMax: number
-  readonly #free = new Map<number, Buffer[]>()
+  readonly #free = new Map<number, FreeList>()
   #freeBytes = 0
+  #trimmedAt = Number.NEGATIVE_INFINITY
   readonly counters = { made: 0, reused: 0 }
 
   /** Creates a pool that keeps at most `bytesMax` bytes of unused buffers. */
@@ -42,11 +56,10 @@ export class BufferPool {
   /** Returns a reference to a buffer of at least `bytes` bytes. The buffer may still contain old data. */
   acquire(bytes: number): BufferRef {
     const size = classOf(bytes)
-    const buffer = this.#free.get(size)?.pop()
-    if (buffer) {
-      this.#freeBytes -= size
+    const list = this.#free.get(size)
+    if (list && list.buffers.length > 0) {
       this.counters.reused++
-      return new PooledBufferRef(this, buffer)
+      return new PooledBufferRef(this, this.#takeLast(list))
     }
     this.counters.made++
     return new PooledBufferRef(this, Buffer.allocUnsafeSlow(size))
@@ -59,10 +72,30 @@ export class BufferPool {
       freeNow(buffer)
       return
     }
-    const free = this.#free.get(size)
-    if (free) free.push(buffer)
-    else this.#free.set(size, [buffer])
+    const list = this.#free.get(size)
+    if (list) list.buffers.push(buffer)
+    else this.#free.set(size, { buffers: [buffer], unneeded: 0 })
     this.#freeBytes += size
+  }
+
+  /** Frees the buffers that were not needed for some seconds. The owner calls this at regular intervals. */
+  trim(nowMs: number): void {
+    if (nowMs - this.#trimmedAt < UNUSED_MS) return
+    this.#trimmedAt = nowMs
+    for (const list of this.#free.values()) {
+      for (const buffer of list.buffers.splice(0, list.unneeded)) {
+        this.#freeBytes -= buffer.length
+        freeNow(buffer)
+      }
+      list.unneeded = list.buffers.length
+    }
+  }
+
+  #takeLast(list: FreeList): Buffer {
+    const buffer = list.buffers.pop()!
+    list.unneeded = Math.min(list.unneeded, list.buffers.length)
+    this.#freeBytes -= buffer.length
+    return buffer
   }
 
   /**
@@ -71,11 +104,9 @@ export class BufferPool {
    */
   #makeRoom(size: number): boolean {
     if (this.#freeBytes + size <= this.#bytesMax) return true
-    for (const [other, buffers] of this.#free) {
-      while (other !== size && buffers.length > 0 && this.#freeBytes + size > this.#bytesMax) {
-        buffers.pop()
-        this.#freeBytes -= other
-      }
+    for (const [other, list] of this.#free) {
+      while (other !== size && list.buffers.length > 0 && this.#freeBytes + size > this.#bytesMax)
+        this.#takeLast(list)
     }
     return this.#freeBytes + size <= this.#bytesMax
   }
@@ -130,5 +161,6 @@ export function freeNow(bytes: Uint8Array | Uint32Array): void {
 
 function classOf(bytes: number): number {
   if (bytes > CLASS_BYTES_MAX) return bytes
-  return Math.max(1, Math.ceil(bytes / CLASS_STEP_BYTES)) * CLASS_STEP_BYTES
+  if (bytes > CLASS_STEP_BYTES) return Math.ceil(bytes / CLASS_STEP_BYTES) * CLASS_STEP_BYTES
+  return bytes <= CLASS_BYTES_MIN ? CLASS_BYTES_MIN : 1 << (32 - Math.clz32(bytes - 1))
 }

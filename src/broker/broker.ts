@@ -260,9 +260,12 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   }
 }
 
+/** The pool has room for the buffers of a fetch response of the usual maximum size, 50 MiB. */
+const POOL_BYTES = 64 << 20
+
 async function openStorage(start: Start) {
   const { config, clock, logger, stops } = start
-  const pool = new BufferPool()
+  const pool = new BufferPool(POOL_BYTES)
   const cache = new TailCache(config.value('loggerhead.tail.cache.bytes'))
   const limit = new ProducerLimit(config.value('loggerhead.producers.max'))
   const producers = { expirationMs: config.value('producer.id.expiration.ms'), limit }

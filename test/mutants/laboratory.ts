@@ -154,6 +154,7 @@ const testsByFolder = {
   'src/cluster/': ['src/cluster/partitions/partition.test.ts'],
   'src/coordinator/': ['src/coordinator'],
   'src/kv/': ['src/kv'],
+  'src/broker/connections/connection-responses.ts': ['src/broker/fetching/read-partitions.test.ts'],
   'src/broker/kv/': ['src/broker/kv'],
   'src/broker/transactions/': [
     'src/broker/transactions/participants.test.ts',

@@ -30,6 +30,12 @@ export const logMutants: readonly Mutant[] = [
     instead: 'offset > log.committedEnd) throw',
   },
   {
+    breaks: 'a slow client gets the records of another one, because its buffers are reused too early',
+    file: 'src/broker/connections/connection-responses.ts',
+    text: '      connection.send(parts, () => {',
+    instead: '      releaseAll(held.splice(0))\n      connection.send(parts, () => {',
+  },
+  {
     breaks: 'readers get replaced records from the cache',
     file: 'src/storage/log/truncation.ts',
     text: '  log.dropTail()\n',

@@ -98,6 +98,10 @@ export class RawClient {
     this.#socket.pause()
   }
 
+  resumeReading(): void {
+    this.#socket.resume()
+  }
+
   /** The number of bytes that are waiting in this client, because the connection does not accept them yet. */
   get unsentBytes(): number {
     return this.#socket.writableLength

@@ -45,7 +45,7 @@ export class ConnectionResponses {
   add(parts: readonly Buffer[], holder: Held): void {
     for (const part of parts) this.#parts.push(part)
     if (!holder.held) return
-    this.#held.push(...holder.held)
+    for (const ref of holder.held) this.#held.push(ref)
     this.#heldBytes += holder.heldBytes
     holder.held = null
   }

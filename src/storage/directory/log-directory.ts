@@ -679,19 +679,19 @@ export class LogDirectory {
 
   #scheduleSweep(): void {
     if (this.#environment.isClosing) return
-    this.#sweepTimer = this.#options.clock.after(
-      SWEEP_MS,
-      () => {
-        this.#background.add(this.#sweepOnce())
-        this.#scheduleSweep()
-      },
-      'log-sweep',
-    )
+    const sweep = () => {
+      this.#background.add(this.#sweepOnce())
+      this.#scheduleSweep()
+    }
+    this.#sweepTimer = this.#options.clock.after(SWEEP_MS, sweep, 'log-sweep')
   }
 
   async #sweepOnce(): Promise<void> {
+    const now = this.#options.clock.mono()
+    this.#environment.readAhead.sweep()
+    this.#environment.pool.trim(now)
     this.#background.add(this.#sweep.writeOut())
-    await this.#sweep.syncDue(this.#options.clock.mono(), this.journal)
+    await this.#sweep.syncDue(now, this.journal)
     // The journal requests a checkpoint when half of its files are full. If that checkpoint has failed, it is
     // repeated here.
     if (this.#files.isUnderPressure) await this.#checkpoints.request()

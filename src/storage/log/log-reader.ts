@@ -225,11 +225,12 @@ async function readSegment(
   const slice: FileSlice = { parts: [], refs: [], bytes: 0, nextOffset: offset }
   if (fileEnd === 0 && segment.baseOffset > offset) return atEnd(segment, fileEnd, segment.baseOffset, slice)
   const expected = segment.findNext(offset)
-  const position = expected ?? (await findBatch(segment, fileEnd, offset))
+  const known = offset === segment.baseOffset && fileEnd >= BATCH_HEADER_BYTES ? 0 : expected
+  const position = known ?? (await findBatch(segment, fileEnd, offset))
   if (position === undefined || position + BATCH_HEADER_BYTES > fileEnd)
     return atEnd(segment, fileEnd, offset, slice)
   const length = await lengthToRead(segment, position, fileEnd, bytesMax)
-  const first = expected === undefined ? -1 : offset
+  const first = known === undefined ? -1 : offset
   const piece = await readPiece(log, segment, position, length, { fileEnd, first }, needsOne)
   slice.refs.push(piece.ref)
   const next = position + addBatches(slice, piece.buffer, offset, bytesMax, limit, needsOne)

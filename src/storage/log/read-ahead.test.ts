@@ -31,17 +31,26 @@ test('a piece is returned once, to a reader that wants the same length', async (
   expect(ahead.bytes).toBe(0)
 })
 
-test('pieces that no reader takes are replaced by newer ones, within limits of number and size', async () => {
+test('pieces that wait for their readers are not replaced by newer ones', async () => {
   const ahead = new ReadAhead()
   const { file, read, given } = openFile()
-  for (let position = 0; position < 10; position++) ahead.begin(file, position, MIB, read(position, MIB))
+  for (let position = 0; position < 20; position++) ahead.begin(file, position, MIB, read(position, MIB))
+  expect(ahead.bytes).toBe(16 * MIB)
+  expect(ahead.take(file, 16, MIB)).toBeUndefined()
+  expect(await ahead.take(file, 0, MIB)).toBeDefined()
+  expect(given).toEqual([])
+})
+
+test('a piece that no reader takes is dropped after four sweeps', async () => {
+  const ahead = new ReadAhead()
+  const { file, read, given } = openFile()
+  for (let position = 0; position < 5; position++) {
+    ahead.begin(file, position, MIB, read(position, MIB))
+    ahead.sweep()
+  }
   await Promise.resolve()
   expect(given).toEqual([0, 1])
-  expect(ahead.bytes).toBe(8 * MIB)
-  ahead.begin(file, 10, 12 * MIB, read(10, 12 * MIB))
-  await Promise.resolve()
-  expect(given).toEqual([0, 1, 2, 3, 4, 5])
-  expect(ahead.bytes).toBe(16 * MIB)
+  expect(ahead.bytes).toBe(3 * MIB)
 })
 
 test('a piece that exceeds the limit for all pieces is not read ahead', () => {

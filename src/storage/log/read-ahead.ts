@@ -2,14 +2,18 @@
  * Reads a file in advance. While one piece of the file is being sent to a sequential reader, the next piece
  * is read and checked.
  *
- * Some readers stop, and never ask for the next piece. The number and the total size of the pieces in memory
- * are therefore limited. The limits apply to all logs of a directory together. If a limit is reached, the
- * oldest piece is dropped.
+ * Invariants:
+ * - The number and the total size of the pieces are limited for all logs of a directory together.
+ * - A piece is not dropped to make room. Otherwise, with more readers than there is room for, each piece
+ *   would be dropped before its reader returns, and be read twice.
+ * - Some readers stop, and never ask for the next piece. So no piece is kept for more than a few sweeps.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 
-const PIECES_MAX = 8
+const PIECES_MAX = 64
 const BYTES_MAX = 16 << 20
+/** Number of sweeps after which a piece is dropped. */
+const SWEEPS_MAX = 4
 
 export interface FilePiece {
   buffer: Buffer
@@ -17,10 +21,11 @@ export interface FilePiece {
 }
 
 interface Ahead {
-  file: object
-  position: number
-  length: number
-  piece: Promise<FilePiece>
+  readonly file: object
+  readonly position: number
+  readonly length: number
+  readonly piece: Promise<FilePiece>
+  sweeps: number
 }
 
 /** The pieces of files that were read in advance, for all logs of a directory. */
@@ -34,15 +39,14 @@ export class ReadAhead {
 
   /**
    * Starts to read a piece of a file in advance. Does nothing if a piece at this position was already
-   * requested, or if the piece is too large. `file` can be any object that identifies the file.
+   * requested, or if there is no room. `file` can be any object that identifies the file.
    */
   begin(file: object, position: number, length: number, read: () => Promise<FilePiece>): void {
-    if (length > BYTES_MAX) return
+    if (this.#aheads.length >= PIECES_MAX || this.bytes + length > BYTES_MAX) return
     if (this.#aheads.some(one => one.file === file && one.position === position)) return
-    while (this.#aheads.length >= PIECES_MAX || this.bytes + length > BYTES_MAX) drop(this.#aheads.shift()!)
     const piece = read()
     piece.catch(() => {}) // if this fails, the reader itself reads the piece again
-    this.#aheads.push({ file, position, length, piece })
+    this.#aheads.push({ file, position, length, piece, sweeps: 0 })
   }
 
   /**
@@ -56,6 +60,12 @@ export class ReadAhead {
     if (ahead!.length === length) return ahead!.piece
     drop(ahead!)
     return undefined
+  }
+
+  /** Drops old pieces. The log directory calls this method at regular intervals. */
+  sweep(): void {
+    for (const ahead of this.#aheads) if (++ahead.sweeps === SWEEPS_MAX) drop(ahead)
+    this.#aheads = this.#aheads.filter(({ sweeps }) => sweeps < SWEEPS_MAX)
   }
 
   clear(): void {

@@ -1,0 +1,274 @@
+/**
+ * Reads each partition of a fetch request once, within the limits of the request and of the response memory.
+ *
+ * The files of several partitions are read at the same time. The results are the same as if the partitions
+ * were read one after another: a read begins early only if its limit cannot depend on the reads under way.
+ *
+ * Hot path: a consumer at the end of thousands of logs reads all of them for each request. So a partition
+ * that needs no file costs no promise, and its result is not built by spreading objects.
+ */
+import type { BufferRef } from '../../base/buffer-pool.ts'
+import { isPromise } from '../../base/built-ins.ts'
+import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { Fetch, FetchPartition, FetchPartitionResult } from '../../protocol/messages/fetch.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
+import { Operation } from '../../security/acl.ts'
+import type { BrokerContext, RequestContext } from '../context.ts'
+import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
+import { currentLeaderOf } from '../requests/current-leader.ts'
+import { wireErrorOf } from '../requests/wire-error.ts'
+import type { SessionPartition } from './fetch-sessions.ts'
+import { type CommittedSlice, readCommitted } from './read-committed.ts'
+import { findPreferredReplica, isClosestFollower } from './read-replica.ts'
+
+type Request = RequestOf<typeof Fetch>
+/** The result for a partition, to which its records are still to be added. */
+type OpenResult = { -readonly [Field in keyof FetchPartitionResult]: FetchPartitionResult[Field] }
+
+/** Number of partitions whose files one request reads at the same time. */
+const READS_MAX = 4
+/** The epoch that means "unknown". Fetch accepts any negative epoch with this meaning, unlike other APIs. */
+const NO_EPOCH = -1
+const NOTHING = Buffer.alloc(0)
+
+/** The result of reading one partition. */
+export interface Fetched {
+  partition: SessionPartition
+  /** The partition that was read. Undefined after an error, or if the client must do something first. */
+  source: Partition | undefined
+  result: FetchPartitionResult
+  bytes: number
+  refs: readonly BufferRef[]
+  /** The counters of the topic's traffic. They are updated if the result is sent. */
+  traffic: TopicTraffic
+}
+
+export function bytesOf(fetched: readonly Fetched[]): number {
+  return fetched.reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
+/**
+ * Reads at most `limit` bytes from the partitions, and adds them to the response memory. `isCut` is true if
+ * there was not enough memory for the requested size. In this case, the response is sent as soon as it
+ * contains any records, and does not wait for `minBytes`.
+ */
+export async function readPartitions(
+  partitions: readonly SessionPartition[],
+  request: Request,
+  context: RequestContext,
+  limit: number,
+): Promise<{ fetched: Fetched[]; isCut: boolean }> {
+  const wantedBytes = Math.min(
+    limit,
+    partitions.reduce((sum, wanted) => sum + bytesMaxOf(wanted), 0),
+  )
+  const reserving = context.broker.responses.reserve(wantedBytes, () =>
+    partitions.every(wanted => needsNoFile(wanted, context)),
+  )
+  const room = isPromise(reserving) ? await reserving : reserving
+  const budget = new Budget(room.bytes)
+  const fetched: Fetched[] = []
+  const underWay: Promise<void>[] = []
+  try {
+    for (const wanted of partitions) {
+      while (underWay.length >= READS_MAX || (underWay.length > 0 && !budget.isCertainFor(wanted)))
+        await underWay.shift()
+      const granted = budget.grant(wanted)
+      const one = readOne(wanted, request, context, granted, budget.usedBytes === 0)
+      if (isPromise(one)) {
+        const index = fetched.length++
+        const settle = (read: Fetched) => {
+          fetched[index] = budget.settle(read, granted)
+        }
+        underWay.push(one.then(settle))
+      } else fetched.push(budget.settle(one, granted))
+    }
+    for (const read of underWay) await read
+  } finally {
+    room.settle(budget.usedBytes)
+  }
+  return { fetched, isCut: room.bytes < wantedBytes }
+}
+
+/** Divides the bytes of a response among its partitions. */
+class Budget {
+  usedBytes = 0
+  /** Bytes that are neither used nor granted to a read under way. */
+  #freeBytes: number
+
+  constructor(bytes: number) {
+    this.#freeBytes = bytes
+  }
+
+  /**
+   * Returns whether a partition gets the same limit whatever the reads under way return. Until there are
+   * records, that is open, because the first batch of a response may exceed all limits.
+   */
+  isCertainFor(wanted: SessionPartition): boolean {
+    return this.usedBytes > 0 && bytesMaxOf(wanted) <= this.#freeBytes
+  }
+
+  grant(wanted: SessionPartition): number {
+    const bytes = Math.max(0, Math.min(bytesMaxOf(wanted), this.#freeBytes))
+    this.#freeBytes -= bytes
+    return bytes
+  }
+
+  /**
+   * Takes back the bytes that a read did not use. If the rest of the response was too small for the next
+   * batch, the response is full. Otherwise the file of each further partition would be read in vain.
+   */
+  settle(read: Fetched, granted: number): Fetched {
+    const { partition, source, bytes, result } = read
+    const hasMore = source !== undefined && partition.request.fetchOffset < result.lastStableOffset!
+    const isFull = hasMore && bytes === 0 && this.usedBytes > 0 && granted < bytesMaxOf(partition)
+    if (!isFull) this.#freeBytes += granted - bytes
+    this.usedBytes += bytes
+    return read
+  }
+}
+
+function bytesMaxOf({ request }: SessionPartition): number {
+  return Math.max(0, request.partitionMaxBytes)
+}
+
+function needsNoFile(wanted: SessionPartition, context: RequestContext): boolean {
+  try {
+    return findPartition(wanted, context).isInMemory(wanted.request.fetchOffset)
+  } catch {
+    return true // the response will contain an error for this partition, and no records
+  }
+}
+
+function findPartition({ topic, topicId, index }: SessionPartition, context: RequestContext): Partition {
+  const { partitions } = context.broker.cluster
+  if (context.version < 13) {
+    requireTopicRight(context, Operation.READ, topic)
+    return partitions.require(topic, index)
+  }
+  requireTopicIdRight(context, Operation.READ, topicId)
+  return partitions.requireById(topicId, index)
+}
+
+/** Returns a promise only if a file must be read. Errors are part of the result. */
+function readOne(
+  wanted: SessionPartition,
+  { isolationLevel, maxBytes, rackId }: Request,
+  context: RequestContext,
+  bytesMax: number,
+  needsOne: boolean,
+): Fetched | Promise<Fetched> {
+  const { broker } = context
+  const { fetchOffset, partitionMaxBytes, currentLeaderEpoch } = wanted.request
+  let traffic = broker.cluster.partitions.strayTraffic
+  let isFollower = false
+  try {
+    const source = findPartition(wanted, context)
+    traffic = source.traffic
+    isFollower = rackId !== '' && isClosestFollower(source, rackId, broker)
+    const epoch = Math.max(NO_EPOCH, currentLeaderEpoch)
+    if (isFollower) source.requireEpoch(epoch)
+    else source.requireLeader(epoch)
+    if (maxBytes < 0 || partitionMaxBytes < 0) throw new KafkaError('INVALID_FETCH_SIZE')
+    const result = emptyResult(source, wanted.index, isolationLevel)
+    const obstacle = findObstacle(source, wanted.request, rackId, broker)
+    if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
+    const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
+    const reading =
+      isolationLevel === IsolationLevel.READ_COMMITTED
+        ? readCommitted(source, offset, bytesMax, needsOne)
+        : source.read(offset, bytesMax, isolationLevel, needsOne)
+    if (!isPromise(reading)) return withRecords(wanted, source, result, reading)
+    return reading.then(
+      slice => withRecords(wanted, source, result, slice),
+      error => withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic),
+    )
+  } catch (error) {
+    return withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic)
+  }
+}
+
+function withRecords(
+  partition: SessionPartition,
+  source: Partition,
+  result: OpenResult,
+  { parts, bytes, refs, aborted }: CommittedSlice,
+): Fetched {
+  if (parts.length > 0) result.records = parts
+  if (aborted) result.abortedTransactions = aborted
+  return { partition, source, result, bytes, refs, traffic: source.traffic }
+}
+
+function withoutRecords(
+  partition: SessionPartition,
+  result: FetchPartitionResult,
+  traffic: TopicTraffic,
+): Fetched {
+  return { partition, source: undefined, result, bytes: 0, refs: [], traffic }
+}
+
+function emptyResult(partition: Partition, partitionIndex: number, isolationLevel: number): OpenResult {
+  return {
+    partitionIndex,
+    errorCode: 0,
+    highWatermark: partition.highWatermark,
+    lastStableOffset: partition.lastStableOffset,
+    logStartOffset: partition.logStartOffset,
+    abortedTransactions: isolationLevel === IsolationLevel.READ_COMMITTED ? [] : null,
+    records: NOTHING,
+  }
+}
+
+/** Returns the result of a partition that cannot be read. */
+export function errorResult(partitionIndex: number, errorCode: number): FetchPartitionResult {
+  const offsets = { highWatermark: -1, lastStableOffset: -1, logStartOffset: -1 }
+  return { partitionIndex, errorCode, ...offsets, abortedTransactions: null, records: NOTHING }
+}
+
+function resultOfError(
+  error: unknown,
+  wanted: SessionPartition,
+  isFollower: boolean,
+  context: RequestContext,
+): FetchPartitionResult {
+  const { errorCode: found } = wireErrorOf(error, context.broker)
+  // Only the leader knows the range. After OFFSET_OUT_OF_RANGE, some clients would not ask it, but begin
+  // again at the first or the last record.
+  const isUnknown = isFollower && found === ErrorCode.OFFSET_OUT_OF_RANGE
+  const errorCode = isUnknown ? ErrorCode.OFFSET_NOT_AVAILABLE : found
+  const currentLeader = currentLeaderOf(errorCode, wanted, context)
+  return { ...errorResult(wanted.index, errorCode), ...(currentLeader && { currentLeader }) }
+}
+
+/**
+ * Returns what the client has to do before it can read on: ask another replica, or correct its position.
+ * Returns undefined if it can read here.
+ */
+function findObstacle(
+  partition: Partition,
+  { fetchOffset, lastFetchedEpoch }: FetchPartition,
+  rackId: string,
+  broker: BrokerContext,
+) {
+  if (rackId !== '') {
+    const preferredReadReplica = findPreferredReplica(partition, fetchOffset, rackId, broker)
+    if (preferredReadReplica !== undefined) return { preferredReadReplica }
+    // A follower may know of fewer commits than the client. Their logs do not differ for that reason.
+    if (!partition.replica.isLeader) return undefined
+  }
+  const divergingEpoch = findDivergence(partition, lastFetchedEpoch, fetchOffset)
+  return divergingEpoch && { divergingEpoch }
+}
+
+/**
+ * Returns the epoch and the offset at which the client's log diverges from the log of this partition. Returns
+ * undefined if the two logs do not diverge.
+ */
+function findDivergence(partition: Partition, lastFetchedEpoch: number, fetchOffset: number) {
+  if (lastFetchedEpoch < 0) return undefined
+  const end = partition.endOffsetForEpoch(lastFetchedEpoch)
+  if (end.epoch < 0) throw new KafkaError('OFFSET_OUT_OF_RANGE')
+  return end.epoch < lastFetchedEpoch || end.endOffset < fetchOffset ? end : undefined
+}
