@@ -2,8 +2,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build } from 'rolldown'
 import { freePort } from '../../compat-tests/support/process.ts'
 import { temporaryFolder } from '../crash/temporary-folder.ts'
 import type { OwnCounts } from './broker-program.ts'
@@ -27,12 +28,16 @@ const nodeOptions = [
   // Collections are rare, and each has freed all its garbage when it reports.
   ...['--min-semi-space-size=32', '--single-threaded-gc', '--no-incremental-marking'],
 ]
-/** With the cache, only the first broker has to remove the types from the sources. */
-const env = { ...process.env, NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') }
-const program = join(import.meta.dirname, 'broker-program.ts')
 
-/** Starts brokers, and resolves when they are ready. They end with this process at the latest. */
-export async function startCounted(nodes: number, settings: Settings): Promise<CountedBrokers> {
+/**
+ * Starts brokers from the file that `bundleProgram` has returned, and resolves when they are ready. They end
+ * with this process at the latest.
+ */
+export async function startCounted(
+  program: string,
+  nodes: number,
+  settings: Settings,
+): Promise<CountedBrokers> {
   const { folder, remove } = await temporaryFolder()
   const freePorts = () => Promise.all(Array.from({ length: nodes }, freePort))
   const [ports, peerPorts] = [await freePorts(), await freePorts()]
@@ -46,7 +51,6 @@ export async function startCounted(nodes: number, settings: Settings): Promise<C
     const trace = join(folder, `trace-${index}`)
     const command = [process.execPath, ...nodeOptions, program, JSON.stringify(all)]
     const child = spawn('strace', [...straceOptions, `--output=${trace}`, ...command], {
-      env,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     return { child, trace, ended: once(child, 'exit') }
@@ -68,6 +72,22 @@ export async function startCounted(nodes: number, settings: Settings): Promise<C
       await remove()
     },
   }
+}
+
+/** Joins the program into one file. Under strace, loading hundreds of modules would take most of the time. */
+export async function bundleProgram(folder: string): Promise<string> {
+  const file = join(folder, 'broker.mjs')
+  // The modules still find their libraries and worker threads from their places in the checkout.
+  const transform = (code: string, path: string) =>
+    code.replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path)))
+  await build({
+    input: join(import.meta.dirname, 'broker-program.ts'),
+    platform: 'node',
+    plugins: [{ name: 'original-urls', transform }],
+    checks: { bundlerTimings: false },
+    output: { file, codeSplitting: false },
+  })
+  return file
 }
 
 function clusterSettings(index: number, port: number, peerPorts: readonly number[]): Settings {

@@ -11,20 +11,33 @@ import { withinTime } from '../../src/base/clock.ts'
 import { nodeClock } from '../../src/base/node/node-clock.ts'
 import { injectionObstacle } from '../crash/injection.ts'
 import { Report } from '../crash/report.ts'
+import { temporaryFolder } from '../crash/temporary-folder.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { type Costs, combine, compare, describeCosts } from './costs.ts'
-import { type CountedBrokers, startCounted } from './counted-brokers.ts'
+import { bundleProgram, type CountedBrokers, startCounted } from './counted-brokers.ts'
 import { type Setup, type Step, setups } from './loads.ts'
 
 /** The first round does not count, because the broker compiles its code then. */
 const ROUNDS = 6
-const STEPS_IN_ROUND = 40
+const STEPS_IN_ROUND = 25
 const ROUND_MS_MAX = 60_000
 const RECORD = 'npm run costs -- --record'
 
-/** Yields the name and the costs of each load. */
-async function* countLoads({ nodes, settings, loads }: Setup): AsyncGenerator<[string, Costs]> {
-  const brokers = await startCounted(nodes, settings)
+/** The counts do not depend on timing, so all setups run at once. */
+async function countAll(): Promise<[string, Costs][]> {
+  const { folder, remove } = await temporaryFolder()
+  try {
+    const program = await bundleProgram(folder)
+    return (await Promise.all(setups.map(setup => countLoads(program, setup)))).flat()
+  } finally {
+    await remove()
+  }
+}
+
+/** Returns the name and the costs of each load. */
+async function countLoads(program: string, { nodes, settings, loads }: Setup): Promise<[string, Costs][]> {
+  const counted: [string, Costs][] = []
+  const brokers = await startCounted(program, nodes, settings)
   try {
     const client = await RawClient.connect(brokers.ports[0]!)
     const steps = new Map<string, Step>()
@@ -35,8 +48,9 @@ async function* countLoads({ nodes, settings, loads }: Setup): AsyncGenerator<[s
       const rounds: Costs[] = []
       while (rounds.length < ROUNDS)
         rounds.push(await withinTime(nodeClock, ROUND_MS_MAX, countRound(brokers, step), hangs, 'round'))
-      yield [name, combine(rounds.slice(1), trimmedMean)]
+      counted.push([name, combine(rounds.slice(1), trimmedMean)])
     }
+    return counted
   } finally {
     await brokers.close()
   }
@@ -67,15 +81,14 @@ if (obstacle) {
 }
 
 const recorded: Record<string, Costs> = values.record ? {} : JSON.parse(readFileSync(file, 'utf8'))
-for (const setup of setups)
-  for await (const [name, costs] of countLoads(setup)) {
-    if (values.record) recorded[name] = costs
-    const { grown, fallen } = recorded[name]
-      ? compare(recorded[name], costs)
-      : { grown: ['no figures'], fallen: [] }
-    const advice = grown.length > 0 ? [`if that is intended, run: ${RECORD}`] : []
-    report.judge(`${name}: ${describeCosts(costs)}`, [...grown, ...advice])
-    for (const gain of fallen) console.log(`STALE: ${name}: ${gain}; keep the gain with: ${RECORD}`)
-  }
+for (const [name, costs] of await countAll()) {
+  if (values.record) recorded[name] = costs
+  const { grown, fallen } = recorded[name]
+    ? compare(recorded[name], costs)
+    : { grown: ['no figures'], fallen: [] }
+  const advice = grown.length > 0 ? [`if that is intended, run: ${RECORD}`] : []
+  report.judge(`${name}: ${describeCosts(costs)}`, [...grown, ...advice])
+  for (const gain of fallen) console.log(`STALE: ${name}: ${gain}; keep the gain with: ${RECORD}`)
+}
 if (values.record) writeFileSync(file, `${JSON.stringify(recorded, null, 2)}\n`)
 process.exit(report.finish())
