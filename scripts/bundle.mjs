@@ -1,7 +1,7 @@
 /**
  * Joins the sources into a few files. Otherwise Node would spend half of the startup time on finding, reading
- * and linking some three hundred modules. The code is not minified, so stack traces and profiles remain
- * readable. This script does not check types and leaves the type declarations to declarations.mjs.
+ * and linking some three hundred modules. The code keeps its names and lines, so stack traces and profiles
+ * remain readable. This script does not check types and leaves the type declarations to declarations.mjs.
  *
  * There is one file for the code that every broker loads, one for the default engine for groups, one for the
  * code that all commands share, one for the code that the cluster commands share, and one for embedded
@@ -32,6 +32,15 @@ const options = {
   onLog(level, log) {
     if (level === 'warn') throw new Error(log.message)
   },
+}
+
+/**
+ * V8 keeps the text of each file in memory, with two bytes for each character unless all of them are Latin-1.
+ * So the files have only ASCII, and no comments but those that name the source files.
+ */
+const lean = {
+  comments: false,
+  minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
 }
 
 /**
@@ -122,6 +131,18 @@ const beyondModuleMocks = {
       ),
 }
 
+/**
+ * Takes Node's modules as `require` would. An `import` reads every export of a module, and so makes Node load
+ * the parts that it would otherwise put off, such as the streams and promises of `node:fs`.
+ */
+const lazyBuiltins = {
+  name: 'lazy-builtins',
+  renderChunk: code =>
+    code.replaceAll(/^import (?:\* as (\S+)|(\{.*\})) from ("node:[\w/]+");$/gm, (_, all, some, name) => {
+      return `const ${all ?? some.replaceAll(' as ', ': ')} = process.getBuiltinModule(${name});`
+    }),
+}
+
 export async function bundle(folder) {
   const modules = {
     input: sourcesOf([...imported, ...programs, 'node-version']),
@@ -130,6 +151,7 @@ export async function bundle(folder) {
       format: 'esm',
       chunkFileNames: 'parts/[name].js',
       banner: firstInEntryPoints('import "./node-version.js";'),
+      plugins: [lazyBuiltins],
     },
   }
   const commonjs = {
@@ -162,7 +184,7 @@ async function bundleAlone(name, folder) {
   await build({
     ...options,
     input: sourcesOf([name]),
-    output: { dir: folder, format: 'esm', codeSplitting: false },
+    output: { dir: folder, format: 'esm', codeSplitting: false, ...lean },
   })
 }
 
@@ -181,6 +203,7 @@ function bundlePackage({ input, output }) {
     input,
     output: {
       ...output,
+      ...lean,
       codeSplitting: {
         groups: [
           // `loggerhead` exports these classes. In a larger file, they would slow down its import.

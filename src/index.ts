@@ -151,6 +151,6 @@ async function issueFor({
 
 async function openLogger(level: LogLevel): Promise<Logger> {
   if (level === 'silent') return (await import('./base/logger.ts')).silentLogger
-  const { createLogger } = await import('./base/pino-logger.ts')
+  const { createLogger } = await import('./base/json-logger.ts')
   return createLogger({ level, pretty: false })
 }

@@ -368,7 +368,7 @@ describe('the world outside is handed in:', () => {
         // The command uses exit codes, signals and standard streams.
         /^src\/cli\//,
         // The logger writes to standard output by default.
-        /^src\/base\/pino-logger\.ts$/,
+        /^src\/base\/json-logger\.ts$/,
         // A program that uses the package may run on a version of Node that is too old.
         /^src\/node-version\.ts$/,
         // Other processes find a broker in the environment.
@@ -403,7 +403,7 @@ describe('the world outside is handed in:', () => {
           ({ path }) =>
             path?.startsWith('src/base/node/') &&
             // The logger reads the real clock, because people read its timestamps.
-            file.path !== 'src/base/pino-logger.ts' &&
+            file.path !== 'src/base/json-logger.ts' &&
             !/^src\/(base\/node|cli)\/|^src\/(index|store|worker|broker-thread|global-setup)\.ts$/.test(
               file.path,
             ),

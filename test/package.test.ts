@@ -315,6 +315,11 @@ test('a start loads no file with a service, the Kafka client or an engine', () =
   expect(classes.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
 })
 
+test('the code that a start keeps in memory is ASCII, has no docstrings, and imports nothing from Node', () => {
+  const lines = codeLoadedWith('start.js', 'broker.js').split('\n')
+  expect(lines.filter(line => /\P{ASCII}|^\s*\/\*\*|^import .*"node:/u.test(line))).toEqual([])
+})
+
 test("an embedded broker loads no file with etcd's API", () => {
   const hasEtcd = (name: string) => codeLoadedWith(name).includes('ETCD_VERSION')
   expect(['embedded.js', 'kv.js'].map(hasEtcd)).toEqual([false, true])

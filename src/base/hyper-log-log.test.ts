@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { HyperLogLog } from './hyper-log-log.ts'
+import { EMPTY_SKETCH, HyperLogLog } from './hyper-log-log.ts'
 import { murmur3 } from './murmur3.ts'
 import { SeededRandom } from './random.ts'
 
@@ -52,6 +52,10 @@ test('a stored sketch is small for few values, and never larger than 8 KiB and o
   expect(new HyperLogLog().toBytes()).toHaveLength(1)
   expect(sketchOf(['a', 'b']).toBytes()).toHaveLength(7)
   expect(sketchOf(numbered('many', 10_000)).toBytes()).toHaveLength(8_193)
+})
+
+test('an empty sketch has the bytes of the constant', () => {
+  expect(new HyperLogLog().toBytes()).toEqual(EMPTY_SKETCH)
 })
 
 test('refuses bytes that are not a sketch', () => {

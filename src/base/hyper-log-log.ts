@@ -35,6 +35,9 @@ const Form = { FEW_REGISTERS: 1, ALL_REGISTERS: 2 } as const
 /** Size of a register that is stored with its number. */
 const ENTRY_BYTES = 3
 
+/** The bytes of a sketch without values. */
+export const EMPTY_SKETCH: Buffer = Buffer.of(Form.FEW_REGISTERS)
+
 export class HyperLogLog {
   readonly #registers = new Uint8Array(REGISTERS)
 

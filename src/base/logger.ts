@@ -2,7 +2,7 @@
  * The interface for log messages.
  *
  * Each event is one line. The `event` name of a line stays the same in all versions, so that programs can
- * recognize the event. Secrets are never logged, and values from clients are always in quotes. `pino-logger`
+ * recognize the event. Secrets are never logged, and values from clients are always in quotes. `json-logger`
  * implements the interface.
  */
 

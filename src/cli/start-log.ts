@@ -29,7 +29,7 @@ export interface StartLog {
 /** Opens the log on standard output. */
 export async function openLog({ pretty, json }: LogOptions, config: Config): Promise<StartLog> {
   const [{ createLogger }, { standardOutput }] = await Promise.all([
-    import('../base/pino-logger.ts'),
+    import('../base/json-logger.ts'),
     import('../base/node/log-output.ts'),
   ])
   const isPretty = pretty ?? (!json && process.stdout.isTTY === true)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { createLogger } from '../../base/json-logger.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { createLogger } from '../../base/pino-logger.ts'
 import { LogLevels } from './log-levels.ts'
 
 const [SET, DELETE] = [0, 1]

@@ -71,7 +71,7 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   })
   const lifecycle = new Lifecycle()
   const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }] = await Promise.all([
-    import('../../base/pino-logger.ts'),
+    import('../../base/json-logger.ts'),
     import('../../base/memory/memory-network.ts'),
     import('../../base/node/node-world.ts'),
     import('../../server/served-broker.ts'),

@@ -122,7 +122,7 @@ async function fillFolder(
   const { findCluster } = await import('../local-cluster/cluster-folder.ts')
   const [folder] = config.logDirs
   if (await findCluster(world.disk, folder!)) throw new InputError(`${folder}: the data ${OF_CLUSTER}`)
-  const { createLogger } = await import('../../base/pino-logger.ts')
+  const { createLogger } = await import('../../base/json-logger.ts')
   const { startServedBroker } = await import('../../server/served-broker.ts')
   const logger = createLogger({ level: 'error', pretty: true, write: line => terminal.note(line.trimEnd()) })
   const served = await startServedBroker({ config, logger, ...world })

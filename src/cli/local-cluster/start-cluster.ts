@@ -4,11 +4,11 @@
  * The log has the lines of all nodes, and one line when the whole cluster is ready.
  */
 
+import { prettyLine } from '../../base/json-logger.ts'
 import { LockWatch } from '../../base/lock-watch.ts'
 import { startOwnCommand } from '../../base/node/child-program.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
-import { prettyLine } from '../../base/pino-logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'

@@ -13,7 +13,7 @@
  */
 import type { Clock } from '../../../base/clock.ts'
 import { CorruptionError, type Disk, readIfExists } from '../../../base/disk.ts'
-import { HyperLogLog } from '../../../base/hyper-log-log.ts'
+import { EMPTY_SKETCH, HyperLogLog } from '../../../base/hyper-log-log.ts'
 import { waitForReplacement } from '../log-reader.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { Segment } from '../segment.ts'
@@ -24,7 +24,6 @@ import { formatKeyFile, parseKeyFile } from './key-file.ts'
 const THREAD_BYTES_MIN = 256 << 10
 /** Number of bytes that are counted in one step. */
 const STEP_BYTES = 8 << 20
-const NO_KEYS = new HyperLogLog().toBytes()
 
 /** The counted part of a segment. */
 interface Count {
@@ -45,7 +44,7 @@ export class LogKeys {
   readonly #counts = new WeakMap<Segment, Count>()
   /** The first segments of the log, if they are finished and `#union` has their keys. */
   #joined: Segment[] = []
-  #union = NO_KEYS
+  #union = EMPTY_SKETCH
   /** Start offset of the log for which `#union` was made. */
   #startOffset = -1
   #step: Promise<boolean> | undefined
@@ -101,7 +100,7 @@ export class LogKeys {
     if (startOffset === this.#startOffset && this.#joined.every((one, at) => one === segments[at])) return
     this.#startOffset = startOffset
     this.#joined = []
-    this.#union = NO_KEYS
+    this.#union = EMPTY_SKETCH
   }
 
   async #takeStep(signal: AbortSignal): Promise<boolean> {
@@ -131,7 +130,7 @@ export class LogKeys {
   async #begin(segment: Segment): Promise<Count> {
     const from = this.#firstOffsetOf(segment)
     const { baseOffset, endOffset, sizeBytes } = segment
-    const none = { from, sketch: NO_KEYS, isStored: false }
+    const none = { from, sketch: EMPTY_SKETCH, isStored: false }
     if (endOffset !== undefined && from >= endOffset) return { ...none, position: sizeBytes, endOffset }
     if (from > baseOffset) {
       const { position } = await segment.entryBefore(from)

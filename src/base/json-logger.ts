@@ -1,10 +1,11 @@
 /**
- * Writes log lines with the library pino, either as JSON or as plain text for people.
- *
- * Loading the library takes 20 ms and 3 MB. So other files import this file only when the first message must
- * be logged (docs/decisions/0005-log-library-on-demand.md).
+ * Writes log lines, either as JSON or as plain text for people. A line has the format of pino, and two of
+ * pino's libraries convert its values: errors, bigints and cycles. pino itself would add 2 MB to each process
+ * (docs/decisions/0005-log-library-on-demand.md).
  */
-import { type Logger as Pino, pino } from 'pino'
+import { err as describeError } from 'pino-std-serializers'
+import { configure } from 'safe-stable-stringify'
+import { isError } from './built-ins.ts'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
 import { nodeClock } from './node/node-clock.ts'
 
@@ -17,50 +18,39 @@ export interface LoggerOptions {
 
 const LIMIT_MS = 10_000
 const CAUSES_MAX = 1_000
+const RANKS: Record<LogLevel, number> = { trace: 0, debug: 1, info: 2, warn: 3, error: 4, silent: 5 }
+
+/** An error may refer to a socket, and so to much of the process. The depth keeps its line short. */
+const stringify = configure({ deterministic: false, maximumDepth: 8 })
 
 export function createLogger({ level, pretty, write = writeToStdout }: LoggerOptions): Logger {
-  const destination = { write: pretty ? (line: string) => write(prettyLine(line)) : write }
-  const options = {
-    level,
-    base: null,
-    timestamp: () => `,"time":${nodeClock.wall()}`,
-    messageKey: 'text',
-    formatters: { level: (label: string) => ({ level: label }) },
-    serializers: { error: pino.stdSerializers.err },
-  }
-  return new PinoLogger(pino(options, destination))
+  return new JsonLogger(level, pretty ? line => write(prettyLine(line)) : write)
 }
 
-class PinoLogger implements Logger {
-  readonly #sink: Pino
+class JsonLogger implements Logger {
+  level: LogLevel
+  readonly #write: (line: string) => void
   readonly #causes = new Map<string, { at: number; skipped: number }>()
 
-  constructor(sink: Pino) {
-    this.#sink = sink
-  }
-
-  get level(): LogLevel {
-    return this.#sink.level as LogLevel
-  }
-
-  set level(level) {
-    this.#sink.level = level
+  constructor(level: LogLevel, write: (line: string) => void) {
+    this.level = level
+    this.#write = write
   }
 
   debug(fields: LogFields, text: string): void {
-    this.#sink.debug(fields, text)
+    this.#log('debug', fields, text)
   }
 
   info(fields: LogFields, text: string): void {
-    this.#sink.info(fields, text)
+    this.#log('info', fields, text)
   }
 
   warn(fields: LogFields, text: string): void {
-    this.#sink.warn(fields, text)
+    this.#log('warn', fields, text)
   }
 
   error(fields: LogFields, text: string): void {
-    this.#sink.error(fields, text)
+    this.#log('error', fields, text)
   }
 
   limited(cause: string, fields: LogFields, text: string, level: 'info' | 'warn' | 'error' = 'warn'): void {
@@ -72,7 +62,14 @@ class PinoLogger implements Logger {
     }
     if (this.#causes.size >= CAUSES_MAX) this.#causes.clear()
     this.#causes.set(cause, { at: now, skipped: 0 })
-    this.#sink[level](last?.skipped ? { ...fields, skipped: last.skipped } : fields, text)
+    this.#log(level, last?.skipped ? { ...fields, skipped: last.skipped } : fields, text)
+  }
+
+  #log(level: LogLevel, fields: LogFields, text: string): void {
+    if (RANKS[level] < RANKS[this.level]) return
+    const line: Record<string, unknown> = { level, time: nodeClock.wall(), ...fields, text }
+    for (const [name, value] of Object.entries(fields)) if (isError(value)) line[name] = describeError(value)
+    this.#write(`${stringify(line)}\n`)
   }
 }
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { createLogger } from './json-logger.ts'
 import { type LogLevel, silentLogger } from './logger.ts'
 import { nodeClock } from './node/node-clock.ts'
-import { createLogger } from './pino-logger.ts'
 
 function captured(options: { level?: LogLevel; pretty?: boolean } = {}) {
   const lines: string[] = []
@@ -87,4 +87,12 @@ test('writes values that JSON cannot represent, and all properties of an error',
     expect(lines[0]).toMatch(/"code":"ENOSPC"/)
     expect(lines[0]!.trimEnd()).not.toContain('\n')
   }
+})
+
+test('writes a value that refers to itself, and an error with its cause', () => {
+  const { logger, lines } = captured()
+  const error = Object.assign(new Error('outer', { cause: new Error('inner') }), { peer: { self: {} } })
+  error.peer.self = error.peer
+  logger.error({ event: 'failed', error }, 'failed')
+  expect(JSON.parse(lines[0]!).error).toMatchObject({ message: 'outer: inner', peer: { self: '[Circular]' } })
 })
