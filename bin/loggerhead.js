@@ -18,8 +18,10 @@ function run() {
   // Calls to the disk run in libuv's thread pool. The size of the pool is set here, because libuv reads it
   // only once, when it first uses the pool.
   if (!process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '8'
-  const { enableCompileCache } = require('node:module')
+  const { enableCompileCache, flushCompileCache } = require('node:module')
   if (enableCompileCache) enableCompileCache() // Deno has a cache of its own
+  // Node would keep the cache in memory until the process exits, and never write it if the process is killed.
+  if (flushCompileCache) setTimeout(flushCompileCache, 1000).unref()
   const path = require('node:path')
   const { existsSync } = require('node:fs')
   const root = path.join(__dirname, '..')

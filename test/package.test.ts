@@ -21,7 +21,7 @@ import { basename, delimiter, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { build } from 'rolldown'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import examples from '../examples/package.json' with { type: 'json' }
 import packageJson from '../package.json' with { type: 'json' }
 import { entryPoints } from '../scripts/entry-points.mjs'
@@ -185,6 +185,18 @@ test('starts a broker that stores and returns records, and exits with 0 when it 
   const segment = join(data, 'greetings-0', '00000000000000000000.log')
   const dump = execFileSync(process.execPath, [bin, 'dump', segment], { encoding: 'utf8' })
   expect(dump).toContain('records 2 ')
+})
+
+test('writes its compile cache while it runs, so that the start after a kill is fast too', async () => {
+  const cache = join(folder, 'compile-cache')
+  const args = [bin, 'start', '--dev', '--port', '0', '--http-port', '0', '--data', join(folder, 'cached')]
+  const child = spawn(process.execPath, [...args, '--set', 'loggerhead.kv.listeners=http://localhost:0'], {
+    env: { ...process.env, NODE_COMPILE_CACHE: cache },
+  })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const entries = () => readdirSync(cache, { recursive: true, withFileTypes: true })
+  await expect.poll(() => entries().some(entry => entry.isFile()), { timeout: 20_000 }).toBe(true)
+  expect(child.exitCode).toBeNull()
 })
 
 test.each(['memory', 'disk'])('can be embedded, with its data in %s', async place => {
