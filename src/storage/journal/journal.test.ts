@@ -35,6 +35,16 @@ test('appends of the same turn share a frame', async () => {
   expect(one.directory.journal.counters).toMatchObject({ rounds: rounds + 1, flights: 1 })
 })
 
+test('other brokers get the appends of a round before the own disk does', async () => {
+  const one = await openOneLog()
+  const { journal } = one.directory
+  const { rounds } = journal.counters
+  const begun: number[] = []
+  journal.onRound = () => begun.push(journal.counters.rounds - rounds)
+  await fill(one, 2, 1)
+  expect(begun).toEqual([0, 1])
+})
+
 test('counts the time that the disk needs for synced writes', async () => {
   const one = await openOneLog()
   const { counters, syncSeconds } = one.directory.journal
