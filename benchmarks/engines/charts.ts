@@ -18,11 +18,10 @@ const fast = [
   'mixed',
   'read-hot',
   'read-absent',
-  'read-cold',
   'scan',
   'scan-reverse',
 ]
-const amplified = ['random-fill-1000', 'sequential-fill-1000', 'mixed', 'read-cold', 'scan-cold']
+const amplified = ['random-fill-1000', 'sequential-fill-1000', 'mixed', 'scan-cold']
 
 export function throughputChart(figures: Figures): string {
   const rows = fast.map(workloadOf)

@@ -32,6 +32,8 @@ export const kinds = {
   readAmplification: { unit: '×', of: ({ readBytes, reads, writes }) => share(readBytes, reads || writes) },
   writeAmplification: { unit: '×', of: ({ writtenBytes, writes }) => share(writtenBytes, writes) },
   spaceAmplification: { unit: '×', of: ({ diskBytes, keys }) => share(diskBytes, keys) },
+  /** What cold workloads read from the disk. Unlike the amplification, this includes memory maps. */
+  fromDisk: { unit: 'MiB', of: ({ coldBytes }) => coldBytes && coldBytes / MIB },
   pauseP999: { unit: 'ms', of: ({ pauses }) => pauses?.p999Ms },
   pauseMax: { unit: 'ms', of: ({ pauses }) => pauses?.maxMs },
   busy: { unit: 'ms', of: ({ pauses }) => pauses?.busyMs },

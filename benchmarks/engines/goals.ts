@@ -5,6 +5,7 @@
 import { type Finding, type Must, median } from '../finding.ts'
 import type { Figures, KindOfFigure } from './figures.ts'
 import { type Contender, contenders } from './stores/index.ts'
+import { COLD, type Workload } from './workloads.ts'
 
 /** The figures of one of our engines, with the goal that they are compared with. */
 export interface Judged extends Finding {
@@ -25,20 +26,14 @@ export interface Apart {
   memoryKeys: number
 }
 
-/** Returns a finding for each goal whose workloads have run. */
+/** Returns a finding for each goal whose workloads have run, except those of `judgeCold`. */
 export function judge(figures: Figures, apart: Apart): Judged[] {
   const all = [...speed(figures), ...filters(figures, apart), ...pauses(figures), ...memory(figures, apart)]
-  return all.filter(({ ours, theirs, beside }) => ours.length > 0 && (beside === '' || theirs.length > 0))
+  return all.filter(isMeasured)
 }
 
-function speed(figures: Figures): Judged[] {
-  const beside = (
-    workload: string,
-    what: string,
-    ours: Contender,
-    theirs: Contender,
-    atLeast: number,
-  ): Judged => ({
+function comparing(figures: Figures) {
+  return (workload: string, what: string, ours: Contender, theirs: Contender, atLeast: number): Judged => ({
     what: `${contenders[ours].name}: ${what}`,
     unit: 'entries/s',
     ours: figures.of(workload, ours, 'rate'),
@@ -47,8 +42,24 @@ function speed(figures: Figures): Judged[] {
     byProcessorTime: median(figures.of(workload, theirs, 'cpu')) / median(figures.of(workload, ours, 'cpu')),
     must: { of: 'ratio', atLeast },
   })
+}
+
+/** Returns the findings of the cold point reads among these workloads. */
+export function judgeCold(figures: Figures, workloads: readonly Workload[]): Judged[] {
+  const beside = comparing(figures)
+  return workloads
+    .filter(({ group }) => group === COLD)
+    .flatMap(({ id, title }) => [beside(id, title, 'lsm', 'level', 1), beside(id, title, 'btree', 'lmdb', 1)])
+    .filter(isMeasured)
+}
+
+function isMeasured({ ours, theirs, beside }: Judged): boolean {
+  return ours.length > 0 && (beside === '' || theirs.length > 0)
+}
+
+function speed(figures: Figures): Judged[] {
+  const beside = comparing(figures)
   const fill = 'random fill, batches of 1000, unsynced'
-  const cold = 'point reads, cold, of 100,000 keys'
   const writers = 'synced puts by 100 writers at once'
   return [
     beside('random-fill-1000', fill, 'lsm', 'level', 0.7),
@@ -56,8 +67,6 @@ function speed(figures: Figures): Judged[] {
     beside('read-hot', 'point reads, hot', 'lsm', 'awaited', 3),
     beside('read-hot', 'point reads, hot', 'lsm', 'level', 1),
     beside('read-hot', 'point reads, hot', 'btree', 'lmdb', 0.8),
-    beside('read-cold-small', cold, 'lsm', 'level', 1),
-    beside('read-cold-small', cold, 'btree', 'lmdb', 1),
     beside('scan', 'scan', 'lsm', 'level', 1.5),
     beside('scan', 'scan', 'lsm', 'awaited', 3),
     beside('writers', writers, 'lsm', 'level', 3),

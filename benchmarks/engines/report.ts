@@ -98,6 +98,7 @@ const shortNames: Record<KindOfFigure, string> = {
   readAmplification: 'read ',
   writeAmplification: 'written ',
   spaceAmplification: 'on disk ',
+  fromDisk: 'from the disk ',
   pauseP999: 'pauses p99.9 ',
   pauseMax: 'longest ',
   busy: 'longest computing ',

@@ -10,15 +10,16 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { verdict } from '../finding.ts'
 import { hostFacts } from '../machine.ts'
-import { judge } from './goals.ts'
+import { limitLines, limitTable } from './cold-limits.ts'
+import { judge, judgeCold } from './goals.ts'
 import { type Form, forms, MEMORY_CACHE_BYTES } from './options.ts'
-import { writePages } from './pages.ts'
+import { writeColdPart, writeMainPart } from './pages.ts'
 import { installPeers, peerVersions } from './peers.ts'
 import { figureLines, goalLine, goalText, workloadText } from './report.ts'
 import { emptyProcessBytes, NotHere, Runner } from './runner.ts'
 import { measureStrategies, strategyLine, strategyTable } from './sync-strategies.ts'
 import { falsePositives } from './work/filter.ts'
-import { type Workload, workloads } from './workloads.ts'
+import { COLD, type Workload, workloads } from './workloads.ts'
 
 /** The name of the group of measurements that use only the write-ahead log, without an engine. */
 const LOG = 'log'
@@ -32,7 +33,8 @@ const usage = `npm run bench -- engines [options]
   --rounds N      rounds of A B (3; with --quick 1, with --long 2)
   --folder DIR    the folder for the engines' files, up to 1 GB, with --long 20 GB (the system's temporary folder)
   --json          print a line of JSON for each figure; the text goes to standard error
-  --write         update docs/reference/engines.md and its charts; memory is then measured with 10,000,000 keys`
+  --write         update docs/reference/engines.md and its charts; memory is then measured with 10,000,000 keys.
+                  With --only ${COLD}, update only the section on cold reads`
 
 const { values } = parseArgs({
   args: process.argv.slice(3),
@@ -52,6 +54,8 @@ function chosenGroups(): string[] {
   const chosen = values.only?.split(',') ?? allGroups
   const unknown = chosen.filter(group => !allGroups.includes(group))
   if (unknown.length > 0) throw new Error(`there is no ${unknown.join(', ')}\n${usage}`)
+  if (values.write && values.only !== undefined && values.only !== COLD)
+    throw new Error(`--write needs all groups, or --only ${COLD}`)
   return chosen
 }
 
@@ -75,7 +79,7 @@ async function main(): Promise<number> {
   const facts = await hostFacts(folder, peerVersions('classic-level', 'lmdb').join(', '))
   say(facts.join('\n'))
   const runner = new Runner(form, folder)
-  const { figures } = runner
+  const { figures, limits } = runner
   const chosen = workloads.filter(
     ({ group, isDetail }) => groups.includes(group) && !(values.quick && isDetail),
   )
@@ -86,13 +90,17 @@ async function main(): Promise<number> {
     cacheMiB: MEMORY_CACHE_BYTES / MIB,
     memoryKeys: form.memoryKeys,
   })
-  for (const finding of findings) print(goalText(finding), [goalLine(finding)])
+  const cold = judgeCold(figures, chosen)
+  const all = [...findings, ...cold]
+  for (const finding of all) print(goalText(finding), [goalLine(finding)])
+  if (limits.lsm.length > 0) print(limitTable(figures, limits).join('\n'), limitLines(limits))
   const strategies = groups.includes(LOG) ? await measureStrategies(folder, form, say) : []
   if (strategies.length > 0) print(strategyTable(strategies).join('\n'), strategies.map(strategyLine))
   const command = `npm run bench -- ${process.argv.slice(2).join(' ')}`
-  const found = { command, facts, workloads: chosen, figures, findings, strategies }
-  if (values.write) await writePages(found)
-  return failures > 0 || findings.some(finding => verdict(finding) === 'fail') ? 1 : 0
+  const found = { command, facts, figures }
+  if (values.write) await writeColdPart({ ...found, findings: cold }, limits)
+  if (values.write && !values.only) await writeMainPart({ ...found, findings }, chosen, strategies)
+  return failures > 0 || all.some(finding => verdict(finding) === 'fail') ? 1 : 0
 }
 
 /** Runs the workloads, and returns the number of failures. */

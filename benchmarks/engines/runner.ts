@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runOrThrow } from '../../compat-tests/support/process.ts'
 import { node } from '../install.ts'
-import { dropCaches, settleDisk } from '../machine.ts'
+import { settleDisk } from '../machine.ts'
+import { type ColdLimits, measureLimits } from './cold-limits.ts'
 import { Figures } from './figures.ts'
 import { COLD_CACHE_BYTES, type Form, HOT_BYTES_A_KEY, MEMORY_CACHE_BYTES } from './options.ts'
 import { type Contender, contenders } from './stores/index.ts'
@@ -17,11 +18,12 @@ import { filling, type Workload } from './workloads.ts'
 
 const program = fileURLToPath(new URL('work/process.ts', import.meta.url))
 
-/** Thrown if a measurement is impossible on this machine, for example because it requires root. */
+/** Thrown if a measurement is impossible on this machine, for example because it has no disk. */
 export class NotHere extends Error {}
 
 export class Runner {
   readonly figures = new Figures()
+  readonly limits: ColdLimits = { lsm: [], btree: [] }
   readonly #form: Form
   readonly #folder: string
   readonly #filled = new Set<string>()
@@ -39,6 +41,17 @@ export class Runner {
         const measured = await this.#measure(workload, contender)
         this.figures.add(workload, contender, measured, this.#keysOf(workload.work))
       }
+      if (workload.id === 'read-cold') await this.#measureLimits(workload)
+    }
+  }
+
+  /** Reads the files of our engines without them. This is part of each round, because disks vary. */
+  async #measureLimits({ id, work }: Workload): Promise<void> {
+    for (const engine of ['lsm', 'btree'] as const) {
+      const loadedBytes = this.figures.of(id, engine, 'fromDisk').at(-1)! * 2 ** 20
+      this.limits[engine].push(
+        await measureLimits(this.#pathOfFilled(engine, this.#keysOf(work)), loadedBytes),
+      )
     }
   }
 
@@ -48,9 +61,9 @@ export class Runner {
     if (store === 'filled') {
       const folder = await this.#filledFolder(contender, keys)
       await settleDisk(this.#folder)
-      if ('hot' in work && !work.hot && !(await dropCaches(this.#folder)))
-        throw new NotHere('only root can drop the page cache')
-      return this.#start(contender, folder, work, keys)
+      const measured = await this.#start(contender, folder, work, keys)
+      if (measured.coldBytes === 0) throw new NotHere('the files stay in memory; choose another --folder')
+      return measured
     }
     if (workload === filling) return this.#fill(contender, keys)
     const folder = join(this.#folder, 'new')

@@ -22,6 +22,9 @@ export interface Workload {
   isDetail?: boolean
 }
 
+/** The group of cold point reads, which has its own section in the documentation. */
+export const COLD = 'cold'
+
 const four = ['lsm', 'level', 'btree', 'lmdb'] as const
 const five = ['lsm', 'level', 'awaited', 'btree', 'lmdb'] as const
 
@@ -41,6 +44,7 @@ function fillOf(order: 'random' | 'sequential', batch: number, durable: boolean)
 }
 
 const reading = { group: 'read', store: 'filled' } as const
+const cold = { group: COLD, store: 'filled', contenders: four, isJudged: true } as const
 const scanning = { group: 'scan', store: 'filled' } as const
 
 const smallFills = [
@@ -81,20 +85,16 @@ export const workloads: readonly Workload[] = [
     isJudged: true,
   },
   {
-    ...reading,
+    ...cold,
     id: 'read-cold',
     title: 'point reads, cold',
     work: { do: 'read', present: true, hot: false },
-    contenders: four,
-    isJudged: false,
   },
   {
-    ...reading,
+    ...cold,
     id: 'read-cold-small',
     title: 'point reads, cold, of 100,000 keys',
     work: { do: 'read', present: true, hot: false, keys: 100_000 },
-    contenders: four,
-    isJudged: true,
   },
   {
     ...scanning,

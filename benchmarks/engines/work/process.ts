@@ -2,11 +2,11 @@
  * The program that performs one measurement, in its own process. Its argument is a `Task` as JSON, and it
  * prints a `Measured` as JSON.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { contenders } from '../stores/index.ts'
 import type { Store } from '../stores/store.ts'
+import { evict, filesIn } from './files.ts'
 import { fill, writers } from './fill.ts'
 import { memory } from './memory.ts'
 import { mixed } from './mixed.ts'
@@ -37,6 +37,8 @@ let cpuBefore = process.cpuUsage()
 const outcome = await run(store, async () => {
   // Waits for the engine's background work, then resets the counters. The warm-up is therefore not measured.
   await settle()
+  // Not earlier, because opening a store reads some of its files.
+  if (isCold) evict(filesIn(task.folder))
   before = callBytes()
   cpuBefore = process.cpuUsage()
 })
@@ -49,6 +51,7 @@ const measured: Measured = {
   cpuSeconds: (user + system) / 1e6,
   readBytes: after.read - before.read,
   writtenBytes: after.written - before.written,
+  ...(isCold && { coldBytes: after.fromDisk - before.fromDisk }),
   diskBytes: bytesOnDisk(task.folder),
   residentBytesMax: process.resourceUsage().maxRSS * 1_024,
 }
@@ -56,21 +59,22 @@ console.log(JSON.stringify(measured))
 
 /**
  * Reads from another store for a while, so that V8 has optimized the code. Otherwise a few thousand cold
- * reads would mostly measure how long V8 takes for this.
+ * reads would mostly measure how long V8 takes for this. Later rounds use the same store.
  */
 async function warmCode(): Promise<void> {
   const folder = `${task.folder}-warm`
   const options = { folder, cacheBytes: task.cacheBytes, durable: false, isScattered: false }
   const filled = { ...task, keys: SMALL_STORE_KEYS }
-  mkdirSync(folder)
-  const first = await contenders[contender].open(options)
-  await fill(first, { do: 'fill', order: 'random', batch: 1_000, durable: false }, filled)
-  await first.close()
+  if (!existsSync(folder)) {
+    mkdirSync(folder)
+    const first = await contenders[contender].open(options)
+    await fill(first, { do: 'fill', order: 'random', batch: 1_000, durable: false }, filled)
+    await first.close()
+  }
   const again = await contenders[contender].open(options)
   const reading = { do: 'read', present: true, hot: true } as const
   await read(again, reading, { ...filled, seconds: 0.5 }, async () => {})
   await again.close()
-  rmSync(folder, { recursive: true })
 }
 
 function run(store: Store, begin: Begin): Promise<Outcome> {
@@ -94,12 +98,12 @@ function run(store: Store, begin: Begin): Promise<Outcome> {
 
 /**
  * Returns the number of bytes that this process has read and written with system calls. Bytes that are read
- * or written through a memory map are not counted.
+ * or written through a memory map are not counted, except in `fromDisk`.
  */
-function callBytes(): { read: number; written: number } {
+function callBytes(): { read: number; written: number; fromDisk: number } {
   const text = readFileSync('/proc/self/io', 'utf8')
   const field = (name: string) => Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(text)![1])
-  return { read: field('rchar'), written: field('wchar') }
+  return { read: field('rchar'), written: field('wchar'), fromDisk: field('read_bytes') }
 }
 
 async function settle(): Promise<void> {
@@ -114,6 +118,5 @@ async function settle(): Promise<void> {
 
 /** Returns the disk space that the files in a folder occupy. Holes in sparse files are not counted. */
 function bytesOnDisk(folder: string): number {
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map(name => join(folder, name))
-  return files.reduce((sum, path) => sum + statSync(path).blocks * BLOCK_BYTES, 0)
+  return filesIn(folder).reduce((sum, path) => sum + statSync(path).blocks * BLOCK_BYTES, 0)
 }

@@ -10,7 +10,7 @@ const SAMPLE = 50_000
  * The number of keys for cold reads. The number is small because each read through a memory map also loads
  * neighbouring pages. After many reads, most of the file would be in memory.
  */
-const COLD_SAMPLE = 2_000
+export const COLD_SAMPLE = 2_000
 /** The number of reads between two checks of the time limit. */
 const SLICE = 200
 /**

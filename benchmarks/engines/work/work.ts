@@ -98,6 +98,8 @@ export interface Measured extends Outcome {
    * result.
    */
   writtenBytes: number
+  /** Bytes that a cold workload has read from the disk, also through memory maps and by reading ahead. */
+  coldBytes?: number
   /** The disk space that the store's files occupy at the end. */
   diskBytes: number
   residentBytesMax: number
