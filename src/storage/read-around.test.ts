@@ -12,7 +12,7 @@ const settle = () => new Promise(resolve => setImmediate(resolve))
  * Opens a file in which each extent begins with its number. `calls` records how the file is read. A large
  * store is simulated: all of its `extents` have the bytes of the first one.
  */
-async function openFile(extents: number, { readMs = (): number => 0, loadMs = 0, firstReads = 8 } = {}) {
+async function openFile(extents: number, { readMs = (): number => 0, loadMs = 0 } = {}) {
   const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
   const clock = { now: 0, mono: () => clock.now }
   const file = await disk.open('/engine/file', { mode: 'create' })
@@ -39,8 +39,6 @@ async function openFile(extents: number, { readMs = (): number => 0, loadMs = 0,
   } satisfies Pick<File, 'read' | 'readNow' | 'preload'>
   const around = new ReadAround({ clock, storeBytes: () => extents * EXTENT })
   const reader = around.open({ ...file, ...watched } as File)
-  for (let i = 0; i < firstReads; i++) await reader.read(0, piece)
-  calls.length = 0
   /** Reads one piece of scattered extents, and lets the loads end after each. */
   const readScattered = async (reads: number) => {
     for (let i = 0; i < reads; i++) {
@@ -64,12 +62,6 @@ test('reads a piece first, then loads its section, and then reads the section sy
   expect(reader.readNow(EXTENT - 50, piece)).toBe(100)
   expect([piece[0], piece[50]]).toEqual([0, 1])
   expect(reader.readNow(3 * EXTENT - 30, piece)).toBe(30)
-})
-
-test('loads nothing for the first 8 reads', async () => {
-  const { readScattered, count } = await openFile(100, { firstReads: 0 })
-  await readScattered(8)
-  expect([count('read'), count('load')]).toEqual([8, 0])
 })
 
 test('loads a store of 256 MiB with one waiting read for each section', async () => {

@@ -51,8 +51,6 @@ const SLOW_MS_MAX = 5
  */
 const SLOW_MS_FOR_QUICK = 0.01
 
-/** A program that reads only a few pieces loads nothing. */
-const WAITS_BEFORE_LOADS = 8
 /**
  * The time that loads may take before they have paid. It is a time, so that a slow disk loads less than a
  * fast one. With its credit, an SSD loads all of a small store. In a large store, few reads would find the
@@ -83,7 +81,6 @@ export class ReadAround {
   readonly #storeBytes: () => number
   /** The time that loads have taken, and reads have not repaid yet. */
   #debtMs = 0
-  #waits = 0
   /** The time at which the part of the time that slow reads have blocked will be small enough again. */
   #restedAt = Number.NEGATIVE_INFINITY
 
@@ -98,14 +95,13 @@ export class ReadAround {
 
   /** Whether there is credit for a load, and its extent would be trusted. */
   get pays(): boolean {
-    if (this.#waits <= WAITS_BEFORE_LOADS || this.clock.mono() < this.trustedFrom) return false
+    if (this.clock.mono() < this.trustedFrom) return false
     const isSmall = this.#storeBytes() <= SMALL_STORE_BYTES_MAX
     return this.#debtMs < (isSmall ? CREDIT_MS.smallStore : CREDIT_MS.largeStore)
   }
 
   /** Counts a read that waits for the thread pool. */
   countWait(): void {
-    this.#waits++
     this.#repay(REPAID_MS_BY_WAITING)
   }
 
