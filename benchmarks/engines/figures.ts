@@ -32,7 +32,7 @@ export const kinds = {
   readAmplification: { unit: '×', of: ({ readBytes, reads, writes }) => share(readBytes, reads || writes) },
   writeAmplification: { unit: '×', of: ({ writtenBytes, writes }) => share(writtenBytes, writes) },
   spaceAmplification: { unit: '×', of: ({ diskBytes, keys }) => share(diskBytes, keys) },
-  /** What cold workloads read from the disk. Unlike the amplification, this includes memory maps. */
+  /** The bytes that cold workloads read from the disk. Unlike the amplification, they include memory maps. */
   fromDisk: { unit: 'MiB', of: ({ coldBytes }) => coldBytes && coldBytes / MIB },
   pauseP999: { unit: 'ms', of: ({ pauses }) => pauses?.p999Ms },
   pauseMax: { unit: 'ms', of: ({ pauses }) => pauses?.maxMs },
