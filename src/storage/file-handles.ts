@@ -9,8 +9,16 @@
  *   are no longer in use.
  */
 import type { Disk, File, OpenOptions } from '../base/disk.ts'
+import { Semaphore } from '../base/semaphore.ts'
 
 const OPEN_FILES_MAX = 1_000
+/**
+ * Number of bytes that `read` reads at the same time. The disk and the thread pool serve calls in order, so
+ * the journal's write waits for the reads under way (docs/decisions/0066-reading-from-files.md).
+ */
+const READING_BYTES_MAX = 1 << 20
+/** A smaller read counts with this size, so that reads take at most four threads. */
+const READ_BYTES_MIN = READING_BYTES_MAX / 4
 
 interface Handle {
   path: string
@@ -28,6 +36,7 @@ export class FileHandles {
   readonly #handles = new Map<string, Handle>()
   /** The files that are being replaced, with promises for the end of that. They never reject. */
   readonly #replacing = new Map<string, Promise<unknown>>()
+  readonly #reads = new Semaphore(READING_BYTES_MAX)
   /** Number of files closed to make room for others. */
   timesFull = 0
 
@@ -52,6 +61,20 @@ export class FileHandles {
       handle.users--
       if (handle.users === 0 && handle.closeWhenIdle) await closeQuietly(handle)
     }
+  }
+
+  /** Reads from a file when it is this call's turn. Returns the number of bytes, as `File.read` does. */
+  read(path: string, position: number, into: Uint8Array): Promise<number> {
+    const permits = Math.max(into.length, READ_BYTES_MIN)
+    return this.use(path, 'read', async file => {
+      const waiting = this.#reads.acquire(permits)
+      if (waiting) await waiting
+      try {
+        return await file.read(position, into)
+      } finally {
+        this.#reads.release(permits)
+      }
+    })
   }
 
   /**

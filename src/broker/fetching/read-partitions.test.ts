@@ -56,6 +56,15 @@ test('reads the files of four partitions at a time, each once, and answers in th
   expect([disk.reads, disk.mostAtOnce]).toEqual([10, 4])
 })
 
+test('all consumers together read one large piece at a time, so that writers wait for no more', async () => {
+  const disk = new CountingDisk()
+  const { client, connect } = await startLiveBroker({ config: WITHOUT_CACHE }, disk)
+  const values = await fill(client, 't', 3, 600 << 10)
+  const answers = await Promise.all([client, await connect()].map(one => fetchMany(one, 't', 3)))
+  expect(answers).toEqual([values, values])
+  expect([disk.reads, disk.mostAtOnce]).toEqual([6, 1])
+})
+
 test('reads no more files when the response has no room for the next batch', async () => {
   const disk = new CountingDisk()
   const { client } = await startLiveBroker({ config: WITHOUT_CACHE }, disk)

@@ -299,7 +299,7 @@ export class Segment {
 
   async #readInto(buffer: Buffer, position: number): Promise<Buffer> {
     if (this.isDeleted) throw new SegmentGoneError(this.path)
-    const bytes = await this.#environment.handles.use(this.path, 'read', file => file.read(position, buffer))
+    const bytes = await this.#environment.handles.read(this.path, position, buffer)
     const read = bytes === buffer.length ? buffer : buffer.subarray(0, bytes)
     const damage = (await this.#findGuard())?.findDamage(position, read)
     if (damage !== undefined) throw new CorruptionError(this.path, damage, 'a block does not match its guard')
