@@ -73,6 +73,23 @@ test('reads no more files when the response has no room for the next batch', asy
   expect(disk.reads).toBe(3)
 })
 
+test.each([
+  { limit: 'the response', sizes: [[100], [9_900], [5_000]], partitionMaxBytes: 20_000, expected: [100] },
+  { limit: 'the partition', sizes: [[600, 600]], partitionMaxBytes: 1_000, expected: [600] },
+])('does not wait for minBytes if the next batch exceeds the limit of $limit', async example => {
+  const { sizes, partitionMaxBytes, expected } = example
+  const { client } = await startLiveBroker()
+  await createTopic(client, 't', { partitions: sizes.length })
+  for (const [partition, own] of sizes.entries())
+    for (const size of own) await produce(client, 't', ['x'.repeat(size)], { partition })
+  const partitions = sizes.map((_, partition) => ({ partition, fetchOffset: 0, partitionMaxBytes }))
+  const topics = [{ topic: 't', partitions }]
+  const request = { maxWaitMs: 600_000, minBytes: 1_000, maxBytes: 10_000, topics }
+  const { responses } = await client.request(Fetch, 11, request)
+  const values = responses[0]!.partitions.flatMap(({ records }) => valuesOf(records))
+  expect(values.map(value => value.length)).toEqual(expected)
+})
+
 test.each(['PLAINTEXT', 'SSL'])(
   'a slow client over %s gets its own records, while others use the pool of buffers',
   { tags: 'system' },

@@ -40,6 +40,8 @@ export interface Fetched {
   source: Partition | undefined
   result: FetchPartitionResult
   bytes: number
+  /** Whether the partition has more records than the result. */
+  hasMore: boolean
   refs: readonly BufferRef[]
   /** The counters of the topic's traffic. They are updated if the result is sent. */
   traffic: TopicTraffic
@@ -52,14 +54,15 @@ export function bytesOf(fetched: readonly Fetched[]): number {
 /**
  * Reads at most `limit` bytes from the partitions, and adds them to the response memory. `isCut` is true if
  * there was not enough memory for the requested size. In this case, the response is sent as soon as it
- * contains any records, and does not wait for `minBytes`.
+ * contains any records, and does not wait for `minBytes`. `filledBytes` is the size that counts for
+ * `minBytes`.
  */
 export async function readPartitions(
   partitions: readonly SessionPartition[],
   request: Request,
   context: RequestContext,
   limit: number,
-): Promise<{ fetched: Fetched[]; isCut: boolean }> {
+): Promise<{ fetched: Fetched[]; isCut: boolean; filledBytes: number }> {
   const wantedBytes = Math.min(
     limit,
     partitions.reduce((sum, wanted) => sum + bytesMaxOf(wanted), 0),
@@ -89,12 +92,17 @@ export async function readPartitions(
   } finally {
     room.settle(budget.usedBytes)
   }
-  return { fetched, isCut: room.bytes < wantedBytes }
+  return { fetched, isCut: room.bytes < wantedBytes, filledBytes: budget.filledBytes }
 }
 
 /** Divides the bytes of a response among its partitions. */
 class Budget {
   usedBytes = 0
+  /**
+   * The used bytes, and the room that was too small for a partition's next batch. No append could fill that
+   * room, so a request must not wait for it. Kafka fills it with a part of the batch.
+   */
+  filledBytes = 0
   /** Bytes that are neither used nor granted to a read under way. */
   #freeBytes: number
 
@@ -121,11 +129,11 @@ class Budget {
    * batch, the response is full. Otherwise the file of each further partition would be read in vain.
    */
   settle(read: Fetched, granted: number): Fetched {
-    const { partition, source, bytes, result } = read
-    const hasMore = source !== undefined && partition.request.fetchOffset < result.lastStableOffset!
+    const { partition, bytes, hasMore } = read
     const isFull = hasMore && bytes === 0 && this.usedBytes > 0 && granted < bytesMaxOf(partition)
     if (!isFull) this.#freeBytes += granted - bytes
     this.usedBytes += bytes
+    this.filledBytes += hasMore ? Math.max(granted, bytes) : bytes
     return read
   }
 }
@@ -194,11 +202,12 @@ function withRecords(
   partition: SessionPartition,
   source: Partition,
   result: OpenResult,
-  { parts, bytes, refs, aborted }: CommittedSlice,
+  { parts, bytes, refs, nextOffset, aborted }: CommittedSlice,
 ): Fetched {
   if (parts.length > 0) result.records = parts
   if (aborted) result.abortedTransactions = aborted
-  return { partition, source, result, bytes, refs, traffic: source.traffic }
+  const hasMore = nextOffset < result.lastStableOffset!
+  return { partition, source, result, bytes, hasMore, refs, traffic: source.traffic }
 }
 
 function withoutRecords(
@@ -206,7 +215,7 @@ function withoutRecords(
   result: FetchPartitionResult,
   traffic: TopicTraffic,
 ): Fetched {
-  return { partition, source: undefined, result, bytes: 0, refs: [], traffic }
+  return { partition, source: undefined, result, bytes: 0, hasMore: false, refs: [], traffic }
 }
 
 function emptyResult(partition: Partition, partitionIndex: number, isolationLevel: number): OpenResult {

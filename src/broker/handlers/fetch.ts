@@ -65,11 +65,11 @@ async function fetchAll(plan: FetchPlan, request: Request, context: RequestConte
   const limit = Math.min(request.maxBytes, context.broker.config.value('fetch.max.bytes'), bytesMax)
   const bytesMin = Math.min(request.minBytes, limit)
   for (;;) {
-    const { fetched, isCut } = await readPartitions(plan.partitions, request, context, limit)
+    const { fetched, isCut, filledBytes } = await readPartitions(plan.partitions, request, context, limit)
     const remainingMs = deadline - clock.mono()
     const bytes = bytesOf(fetched)
-    const isEnough = bytes >= bytesMin || (isCut && bytes > 0) || fetched.some(isUrgent)
-    if (isEnough || remainingMs <= 0) return fetched
+    const isEnough = bytes > 0 ? filledBytes >= bytesMin || isCut : bytesMin <= 0
+    if (isEnough || remainingMs <= 0 || fetched.some(isUrgent)) return fetched
     const waitable = new Map<Partition, number>()
     for (const { source, result } of fetched) if (source) waitable.set(source, result.highWatermark)
     if (waitable.size === 0) return fetched
