@@ -33,6 +33,19 @@ test('escapes line breaks in values from clients', () => {
   }
 })
 
+test('writes the event and the text if a value cannot be converted', () => {
+  const { logger, lines } = captured()
+  const unreadable = {
+    get size(): number {
+      throw new Error('closed')
+    },
+  }
+  for (const error of [unreadable, Object.freeze(new Error('frozen'))])
+    logger.error({ event: 'failed', error }, 'it failed')
+  const line = { level: 'error', event: 'failed', text: 'it failed' }
+  expect(lines.map(one => JSON.parse(one))).toMatchObject([line, line])
+})
+
 test('skips lines below its level', () => {
   const { logger, lines } = captured({ level: 'warn' })
   logger.debug({ event: 'a' }, 'a')

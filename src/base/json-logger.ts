@@ -67,9 +67,19 @@ class JsonLogger implements Logger {
 
   #log(level: LogLevel, fields: LogFields, text: string): void {
     if (RANKS[level] < RANKS[this.level]) return
-    const line: Record<string, unknown> = { level, time: nodeClock.wall(), ...fields, text }
+    this.#write(`${jsonLine(level, fields, text)}\n`)
+  }
+}
+
+function jsonLine(level: LogLevel, fields: LogFields, text: string): string {
+  const time = nodeClock.wall()
+  try {
+    const line: Record<string, unknown> = { level, time, ...fields, text }
     for (const [name, value] of Object.entries(fields)) if (isError(value)) line[name] = describeError(value)
-    this.#write(`${stringify(line)}\n`)
+    return stringify(line)
+  } catch {
+    // A getter has thrown, or an error is frozen. Many callers are handling a failure, and expect no other.
+    return JSON.stringify({ level, time, event: fields.event, text })
   }
 }
 
