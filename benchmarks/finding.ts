@@ -24,7 +24,7 @@ export interface Finding {
   unit: string
   ours: readonly number[]
   theirs: readonly number[]
-  /** What the machine allows: the quantity without a broker. */
+  /** The limit of the machine: the quantity without a broker. */
   limit?: readonly number[]
   must?: Must
   note?: string
