@@ -5,7 +5,7 @@
  * Everything else ends with the row that asked for it, and so do the topics of shared brokers.
  */
 import { join } from 'node:path'
-import { type Broker, prepareBroker, type Recipe, type Settings, unsynced } from '../brokers.ts'
+import { type Broker, prepareBroker, type Recipe, type Settings } from '../brokers.ts'
 import { type LoadReport, load, type Mode, type Shape } from '../load.ts'
 import { type BareRecipe, type BareServer, startBare } from './bare.ts'
 
@@ -23,10 +23,8 @@ export interface Options {
   peerOnly: boolean
 }
 
-/** Loggerhead syncs records before it acknowledges them, unless it is `unsynced`. */
 export const contenders = {
   ours: { kind: 'loggerhead' },
-  unsynced: { kind: 'loggerhead', settings: unsynced },
   kafka: { kind: 'kafka' },
 } as const satisfies Record<string, Recipe>
 

@@ -97,7 +97,7 @@ function missedGoals(results: readonly Result[]): string {
         finding => `- \`${id}\`, ${finding.what}: ${judgedText(finding)}; the goal is ${mustText(finding)}.`,
       ),
   )
-  return lines.join('\n') || '- None.'
+  return lines.join('\n') || '- None of the rows below.'
 }
 
 function judgedText(finding: Finding): string {

@@ -29,6 +29,7 @@ ${Object.entries(groups)
   --rounds N      rounds in which the sides take turns; some rows take more or fewer (6)
   --seconds N     seconds of a turn (1)
   --warm-up N     the most seconds for which a load warms up one side; a new JVM gets four times that (25)
+  --minutes N     begins no more rows after this time, and names those that are left
   --quick         only tries the rows: hardly any warm-up, short turns, a twentieth of the data
   --folder DIR    the folder for the brokers' data, up to 20 GB (the system's temporary folder)
   --write         replaces these rows in results.jsonl, docs/reference/performance.md and README.md
@@ -42,6 +43,7 @@ const { values } = parseArgs({
     rounds: { type: 'string' },
     seconds: { type: 'string' },
     'warm-up': { type: 'string' },
+    minutes: { type: 'string', default: 'Infinity' },
     quick: { type: 'boolean', default: false },
     folder: { type: 'string', default: tmpdir() },
     write: { type: 'boolean', default: false },
@@ -79,7 +81,7 @@ async function originOf(folder: string): Promise<Origin> {
 }
 
 function warmUpText({ warmUp }: Bench): string {
-  const names: Record<string, string> = { ours: 'Loggerhead', unsynced: 'without syncs', kafka: 'Kafka' }
+  const names: Record<string, string> = { ours: 'Loggerhead', kafka: 'Kafka' }
   const texts = [...warmUp.seconds].map(
     ([side, seconds]) =>
       `${names[side]} ${Math.round(seconds)} s${warmUp.unfinished.has(side) ? ' (not enough)' : ''}`,
@@ -101,6 +103,21 @@ async function measure(row: Row, bench: Bench, origin: Origin): Promise<boolean>
   return findings.every(finding => verdict(finding) !== 'fail')
 }
 
+/** Measures a row and removes what it leaves. Returns what went wrong, for the summary. */
+async function attempt(row: Row, bench: Bench, origin: Origin, isLast: boolean): Promise<string | undefined> {
+  console.log(`${row.id}: ${row.title}`)
+  try {
+    const hasPassed = await measure(row, bench, origin)
+    await bench.endRow({ keepsShared: !isLast })
+    return hasPassed ? undefined : 'missed a goal'
+  } catch (error) {
+    console.log(`  ERROR ${(error as Error).message}`)
+    // After an error, nobody knows the state of the brokers.
+    await bench.endRow({ keepsShared: false })
+    return 'had an error'
+  }
+}
+
 async function main(): Promise<void> {
   if (values.write && (values.quick || values['peer-only']))
     throw new Error('--write stores real comparisons: leave out --quick and --peer-only')
@@ -120,26 +137,19 @@ async function main(): Promise<void> {
   })
   await installPackage(folder)
   const origin = await originOf(folder)
-  const missed: string[] = []
-  const broken: string[] = []
+  const minutes = () => performance.now() / 60_000
+  const failures = new Map<string, string[]>()
   for (const rows of chosen)
     for (const row of rows) {
-      console.log(`${row.id}: ${row.title}`)
-      try {
-        if (!(await measure(row, bench, origin))) missed.push(row.id)
-        await bench.endRow({ keepsShared: row !== rows.at(-1) })
-      } catch (error) {
-        console.log(`  ERROR ${(error as Error).message}`)
-        broken.push(row.id)
-        // After an error, nobody knows the state of the brokers.
-        await bench.endRow({ keepsShared: false })
-      }
+      const isLate = minutes() > Number(values.minutes)
+      const failure = isLate ? 'were not measured' : await attempt(row, bench, origin, row === rows.at(-1))
+      if (failure) failures.set(failure, [...(failures.get(failure) ?? []), row.id])
     }
-  console.log(`The run took ${figure(performance.now() / 60_000)} minutes.`)
-  if (missed.length > 0) console.log(`These rows missed a goal: --rows ${missed.join(',')}`)
-  if (broken.length > 0) console.log(`These rows had an error: --rows ${broken.join(',')}`)
+  await bench.endRow({ keepsShared: false })
+  console.log(`The run took ${figure(minutes())} minutes.`)
+  for (const [failure, ids] of failures) console.log(`These rows ${failure}: --rows ${ids.join(',')}`)
   // A row with an error may have left a client that would try again for minutes.
-  process.exit(missed.length + broken.length > 0 ? 1 : 0)
+  process.exit(failures.size > 0 ? 1 : 0)
 }
 
 if (values.help) console.log(usage)

@@ -2,7 +2,6 @@
  * Measures how long a group has no coordinator after the broker that coordinated it was killed. The new
  * coordinator has many committed offsets to take over.
  */
-
 import { sleep } from '../../compat-tests/support/process.ts'
 import { errorOf } from '../../src/client/error-response.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'

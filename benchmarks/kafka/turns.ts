@@ -15,7 +15,7 @@ export interface Slice extends Speed {
   compilerShare: number
 }
 
-const SLICE_SECONDS = 2
+const SLICE_SECONDS = 1.5
 const CALM_SLICES = 2
 const GAIN = 1.03
 const COMPILER_SHARE_MAX = 0.05
@@ -48,8 +48,10 @@ export async function warmUp(
   servers: Readonly<Record<string, Server>>,
   run: Run<Broker, Speed>,
 ): Promise<void> {
-  for (const [side, broker] of Object.entries(servers)) {
-    if (!isBroker(broker)) continue
+  // Kafka is first. V8 drops optimized code when it is idle for a minute, and a JVM does not.
+  for (const side of ['kafka', 'ours']) {
+    const broker = servers[side]
+    if (!broker || !isBroker(broker)) continue
     const isNewJvm = broker.kind === 'kafka' && !warmedBefore.has(broker)
     warmedBefore.add(broker)
     const secondsMax = bench.options.warmUpSecondsMax * (isNewJvm ? FIRST_WARM_UP.factor : 1)

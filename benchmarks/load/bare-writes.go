@@ -64,7 +64,7 @@ type bareWriter struct {
 func runBareWrites(o options) (r report, err error) {
 	runtime.GOMAXPROCS(o.inFlight + 1) // a thread in a system call keeps its processor
 	w := &bareWriter{clients: map[int32]*bareClient{}, answering: sync.NewCond(&sync.Mutex{})}
-	if w.file, err = openSynced(o.folder, o.sync, o.layout); err != nil {
+	if w.file, err = openSynced(o.folder, o.sync, o.layout, largeRingBytes); err != nil {
 		return r, err
 	}
 	w.epoll, w.ackEpoll = must(syscall.EpollCreate1(0)), must(syscall.EpollCreate1(0))

@@ -18,7 +18,8 @@ import (
 const (
 	blockBytes     = 4 << 10 // O_DIRECT needs whole blocks
 	largeBytes     = 1 << 20
-	ringBytes      = 128 << 20
+	largeRingBytes = 128 << 20
+	smallRingBytes = 8 << 20 // to fill a larger one would disturb a measurement of latency
 	allocatedBytes = 4 << 30
 )
 
@@ -29,14 +30,14 @@ var openFlags = map[string]int{"fdatasync": 0, "O_DSYNC": syscall.O_DSYNC, "O_DI
 type syncedFile struct {
 	path      string
 	fd, flags int
-	isRing    bool
+	ringBytes int64 // 0 if the file is no ring
 	end       atomic.Int64
 }
 
 // openSynced creates a file. With the layout "appended" it grows with each write. "allocated" reserves its
 // blocks with fallocate. "overwritten" writes and syncs them first, and uses them as a ring, so that a sync
 // changes no metadata.
-func openSynced(folder, sync, layout string) (f *syncedFile, err error) {
+func openSynced(folder, sync, layout string, ringBytes int64) (f *syncedFile, err error) {
 	flags, known := openFlags[sync]
 	if !known {
 		return nil, fmt.Errorf("unknown way to sync: %s", sync)
@@ -50,7 +51,7 @@ func openSynced(folder, sync, layout string) (f *syncedFile, err error) {
 	case "allocated":
 		err = syscall.Fallocate(f.fd, 0, 0, allocatedBytes)
 	case "overwritten":
-		f.isRing = true
+		f.ringBytes = ringBytes
 		for filler := randomBytes(8 * largeBytes); f.end.Load() < ringBytes && err == nil; {
 			err = f.write(filler)
 		}
@@ -63,8 +64,8 @@ func openSynced(folder, sync, layout string) (f *syncedFile, err error) {
 // write takes whole blocks in memory from alignedBytes.
 func (f *syncedFile) write(b []byte) error {
 	position := f.end.Add(int64(len(b))) - int64(len(b))
-	if f.isRing {
-		position = min(position%ringBytes, ringBytes-int64(len(b)))
+	if f.ringBytes > 0 {
+		position = min(position%f.ringBytes, f.ringBytes-int64(len(b)))
 	}
 	if n, err := syscall.Pwrite(f.fd, b, position); n != len(b) {
 		return fmt.Errorf("wrote %d of %d bytes: %w", n, len(b), err)
@@ -98,7 +99,7 @@ func randomBytes(n int) []byte {
 
 // runDisk writes and syncs pieces of 1 MiB, with one thread for each write in flight.
 func runDisk(o options) (r report, err error) {
-	file, err := openSynced(o.folder, o.sync, o.layout)
+	file, err := openSynced(o.folder, o.sync, o.layout, largeRingBytes)
 	if err != nil {
 		return r, err
 	}
@@ -125,7 +126,7 @@ func runDisk(o options) (r report, err error) {
 // runSyncs measures small synced writes that are due at a fixed rate, each from the time at which it was due.
 // All writes that became due during a sync share the next one, as they do in a broker.
 func runSyncs(o options) (r report, err error) {
-	file, err := openSynced(o.folder, o.sync, o.layout)
+	file, err := openSynced(o.folder, o.sync, o.layout, smallRingBytes)
 	if err != nil {
 		return r, err
 	}
@@ -134,7 +135,7 @@ func runSyncs(o options) (r report, err error) {
 	var latencies []time.Duration
 	start := time.Now()
 	nextDue := func() time.Time { return start.Add(time.Duration(len(latencies)) * interval) }
-	for time.Since(start) < o.duration() {
+	for time.Since(start) < leadIn+o.duration() {
 		// time.Sleep can wake up to a millisecond late, so this calls nanosleep.
 		pause := syscall.NsecToTimespec(max(0, time.Until(nextDue()).Nanoseconds()))
 		if err := syscall.Nanosleep(&pause, nil); err != nil && err != syscall.EINTR {
@@ -148,7 +149,7 @@ func runSyncs(o options) (r report, err error) {
 			latencies = append(latencies, time.Since(nextDue()))
 		}
 	}
-	r.latencies(latencies)
+	r.latencies(latencies[leadIn/interval:])
 	return r, nil
 }
 

@@ -17,6 +17,10 @@ import (
 
 const quietMax = 60 * time.Second
 
+// leadIn precedes a load at a fixed rate, and its latencies do not count. Otherwise the first requests of new
+// connections would decide the p99 of a short run.
+const leadIn = 100 * time.Millisecond
+
 type pace struct {
 	inFlight int           // closed loop: requests in flight per connection
 	interval time.Duration // open loop: the time between two requests
@@ -130,7 +134,9 @@ func (d *driver) serve(event syscall.EpollEvent) error {
 func (d *driver) count(due time.Time, code int16) {
 	d.last = d.now
 	d.requests++
-	d.latencies = append(d.latencies, d.now.Sub(due))
+	if d.pace.interval == 0 || due.Sub(d.start) >= leadIn {
+		d.latencies = append(d.latencies, d.now.Sub(due))
+	}
 	if code != 0 {
 		d.errors[code]++
 	}

@@ -72,6 +72,7 @@ func runProduce(o options) (r report, err error) {
 	p := pace{inFlight: o.inFlight}
 	if o.rate > 0 {
 		p = pace{interval: time.Duration(float64(time.Second) / o.rate)}
+		o.seconds += leadIn.Seconds()
 	}
 	streams := make([]*stream, o.connections)
 	for i := range streams {

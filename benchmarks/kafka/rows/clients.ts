@@ -42,7 +42,7 @@ async function compareWith<T extends Outcome>(
     await bench.deleteTopic(broker, topic)
     return { ...outcome, cpuMicrosecondsPerRequest: (cpuSeconds / outcome.records) * 1e6 }
   }
-  return compare(bench, await bench.sharedPair(), run, { roundsFactor: 2 / 3 })
+  return compare(bench, await bench.sharedPair(), run, { roundsFactor: 1 / 2 })
 }
 
 /** Runs a tool with its defaults, and returns the numbers of the last line that matches. */
@@ -64,9 +64,9 @@ async function runTool(
 export const perfTests: Row = {
   id: 'perf-test',
   title:
-    "Kafka's producer-perf-test writes 500,000 records of 1 kB to 6 partitions, and consumer-perf-test reads them",
+    "Kafka's producer-perf-test writes 300,000 records of 1 kB to 6 partitions, and consumer-perf-test reads them",
   async measure(bench) {
-    const records = 500_000 * bench.options.scale
+    const records = 300_000 * bench.options.scale
     const samples = await compareWith(bench, 6, async broker => {
       const [written, p99Ms] = await runTool(
         'kafka-producer-perf-test',

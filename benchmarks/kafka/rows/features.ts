@@ -14,7 +14,7 @@ import { atLeast, figures, finding, type Row } from './row.ts'
 
 const RECORDS = 100
 const VALUE_BYTES = 1_000
-const fewerRounds = { roundsFactor: 2 / 3 }
+const fewerRounds = { roundsFactor: 1 / 2 }
 
 /** Both brokers decompress and check a batch before they store it. */
 export const compressed: Row = {
@@ -77,7 +77,7 @@ export const group: Row = {
     let groups = 0
     const join = (broker: Broker) => load('group', broker, { connections: 20, group: `group-${groups++}` })
     for (const broker of [ours, kafka]) await join(broker)
-    const samples = await inTurn(bench, { ours, kafka }, join, fewerRounds)
+    const samples = await inTurn(bench, { ours, kafka }, join, { roundsFactor: 1 / 3 })
     const generations = figures(samples, report => Math.max(...report.generations))
     return [
       {

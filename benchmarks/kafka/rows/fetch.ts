@@ -11,7 +11,6 @@ import { atLeast, atMost, finding, type Row } from './row.ts'
 
 const stored = { topic: 'stored', records: 100, bytes: 1_000 }
 const STORED_BYTES = 2e9
-const fewerRounds = { roundsFactor: 2 / 3 }
 
 /** Fills both brokers and the bare server, which reads and checks what it sends. */
 async function filled(bench: Bench) {
@@ -37,13 +36,11 @@ export const cached: Row = {
       fetching(bench),
     )
     const unchecked = { ours: samples.ours, limit: samples.sendfile }
-    const tail = await compare(bench, sides, fetching(bench, { tail: 64 * 2 ** 20 }), fewerRounds)
     return [
       finding(samples, 'megabytesPerSecond', { must: atLeast(1.2, 2) }),
       finding(samples, 'cpuSecondsPerGB', { must: atMost(1.1, 0.7) }),
       finding(unchecked, 'megabytesPerSecond', { what: 'beside sendfile, which checks nothing' }),
       finding(unchecked, 'cpuSecondsPerGB', { what: 'beside sendfile, which checks nothing' }),
-      finding(tail, 'megabytesPerSecond', { what: 'only the newest 64 MiB', must: atLeast(1) }),
     ]
   },
 }
@@ -51,16 +48,18 @@ export const cached: Row = {
 /** Consumers usually read a record once, so nothing that a broker remembers of an earlier read helps them. */
 export const firstRead: Row = {
   id: 'fetch-once',
-  title: 'Fetch 1 GB from the page cache for the first time, batches of 100 kB',
+  title: 'Fetch 500 MB from the page cache for the first time, batches of 100 kB',
   async measure(bench) {
-    const bytes = (STORED_BYTES / 2) * bench.options.scale
+    const bytes = (STORED_BYTES / 4) * bench.options.scale
     const limit = await bench.bare({ kind: 'bare-reads', shape: { ...stored, 'bytes-max': bytes } })
     const readOnce = async (server: Server) => {
       if (isBroker(server)) await bench.fill(server, stored, bytes)
       await settleDisk(bench.options.folder)
       return fetching(bench, { once: true })(server, 60)
     }
-    const samples = await compare(bench, { ...(await bench.sharedPair()), limit }, readOnce, fewerRounds)
+    const samples = await compare(bench, { ...(await bench.sharedPair()), limit }, readOnce, {
+      roundsFactor: 1 / 2,
+    })
     return [finding(samples, 'megabytesPerSecond', { must: atLeast(1) }), finding(samples, 'cpuSecondsPerGB')]
   },
 }

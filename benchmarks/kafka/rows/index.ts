@@ -3,21 +3,22 @@ import { endToEnd, nodeClients, perfTests } from './clients.ts'
 import { compressed, group, transactions } from './features.ts'
 import { cached, catchUp, firstRead } from './fetch.ts'
 import { curve, latency } from './latency.ts'
-import { batches, bulk, memory, partitionRows, small, wideRows } from './produce.ts'
+import { batches, bulk, memory, partitionRows, small, wide } from './produce.ts'
 import type { Row } from './row.ts'
 import { idle, ready, recovery, reopen } from './start.ts'
 import { failover, takeover, threeNodeRows } from './three-nodes.ts'
 import { encrypted, logins } from './tls.ts'
 
 export const groups: Readonly<Record<string, readonly Row[]>> = {
+  start: [idle, ready],
+  three: threeNodeRows,
   one: [
-    ...[small, ...wideRows, batches, latency, curve, bulk, cached, firstRead, memory],
-    ...[perfTests, endToEnd, ...nodeClients, catchUp, transactions, compressed],
+    ...[small, curve, wide, batches, latency, bulk, cached, firstRead, memory],
+    ...[catchUp, perfTests, endToEnd, ...nodeClients, transactions, compressed],
     // 10,000 partitions come last, so that nobody has to delete them one by one.
     ...partitionRows,
   ],
-  three: threeNodeRows,
-  start: [idle, ready, reopen, recovery, failover],
+  restarts: [failover, recovery, reopen],
   // The logins come last, because they lower the priority of this process.
   more: [encrypted, group, takeover, logins],
 }

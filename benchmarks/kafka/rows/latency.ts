@@ -23,7 +23,7 @@ export async function latencies(
       : load('syncs', undefined, { folder, rate: shape.rate, seconds })
   // At a low rate, a compiler would need many minutes to find the code that matters.
   await warmUp(bench, brokers, producing(bench, { ...shape, 'in-flight': 1 }))
-  await warmUp(bench, brokers, run)
+  for (const broker of Object.values(brokers)) await run(broker, bench.options.seconds)
   // Rare stalls decide the p99 of a round, so there are more rounds. And the load writes little, while a sync
   // of the whole disk keeps a virtual disk busy for seconds.
   const samples = await inTurn(bench, { ...brokers, limit }, run, { roundsFactor: 2, settles: false })
@@ -59,7 +59,7 @@ export const curve: Row = {
     for (const rate of curveRates) {
       const run = (server: Server, seconds: number) =>
         bench.run('latency', server, { ...shape, rate, seconds: seconds / 2 })
-      const samples: Record<string, LoadReport[]> = await inTurn(bench, sides, run, { roundsFactor: 2 / 3 })
+      const samples: Record<string, LoadReport[]> = await inTurn(bench, sides, run, { roundsFactor: 1 / 2 })
       for (const [side, reports] of Object.entries(samples))
         if (reports.every(report => report.requestsPerSecond < rate * KEEPS_UP)) delete samples[side]
       sides = Object.fromEntries(Object.entries(sides).filter(([side]) => side in samples))

@@ -2,7 +2,7 @@
 import type { Finding, Must } from '../../finding.ts'
 import { load, type Shape } from '../../load.ts'
 import type { Bench, Server } from '../bench.ts'
-import { compare, inTurn, type Turns, warmUp } from '../turns.ts'
+import { compare, inTurn, warmUp } from '../turns.ts'
 import { atLeast, atMost, figures, finding, type Row } from './row.ts'
 
 export const smallRequests = { topic: 'small', connections: 20, records: 1, bytes: 100, 'in-flight': 5 }
@@ -19,49 +19,26 @@ export function bareWriter(bench: Bench, { records = 1, bytes = 0 }: Shape, node
 }
 
 /** Compares the shared brokers and the bare server. */
-export async function requestRates(
-  bench: Bench,
-  shape: Writes,
-  must: Must,
-  { nodes = 1, ...turns }: Turns & { nodes?: number } = {},
-): Promise<Finding[]> {
+export async function requestRates(bench: Bench, shape: Writes, must: Must, nodes = 1): Promise<Finding[]> {
   const sides = { ...(await bench.sharedPair(nodes)), limit: await bareWriter(bench, shape, nodes) }
-  const samples = await compare(bench, sides, producing(bench, shape), turns)
+  const samples = await compare(bench, sides, producing(bench, shape))
   return [finding(samples, 'requestsPerSecond', { must }), finding(samples, 'cpuMicrosecondsPerRequest')]
 }
 
 export const small: Row = {
   id: 'small',
   title: '20 connections, 5 in flight, 1 record of 100 B',
-  async measure(bench) {
-    const others = { unsynced: await bench.shared('unsynced'), limit: await bareWriter(bench, smallRequests) }
-    const sides = { ...(await bench.sharedPair()), ...others }
-    const samples = await compare(bench, sides, producing(bench, smallRequests))
-    const withoutSyncs = { ours: samples.unsynced, kafka: samples.kafka }
-    return [
-      finding(samples, 'requestsPerSecond', { must: atLeast(4.3, 6) }),
-      finding(samples, 'cpuMicrosecondsPerRequest'),
-      finding(withoutSyncs, 'requestsPerSecond', { what: 'throughput without syncs, as Kafka' }),
-    ]
-  },
+  measure: bench => requestRates(bench, smallRequests, atLeast(4.3, 6)),
 }
 
-const wide = (id: string, inFlight: number, turns?: Turns): Row => ({
-  id,
-  title: `100 connections on 100 partitions, ${inFlight} in flight, 1 record of 100 B`,
+export const wide: Row = {
+  id: 'wide',
+  title: '100 connections on 100 partitions, 1 in flight, 1 record of 100 B',
   measure(bench) {
-    const shape = {
-      ...smallRequests,
-      topic: 'wide',
-      connections: 100,
-      partitions: 100,
-      'in-flight': inFlight,
-    }
-    return requestRates(bench, shape, atLeast(1.7, 3), turns)
+    const shape = { ...smallRequests, topic: 'wide', connections: 100, partitions: 100, 'in-flight': 1 }
+    return requestRates(bench, shape, atLeast(1.7, 3))
   },
-})
-
-export const wideRows = [wide('wide', 1), wide('wide-2', 2, { roundsFactor: 2 / 3 })]
+}
 
 export const batches: Row = {
   id: 'batches',

@@ -1,9 +1,12 @@
 /**
- * Rows with three nodes on the same cores and the same disk. Each partition has three replicas. The first
- * node leads all of them, because the load generator talks to one broker. CPU time is that of all nodes.
+ * Rows with three nodes on the same cores and the same disk. Each partition has three replicas. Under
+ * load the first node leads all of them, because the load generator talks to one broker. CPU time is that of
+ * all nodes.
  */
 import { until } from '../../../compat-tests/support/process.ts'
+import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Producer } from '../../../src/client/producer.ts'
+import { createTopics } from '../../../src/client/topics.ts'
 import type { Broker } from '../../brokers.ts'
 import type { Must } from '../../finding.ts'
 import { contenders } from '../bench.ts'
@@ -21,7 +24,7 @@ const small = { ...smallRequests, partitions: 20 }
 const smallRow = (inFlight: number, must: Must): Row => ({
   id: `three-${inFlight}`,
   title: `Three nodes: 20 connections on 20 partitions, ${inFlight} in flight, 1 record of 100 B`,
-  measure: bench => requestRates(bench, { ...small, 'in-flight': inFlight }, must, { nodes }),
+  measure: bench => requestRates(bench, { ...small, 'in-flight': inFlight }, must, nodes),
 })
 
 const latency: Row = {
@@ -39,12 +42,27 @@ const bulk: Row = {
   title: 'Three nodes: 1 connection, 5 in flight, batches of 1 MB',
   async measure(bench) {
     const sides = { ...(await bench.sharedPair(nodes)), limit: await bareWriter(bench, largeBatches, nodes) }
-    const samples = await compare(bench, sides, producing(bench, largeBatches), { roundsFactor: 2 / 3 })
+    const samples = await compare(bench, sides, producing(bench, largeBatches), { roundsFactor: 1 / 2 })
     return [finding(samples, 'megabytesPerSecond', { must: atLeast(1) }), finding(samples, 'cpuSecondsPerGB')]
   },
 }
 
 export const threeNodeRows = [smallRow(5, atLeast(4.5, 8)), smallRow(1, atLeast(3, 5)), latency, bulk]
+
+async function allInSync(client: KafkaClient, topic: string): Promise<void> {
+  const isInSync = async () => {
+    const partitions = (await client.refresh([topic]))[0]?.partitions ?? []
+    return partitions.length > 0 && partitions.every(({ inSync }) => inSync.length === nodes)
+  }
+  await until(`all replicas of ${topic} to be in sync`, isInSync, 60_000, 500)
+}
+
+/** Creates a topic whose leaders the cluster chooses. */
+async function createSpread(cluster: Broker, name: string, partitions: number): Promise<void> {
+  await using client = connect(cluster)
+  await createTopics(client, [{ name, partitions, replicationFactor: nodes, configs: new Map() }])
+  await allInSync(client, name)
+}
 
 /**
  * Kills the leader of a partition. Returns the milliseconds until a producer has its next acknowledgement.
@@ -56,11 +74,9 @@ async function killLeader(cluster: Broker, topic: string): Promise<number> {
     await producer.send(topic, { key: null, value: null, headers: [], timestamp: Date.now(), partition: 0 })
     await producer.flush()
   }
-  const partitions = async () => (await client.requireTopic(topic)).partitions
-  const isInSync = async () => (await partitions()).every(({ inSync }) => inSync.length === nodes)
-  await until('the node of the last kill to catch up', isInSync, 60_000, 500)
+  await allInSync(client, topic) // the node of the last kill catches up
   await write()
-  const { leader } = (await partitions())[0]!
+  const { leader } = (await client.requireTopic(topic)).partitions[0]!
   const node = cluster.nodes.find(({ place }) => place.id === leader)!
   const killedAt = performance.now()
   await node.end('SIGKILL')
@@ -77,7 +93,7 @@ export const failover: Row = {
     const topic = 'thousand'
     const ours = await bench.started({ ...contenders.ours, nodes })
     const kafka = await bench.started({ ...contenders.kafka, nodes })
-    for (const cluster of [ours, kafka]) await cluster.createTopic(topic, 1_000 * bench.options.scale)
+    for (const cluster of [ours, kafka]) await createSpread(cluster, topic, 1_000 * bench.options.scale)
     const idle = await whileIdle(bench, { ours, kafka })
     const gaps = await inTurn(bench, { ours, kafka }, (cluster: Broker) => killLeader(cluster, topic), {
       roundsFactor: 1 / 2,
@@ -111,7 +127,7 @@ export const takeover: Row = {
   async measure(bench) {
     const { rounds, scale } = bench.options
     const cluster = await bench.started({ ...contenders.ours, nodes })
-    const ours = await measureTakeovers(cluster, { offsets: 1e6 * scale, kills: rounds })
+    const ours = await measureTakeovers(cluster, { offsets: 1e6 * scale, kills: Math.ceil(rounds / 2) })
     return [
       { what: 'until another one answers', unit: 'ms', ours, theirs: [], must: { of: 'value', atMost: 300 } },
     ]

@@ -10,11 +10,11 @@ import { atLeast, finding, type Row } from './row.ts'
 
 export const encrypted: Row = {
   id: 'tls',
-  title: 'TLS 1.3, without syncs as Kafka',
+  title: 'TLS 1.3',
   async measure(bench) {
-    const ours = await bench.started({ ...contenders.unsynced, hasTls: true })
+    const ours = await bench.started({ ...contenders.ours, hasTls: true })
     const kafka = await bench.started({ ...contenders.kafka, hasTls: true })
-    const turns = { roundsFactor: 2 / 3 }
+    const turns = { roundsFactor: 1 / 2 }
     const requests = await compare(bench, { ours, kafka }, producing(bench, smallRequests), turns)
     const batches = await compare(bench, { ours, kafka }, producing(bench, largeBatches), turns)
     for (const broker of [ours, kafka]) await bench.fill(broker, largeBatches, 64 * 2 ** 20)
