@@ -1,6 +1,6 @@
 /**
  * Starts the programs that show what the machine allows without a broker: the bare servers of the load
- * generator, and a Node that only listens.
+ * generator, the same servers in Node, and a Node that only listens.
  */
 import { mkdir, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
@@ -11,8 +11,10 @@ import { node } from '../install.ts'
 import { flagsOf, generator, type Shape } from '../load.ts'
 
 export interface BareRecipe {
-  kind: 'bare-writes' | 'bare-reads' | 'bare-node'
+  kind: 'bare-writes' | 'bare-reads' | 'node-writes' | 'node-reads' | 'bare-node'
   shape?: Shape
+  /** The file that `node-reads` serves. */
+  file?: string
   /** The number of servers that get every write, 1 by default. */
   nodes?: number
 }
@@ -22,36 +24,44 @@ export interface BareServer extends Pick<Broker, 'address' | 'pids' | 'folder' |
   readonly startMs: number
 }
 
-export async function startBare({ kind, shape, nodes = 1 }: BareRecipe, folder: string): Promise<BareServer> {
+function commandOf({ kind, shape, file }: BareRecipe, folder: string, port: number, followers: number[]) {
+  if (kind === 'bare-node') return [node, '--eval', `require('node:net').createServer().listen(${port})`]
+  const script = join(import.meta.dirname, 'node-server.ts')
+  if (kind === 'node-reads') return [node, script, 'reads', `${port}`, file!]
+  if (kind === 'node-writes')
+    return [node, script, 'writes', `${port}`, join(folder, `${port}`), ...followers.map(String)]
+  const flags = flagsOf({ ...shape, folder, followers: followers.map(addressOf).join(' ') })
+  return [generator, kind, `-broker=${addressOf(port)}`, ...flags]
+}
+
+const addressOf = (port: number) => `127.0.0.1:${port}`
+
+export async function startBare(recipe: BareRecipe, folder: string): Promise<BareServer> {
+  const { kind, nodes = 1 } = recipe
   await mkdir(folder)
   const logFile = join(folder, 'server.log')
   const started: Launched[] = []
 
-  async function startOne(followers: string): Promise<{ address: string; startMs: number }> {
+  async function startOne(followers: number[]): Promise<{ port: number; startMs: number }> {
     const port = await freePort()
-    const address = `127.0.0.1:${port}`
+    const [program, ...args] = commandOf(recipe, folder, port, followers)
     const began = performance.now()
-    const server =
-      kind === 'bare-node'
-        ? launch(node, ['--eval', `require('node:net').createServer().listen(${port})`], logFile)
-        : launch(
-            generator,
-            [kind, `-broker=${address}`, ...flagsOf({ ...shape, folder, followers })],
-            logFile,
-          )
+    const server = launch(program!, args, logFile)
     started.push(server)
     const isUp = () => {
       if (!server.isRunning) throw new Error(`${kind} ended:\n${lastLines(logFile)}`)
       return accepts(port)
     }
     await until(`${kind} to listen`, isUp, 120_000, 1)
-    return { address, startMs: performance.now() - began }
+    return { port, startMs: performance.now() - began }
   }
 
-  const followers: string[] = []
-  while (followers.length < nodes - 1) followers.push((await startOne('')).address)
+  const followers: number[] = []
+  while (followers.length < nodes - 1) followers.push((await startOne([])).port)
+  const { port, startMs } = await startOne(followers)
   return {
-    ...(await startOne(followers.join(' '))),
+    address: addressOf(port),
+    startMs,
     pids: started.map(({ pid }) => pid),
     folder,
     async remove() {

@@ -2,12 +2,13 @@
  * Rows with one consumer connection. Each request fetches up to 1 MiB of a partition, which is the default of
  * Kafka's clients.
  */
+import { join } from 'node:path'
 import type { Shape } from '../../load.ts'
 import { settleDisk } from '../../machine.ts'
 import { type Bench, isBroker, type Server } from '../bench.ts'
 import { compare } from '../turns.ts'
 import { bareWriter } from './produce.ts'
-import { atLeast, atMost, finding, type Row } from './row.ts'
+import { atLeast, atMost, besideNode, finding, type Row } from './row.ts'
 
 const stored = { topic: 'stored', records: 100, bytes: 1_000 }
 const STORED_BYTES = 2e9
@@ -30,15 +31,19 @@ export const cached: Row = {
   title: 'Fetch 2 GB from the page cache again and again, batches of 100 kB',
   async measure(bench) {
     const { sides, bare } = await filled(bench)
+    const node = await bench.bare({ kind: 'node-reads', file: join(sides.limit.folder, `${stored.topic}-0`) })
+    await fetching(bench)(node, 2 * bench.options.seconds)
     const samples = await compare(
       bench,
-      { ...sides, sendfile: await bare({ sendfile: true }) },
+      { ...sides, node, sendfile: await bare({ sendfile: true }) },
       fetching(bench),
     )
     const unchecked = { ours: samples.ours, limit: samples.sendfile }
     return [
       finding(samples, 'megabytesPerSecond', { must: atLeast(1.2, 2) }),
       finding(samples, 'cpuSecondsPerGB', { must: atMost(1.1, 0.7) }),
+      besideNode(samples, 'megabytesPerSecond'),
+      besideNode(samples, 'cpuSecondsPerGB'),
       finding(unchecked, 'megabytesPerSecond', { what: 'beside sendfile, which checks nothing' }),
       finding(unchecked, 'cpuSecondsPerGB', { what: 'beside sendfile, which checks nothing' }),
     ]

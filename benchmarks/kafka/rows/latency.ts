@@ -5,8 +5,8 @@ import type { Finding, Must } from '../../finding.ts'
 import { type LoadReport, load } from '../../load.ts'
 import type { Bench, Server } from '../bench.ts'
 import { inTurn, warmUp } from '../turns.ts'
-import { bareWriter, producing, smallRequests, type Writes } from './produce.ts'
-import { atMost, finding, type Row } from './row.ts'
+import { bareWriter, nodeWriter, producing, smallRequests, type Writes } from './produce.ts'
+import { atMost, besideNode, finding, type Row } from './row.ts'
 
 /** Compares the shared brokers and a limit, which is the disk alone unless a server is given. */
 export async function latencies(
@@ -21,13 +21,14 @@ export async function latencies(
     server
       ? bench.run('latency', server, { ...shape, seconds })
       : load('syncs', undefined, { folder, rate: shape.rate, seconds })
+  const node = await nodeWriter(bench, { ...shape, 'in-flight': 1 }, nodes)
   // At a low rate, a compiler would need many minutes to find the code that matters.
   await warmUp(bench, brokers, producing(bench, { ...shape, 'in-flight': 1 }))
   for (const broker of Object.values(brokers)) await run(broker, bench.options.seconds)
   // Rare stalls decide the p99 of a round, so there are more rounds. And the load writes little, while a sync
   // of the whole disk keeps a virtual disk busy for seconds.
-  const samples = await inTurn(bench, { ...brokers, limit }, run, { roundsFactor: 2, settles: false })
-  return [finding(samples, 'p99Ms', { must }), finding(samples, 'p50Ms')]
+  const samples = await inTurn(bench, { ...brokers, limit, node }, run, { roundsFactor: 2, settles: false })
+  return [finding(samples, 'p99Ms', { must }), besideNode(samples, 'p99Ms'), finding(samples, 'p50Ms')]
 }
 
 export const latency: Row = {

@@ -3,7 +3,7 @@ import type { Finding, Must } from '../../finding.ts'
 import { load, type Shape } from '../../load.ts'
 import type { Bench, Server } from '../bench.ts'
 import { compare, inTurn, warmUp } from '../turns.ts'
-import { atLeast, atMost, figures, finding, type Row } from './row.ts'
+import { atLeast, atMost, besideNode, figures, finding, type Row } from './row.ts'
 
 export const smallRequests = { topic: 'small', connections: 20, records: 1, bytes: 100, 'in-flight': 5 }
 export const largeBatches = { topic: 'bulk', records: 1_000, bytes: 1_000, 'in-flight': 5, 'bytes-max': 6e9 }
@@ -18,11 +18,26 @@ export function bareWriter(bench: Bench, { records = 1, bytes = 0 }: Shape, node
   return bench.bare({ kind: 'bare-writes', nodes, shape: { 'in-flight': records * bytes > 1e5 ? 2 : 1 } })
 }
 
-/** Compares the shared brokers and the bare server. */
+/** Starts the bare server in Node, and warms it up. */
+export async function nodeWriter(bench: Bench, shape: Writes, nodes = 1): Promise<Server> {
+  const server = await bench.bare({ kind: 'node-writes', nodes })
+  await producing(bench, shape)(server, 2 * bench.options.seconds)
+  return server
+}
+
+/** Compares the shared brokers and the bare servers. */
 export async function requestRates(bench: Bench, shape: Writes, must: Must, nodes = 1): Promise<Finding[]> {
-  const sides = { ...(await bench.sharedPair(nodes)), limit: await bareWriter(bench, shape, nodes) }
-  const samples = await compare(bench, sides, producing(bench, shape))
-  return [finding(samples, 'requestsPerSecond', { must }), finding(samples, 'cpuMicrosecondsPerRequest')]
+  const bare = { limit: await bareWriter(bench, shape, nodes), node: await nodeWriter(bench, shape, nodes) }
+  const samples = await compare(
+    bench,
+    { ...(await bench.sharedPair(nodes)), ...bare },
+    producing(bench, shape),
+  )
+  return [
+    finding(samples, 'requestsPerSecond', { must }),
+    besideNode(samples, 'requestsPerSecond'),
+    finding(samples, 'cpuMicrosecondsPerRequest'),
+  ]
 }
 
 export const small: Row = {

@@ -1,5 +1,6 @@
 /** A row is one comparison. It has a few findings, each of which is a line of the table. */
-import type { Finding, Must } from '../../finding.ts'
+import { figure } from '../../figure-text.ts'
+import { type Finding, type Must, median, ratios } from '../../finding.ts'
 import type { Bench } from '../bench.ts'
 
 export interface Row {
@@ -44,6 +45,16 @@ export function finding<Key extends keyof typeof quantities>(
 ): Finding {
   const [what, unit] = quantities[key]
   return { what, unit, ...figures(samples, report => report[key]), ...more }
+}
+
+/** Returns the finding whose limit is the bare server in Node. Its note compares that server with Kafka. */
+export function besideNode<Key extends keyof typeof quantities>(
+  { ours, kafka = [], node }: Samples<Record<Key, number>> & { node: readonly Record<Key, number>[] },
+  key: Key,
+): Finding {
+  const ratio = median(ratios(finding({ ours: node, kafka }, key)))
+  const note = `that server has ${figure(ratio)} × Kafka's`
+  return finding({ ours, limit: node }, key, { what: 'beside the bare server in Node', note })
 }
 
 /** Takes one figure from each result. */
