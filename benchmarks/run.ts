@@ -8,9 +8,16 @@
  * - `npm run bench -- kv` compares the key-value store with etcd.
  * - `npm run bench -- commits` compares the checkout with an older commit.
  */
-if (process.argv[2] === 'engines') await import('./engines/run.ts')
-else if (process.argv[2] === 'offsets') await import('./offsets/run.ts')
-else if (process.argv[2] === 'fill') await import('./fill.ts')
-else if (process.argv[2] === 'kv') await import('./kv/run.ts')
-else if (process.argv[2] === 'commits') await import('./commits.ts')
-else await import('./kafka/run.ts')
+try {
+  if (process.argv[2] === 'engines') await import('./engines/run.ts')
+  else if (process.argv[2] === 'offsets') await import('./offsets/run.ts')
+  else if (process.argv[2] === 'fill') await import('./fill.ts')
+  else if (process.argv[2] === 'kv') await import('./kv/run.ts')
+  else if (process.argv[2] === 'commits') await import('./commits.ts')
+  else await import('./kafka/run.ts')
+} catch (error) {
+  const { code, message } = error as NodeJS.ErrnoException
+  if (!code?.startsWith('ERR_PARSE_ARGS')) throw error
+  console.error(message)
+  process.exit(2)
+}

@@ -1,9 +1,9 @@
 /**
  * `npm run bench`: compares Loggerhead with Apache Kafka on this machine. A row is printed, and with
  * `--write` stored, as soon as it is complete. A row that ends with an error does not stop the others. The
- * exit code is 1 if a row has an error or misses a goal.
+ * exit code is 1 if a row has an error or misses a goal without `--quick`.
  */
-import { rmSync } from 'node:fs'
+import { rmSync, statfsSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,6 +18,7 @@ import { hostFacts } from '../machine.ts'
 import { Bench } from './bench.ts'
 import { writePages } from './pages.ts'
 import { findingText, type Result } from './report.ts'
+import { obstacles, warnings } from './requirements.ts'
 import { groups } from './rows/index.ts'
 import type { Row } from './rows/row.ts'
 
@@ -35,7 +36,13 @@ ${Object.entries(groups)
   --write         replaces these rows in results.jsonl, docs/reference/performance.md and README.md
   --pages         measures nothing, and writes these pages from results.jsonl
   --peer-only     a second Apache Kafka in place of Loggerhead, to show how much equal brokers differ
-The variable KAFKA_VERSION selects the release of Apache Kafka (${kafkaVersion}).`
+The variable KAFKA_VERSION selects the release of Apache Kafka (${kafkaVersion}).
+Other benchmarks: npm run bench -- kv, engines, commits, offsets or fill.`
+
+function refuse(text: string): never {
+  console.error(text)
+  process.exit(2)
+}
 
 const { values } = parseArgs({
   options: {
@@ -58,7 +65,7 @@ function chosenGroups(): Row[][] {
   const wanted = values.rows.split(',')
   const known = Object.entries(groups).flatMap(([name, rows]) => [name, ...rows.map(({ id }) => id)])
   const unknown = wanted.filter(name => !known.includes(name))
-  if (unknown.length > 0) throw new Error(`no row ${unknown.join(', ')}\n${usage}`)
+  if (unknown.length > 0) refuse(`${usage}\n\nThere is no row ${unknown.join(', ')}.`)
   return Object.entries(groups).map(([name, rows]) =>
     rows.filter(({ id }) => wanted.includes(name) || wanted.includes(id)),
   )
@@ -109,7 +116,7 @@ async function attempt(row: Row, bench: Bench, origin: Origin, isLast: boolean):
   try {
     const hasPassed = await measure(row, bench, origin)
     await bench.endRow({ keepsShared: !isLast })
-    return hasPassed ? undefined : 'missed a goal'
+    return hasPassed || values.quick ? undefined : 'missed a goal'
   } catch (error) {
     console.log(`  ERROR ${(error as Error).message}`)
     // After an error, nobody knows the state of the brokers.
@@ -120,8 +127,13 @@ async function attempt(row: Row, bench: Bench, origin: Origin, isLast: boolean):
 
 async function main(): Promise<void> {
   if (values.write && (values.quick || values['peer-only']))
-    throw new Error('--write stores real comparisons: leave out --quick and --peer-only')
+    refuse('--write stores real comparisons: leave out --quick and --peer-only')
   const chosen = chosenGroups()
+  const missing = obstacles(values.folder, process.env.PATH ?? '')
+  if (missing.length > 0) refuse(missing.join('\n'))
+  const scale = values.quick ? 0.05 : 1
+  for (const text of warnings(statfsSync(values.folder), scale)) console.log(`WARNING ${text}`)
+  if (values.quick) console.log('WARNING With --quick, Kafka is cold. Figures and verdicts mean nothing.')
   await buildLoad()
   await ensureKafka()
   const folder = await mkdtemp(join(values.folder, 'loggerhead-bench-'))
@@ -132,7 +144,7 @@ async function main(): Promise<void> {
     rounds: Number(values.rounds ?? (values.quick ? 1 : 6)),
     seconds: Number(values.seconds ?? (values.quick ? 0.3 : 1)),
     warmUpSecondsMax: Number(values['warm-up'] ?? (values.quick ? 0.1 : 25)),
-    scale: values.quick ? 0.05 : 1,
+    scale,
     peerOnly: values['peer-only'],
   })
   await installPackage(folder)

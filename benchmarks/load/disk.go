@@ -67,8 +67,10 @@ func (f *syncedFile) write(b []byte) error {
 	if f.ringBytes > 0 {
 		position = min(position%f.ringBytes, f.ringBytes-int64(len(b)))
 	}
-	if n, err := syscall.Pwrite(f.fd, b, position); n != len(b) {
-		return fmt.Errorf("wrote %d of %d bytes: %w", n, len(b), err)
+	if n, err := syscall.Pwrite(f.fd, b, position); err != nil {
+		return fmt.Errorf("write: %w", err)
+	} else if n != len(b) {
+		return fmt.Errorf("wrote only %d of %d bytes: the disk may be full", n, len(b))
 	}
 	if f.flags == 0 {
 		return syscall.Fdatasync(f.fd)
