@@ -87,11 +87,14 @@ export async function whileIdle<Side extends string>(bench: Bench, sides: Record
 
 export const idle: Row = {
   id: 'idle',
-  title: 'An idle broker, 30 s after its start',
+  title: 'An idle broker, a minute after its start',
   async measure(bench) {
     const sides = { kafka: await bench.fresh(contenders.kafka), ours: await bench.fresh(contenders.ours) }
     for (const broker of Object.values(sides)) await broker.start()
-    const samples = await whileIdle(bench, { ...sides, limit: await bench.bare({ kind: 'bare-node' }) })
+    const all = { ...sides, limit: await bench.bare({ kind: 'bare-node' }) }
+    // V8 returns the memory that the start has needed only after about 40 s.
+    const early = await whileIdle(bench, all)
+    const samples = await whileIdle(bench, all)
     return [
       {
         what: 'resident memory',
@@ -99,6 +102,7 @@ export const idle: Row = {
         ...figures(samples, one => one.megabytes),
         must: atMost(0.2, 0.12),
       },
+      { what: 'the same after 30 s', unit: 'MB', ...figures(early, one => one.megabytes) },
       { what: 'CPU time', unit: '% of a core', ...figures({ ...samples, limit: [] }, one => one.cpuPercent) },
     ]
   },
