@@ -280,7 +280,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.tail.cache.bytes': long(83_886_080, {
     min: 0,
-    doc: 'Memory for the newest records of all partitions.',
+    doc: 'Memory for the newest records of all partitions. Records that are only in the journal may exceed it.',
   }),
   'loggerhead.telemetry.decompressed.bytes': int(4_194_304, {
     min: 1_048_576,

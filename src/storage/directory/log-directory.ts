@@ -114,7 +114,7 @@ export class LogDirectory {
   readonly #options: LogDirectoryOptions
   readonly #environment: LogEnvironment
   readonly #logs = new Map<string, PartitionLog>()
-  readonly #sweep = new LogSweep(this.#logs)
+  readonly #sweep: LogSweep
   readonly #catalogue: Catalogue
   readonly #entries: Map<string, JournalEntry[]>
   readonly #isClean: boolean
@@ -219,6 +219,7 @@ export class LogDirectory {
         if (this.#checkpoints.noteDirectBytes(bytes)) this.#background.add(this.#checkpoints.request())
       },
     }
+    this.#sweep = new LogSweep(this.#logs, cache)
     this.#checkpoints = new CheckpointWriter(
       disk,
       logger,

@@ -58,6 +58,11 @@ export class TailCache {
     return this.#bytes
   }
 
+  /** True if the cache exceeds its limit, because it had to keep entries that were not written yet. */
+  get isOverfull(): boolean {
+    return this.#bytes > this.#bytesMax
+  }
+
   /** Length of the cache's list, including the gaps that removed entries have left. */
   get places(): number {
     return this.#entries.length
@@ -74,7 +79,7 @@ export class TailCache {
       this.#stores.set(ref, (users ?? 0) + 1)
     }
     entry.place = this.#entries.push(entry) - 1
-    if (this.#bytes > this.#bytesMax) this.#evict()
+    if (this.isOverfull) this.evict()
   }
 
   /**
@@ -89,8 +94,9 @@ export class TailCache {
     this.#closeGaps()
   }
 
-  #evict(): void {
-    while (this.#bytes > this.#bytesMax && this.#head < this.#entries.length) {
+  /** Drops the oldest entries until the cache is within its limit, or until an entry is not written yet. */
+  evict(): void {
+    while (this.isOverfull && this.#head < this.#entries.length) {
       const entry = this.#entries[this.#head]
       if (entry && !entry.written) {
         entry.owner.requestWriteOut()

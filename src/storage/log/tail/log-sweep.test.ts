@@ -2,9 +2,11 @@ import { expect, test, vi } from 'vitest'
 import { openOneLog } from '../../../../test/support/one-log.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 import { DEFAULT_LOG_SETTINGS } from '../log-settings.ts'
+import { TailCache } from '../tail-cache.ts'
 
-test('logs take turns to write their segments, two at a time', async () => {
-  const { directory, clock, disk, close } = await openOneLog({}, { cacheBytes: 8 << 20 })
+async function openManyLogs(cacheBytes: number) {
+  const cache = new TailCache(cacheBytes)
+  const { directory, clock, disk, close } = await openOneLog({}, { cache })
   const open = (_: unknown, partition: number) =>
     directory.openLog(
       { topicId: Buffer.alloc(16, 9), partition, incarnation: 0 },
@@ -15,6 +17,11 @@ test('logs take turns to write their segments, two at a time', async () => {
   await Promise.all(logs.map(log => directory.beginTerm(log)))
   const appendToAll = () =>
     Promise.all(logs.map(log => log.append(buildBatch([{ key: 'k' }]), log.term).flight.committed))
+  return { logs, appendToAll, cache, clock, disk, close }
+}
+
+test('logs take turns to write their segments, two at a time', async () => {
+  const { logs, appendToAll, clock, disk, close } = await openManyLogs(8 << 20)
   const written = () => logs.filter(log => log.unwrittenBytes === 0)
   const slowDisk = Promise.withResolvers<void>()
   const wait = vi.fn(() => slowDisk.promise)
@@ -31,5 +38,14 @@ test('logs take turns to write their segments, two at a time', async () => {
   await clock.advance(500)
   await vi.waitUntil(() => written().length >= 128, { interval: 1 })
   expect(skipped.filter(log => log.unwrittenBytes > 0)).toHaveLength(0)
+  await close()
+})
+
+test('one sweep writes all logs and empties the tail cache if their records exceed its limit', async () => {
+  const { logs, appendToAll, cache, clock, close } = await openManyLogs(0)
+  await appendToAll()
+  await clock.advance(500)
+  await vi.waitUntil(() => cache.bytes === 0, { interval: 1 })
+  expect(logs.filter(log => log.unwrittenBytes > 0)).toHaveLength(0)
   await close()
 })

@@ -4,25 +4,31 @@
  * when they must; the sweep keeps their work small, and the segments' files up to date.
  *
  * The journal's synced write uses the same thread pool. If all logs wrote at once, it would wait for all of
- * them, and so would every producer. The logs therefore take turns (round robin).
+ * them, and so would every producer. The logs therefore take turns (round robin). But the limit of the tail
+ * cache comes first: while unwritten records exceed it, a sweep writes all logs, and more of them at a time.
  */
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import type { Journal } from '../../journal/journal.ts'
 import type { PartitionLog } from '../partition-log.ts'
+import type { TailCache } from '../tail-cache.ts'
 
 /** Node's pool has four threads. */
 const CONCURRENT_LOGS = 2
 /** With thousands of busy partitions, each is written less often, and in larger pieces. */
 const LOGS_PER_RUN = 128
+/** A write needs several turns of the event loop, and the turns of a busy broker are long. */
+const CONCURRENT_LOGS_URGENT = 64
 
 export class LogSweep {
   readonly #logs: ReadonlyMap<string, PartitionLog>
+  readonly #cache: TailCache
   /** Continues after the last log that had its turn. It also finds the logs that were added since. */
   #cursor: Iterator<PartitionLog>
   #isWriting = false
 
-  constructor(logs: ReadonlyMap<string, PartitionLog>) {
+  constructor(logs: ReadonlyMap<string, PartitionLog>, cache: TailCache) {
     this.#logs = logs
+    this.#cache = cache
     this.#cursor = logs.values()
   }
 
@@ -31,9 +37,16 @@ export class LogSweep {
     if (this.#isWriting) return
     this.#isWriting = true
     await forEachConcurrently(CONCURRENT_LOGS, this.#nextLogs(), async log => {
-      if (needsWrite(log)) await log.writeOut().catch(() => {})
+      if (!this.#cache.isOverfull) await this.#write(log)
     })
+    if (this.#cache.isOverfull)
+      await forEachConcurrently(CONCURRENT_LOGS_URGENT, this.#logs.values(), log => this.#write(log))
     this.#isWriting = false
+  }
+
+  async #write(log: PartitionLog): Promise<void> {
+    if (needsWrite(log)) await log.writeOut().catch(() => {})
+    this.#cache.evict()
   }
 
   /** Syncs each log whose `flush.ms` has passed at `nowMono`. */
