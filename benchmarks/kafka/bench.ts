@@ -110,7 +110,9 @@ export class Bench {
   async run(mode: Mode, server: Server, shape: Shape & { topic: string }): Promise<LoadReport> {
     if (!isBroker(server)) return load(mode, server, shape)
     await this.createTopic(server, shape.topic, shape.partitions)
-    const report = await load(mode, server, shape)
+    const report = await load(mode, server, shape).catch(cause => {
+      throw new Error(`${server.kind}: ${cause.message}`, { cause })
+    })
     if (mode === 'fetch') return report
     const topics = this.#topics.get(server)!
     topics.set(shape.topic, topics.get(shape.topic)! + report.bytes)
