@@ -76,3 +76,14 @@ test('a full disk rolls back the append that does not fit, but not the one that 
   await append(one, [{ key: 'c', value: LARGE }])
   expect(await keysOf(await openOneLog({}, { disk: one.disk.crash() }))).toEqual(['a', 'c'])
 })
+
+test('a refused append stays gone after a crash, even if another one arrives during its rollback', async () => {
+  const one = await openOneLog({}, { directBytes: 1_000 })
+  one.disk.fail({ on: 'write', path: '.log', code: 'ENOSPC', bytes: 500 })
+  one.log.onRollBack = () => {
+    one.disk.fail({ on: 'write', path: '.log', wait: () => new Promise(() => {}) })
+    queueMicrotask(() => void send(one, 'c'))
+  }
+  await expect(Promise.all([send(one, 'a', 'v'), send(one, 'b')])).rejects.toThrow(/full/)
+  expect(await keysOf(await openOneLog({}, { disk: one.disk.crash() }))).toEqual([])
+})

@@ -100,10 +100,12 @@ export async function removeFromDisk(
   wasWritten: boolean,
   gone: readonly Segment[],
 ): Promise<void> {
+  // Appends that arrive meanwhile add to the size. Their bytes are not in the file, but refused ones may be.
+  const { sizeBytes } = last
   for (const one of gone) await one.remove()
   if (!wasWritten || !(await disk.exists(last.path))) return
   await handles.use(last.path, 'write', async file => {
-    if ((await file.size()) > last.sizeBytes) await file.truncate(last.sizeBytes)
+    if ((await file.size()) > sizeBytes) await file.truncate(sizeBytes)
   })
   await last.sync()
 }
