@@ -55,7 +55,10 @@ export interface TransactionalClientOptions {
 
 export class TransactionalClient {
   readonly protocol: keyof typeof versions
-  /** Whether a copy of the request with which the producer has registered may still arrive, and fence it. */
+  /**
+   * Whether the producer has sent its last registration more than once. One copy may then fence the other:
+   * it may arrive late, or at a new coordinator, which does not know the epoch before the present one.
+   */
   mayFenceItself = false
   readonly #client: KafkaClient
   readonly #options: TransactionalClientOptions
@@ -83,8 +86,10 @@ export class TransactionalClient {
     const { transactionalId, transactionTimeoutMs } = this.#options
     const request = { transactionalId, transactionTimeoutMs, ...this.#producer }
     this.#isDoubtful = false
-    const { producerId, producerEpoch } = await this.#ask(InitProducerId, request, this.#versions.init)
-    this.mayFenceItself = this.#isDoubtful
+    const asking = this.#ask(InitProducerId, request, this.#versions.init)
+    const { producerId, producerEpoch } = await asking.finally(() => {
+      this.mayFenceItself = this.#isDoubtful
+    })
     this.#begin({ producerId, producerEpoch })
   }
 
