@@ -1,5 +1,5 @@
 /** Describes the machine on which a benchmark runs, and prepares its disk and page cache. */
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import { runOrThrow } from '../compat-tests/support/process.ts'
@@ -16,6 +16,19 @@ export async function hostFacts(folder: string, others: string): Promise<string[
     `Node ${nodeVersion.trim().slice(1)}; ${others}`,
     `load average before the run: ${busy}`,
   ]
+}
+
+/**
+ * Returns a function that tells which percentage of the CPU time a hypervisor has given to other machines
+ * since this call (`st` in top). Such a host also wakes threads late, so each wait for the disk takes longer.
+ */
+export function watchSteal(): () => number {
+  const ticks = () => readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number)
+  const before = ticks()
+  return () => {
+    const spent = ticks().map((count, i) => count - before[i]!)
+    return Math.round((100 * spent.at(-1)!) / spent.reduce((sum, count) => sum + count, 0))
+  }
 }
 
 /** Writes all dirty pages to disk. Otherwise these writes would slow down the next measurement. */

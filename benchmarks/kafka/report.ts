@@ -12,6 +12,8 @@ export interface Result {
   machine: string
   /** How long each side was warmed up, such as `Loggerhead 9 s, Kafka 45 s`. */
   warmUp: string
+  /** The share of the CPU time that the hypervisor gave to other machines, if it was recorded. */
+  stealPercent?: number
   findings: readonly Finding[]
 }
 
@@ -38,7 +40,7 @@ export const tableLine = (cells: readonly string[]) => `| ${cells.join(' | ')} |
 /** Returns the title of a row, where its figures come from, and its table without empty columns. */
 export function resultMarkdown(
   title: string,
-  { id, date, commit, options, warmUp, findings }: Result,
+  { id, date, commit, options, warmUp, stealPercent, findings }: Result,
 ): string {
   const head = [
     '',
@@ -64,8 +66,9 @@ export function resultMarkdown(
   ])
   const isUsed = (_: string, column: number) => lines.some(cells => cells[column] !== '–')
   const command = `--rows ${id} ${options}`.trimEnd()
+  const steal = stealPercent === undefined ? '' : ` Steal time: ${stealPercent} %.`
   return [
-    `**${title}.** \`${command}\` on ${date}, commit ${commit}.${warmUp && ` Warm-up: ${warmUp}.`}`,
+    `**${title}.** \`${command}\` on ${date}, commit ${commit}.${warmUp && ` Warm-up: ${warmUp}.`}${steal}`,
     '',
     ...[head, head.map(() => '---'), ...lines].map(cells => tableLine(cells.filter(isUsed))),
   ].join('\n')

@@ -14,7 +14,7 @@ import { verdict } from '../finding.ts'
 import { installPackage, repository } from '../install.ts'
 import { ensureKafka, kafkaVersion } from '../kafka-release.ts'
 import { buildLoad } from '../load.ts'
-import { hostFacts } from '../machine.ts'
+import { hostFacts, watchSteal } from '../machine.ts'
 import { Bench } from './bench.ts'
 import { writePages } from './pages.ts'
 import { findingText, type Result } from './report.ts'
@@ -99,14 +99,15 @@ function warmUpText({ warmUp }: Bench): string {
 /** Measures, prints and stores a row. Returns whether it has met all its goals. */
 async function measure(row: Row, bench: Bench, origin: Origin): Promise<boolean> {
   const began = performance.now()
+  const steal = watchSteal()
   const findings = await row.measure(bench)
+  const stealPercent = steal()
   const warmUp = warmUpText(bench)
   for (const finding of findings) console.log(findingText(finding))
-  console.log(
-    `       ${Math.round((performance.now() - began) / 1_000)} s${warmUp && `; warm-up: ${warmUp}`}`,
-  )
-  if (values.write)
-    writePages({ id: row.id, date: new Date().toISOString().slice(0, 10), ...origin, warmUp, findings })
+  const seconds = Math.round((performance.now() - began) / 1_000)
+  console.log(`       ${seconds} s; steal time: ${stealPercent} %${warmUp && `; warm-up: ${warmUp}`}`)
+  const date = new Date().toISOString().slice(0, 10)
+  if (values.write) writePages({ id: row.id, date, ...origin, warmUp, stealPercent, findings })
   return findings.every(finding => verdict(finding) !== 'fail')
 }
 
