@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { ResponseMemory } from '../../src/broker/connections/response-memory.ts'
 import { until } from '../support/limit-hits.ts'
 import { fetchOnce, produce, startLiveBroker } from '../support/live-broker.ts'
 
@@ -12,15 +13,12 @@ test('concurrent reads from a slow disk do not all use the memory that is availa
   for (let i = 0; i < 8; i++) await produce(client, 't', ['x'.repeat(300_000)])
   const clients = [client, await connect(), await connect(), await connect()]
 
-  let waiting = 0
+  const reserve = vi.spyOn(ResponseMemory.prototype, 'reserve')
+  onTestFinished(() => reserve.mockRestore())
   const { promise: released, resolve: release } = Promise.withResolvers<void>()
-  const wait = () => {
-    waiting++
-    return released
-  }
-  disk.fail({ on: 'read', path: /t-0\/.*\.log$/, times: 100, wait })
+  disk.fail({ on: 'read', path: /t-0\/.*\.log$/, times: 100, wait: () => released })
   const responses = clients.map(one => fetchOnce(one, 't', 0, { maxBytes: 50 * MIB }))
-  await until(async () => waiting >= clients.length)
+  await until(async () => reserve.mock.calls.length >= clients.length)
   release()
 
   const sizes = (await Promise.all(responses)).map(({ records }) => records!.length)

@@ -128,6 +128,7 @@ export const recordErrors: readonly WireError[] = [
     make: async stage => {
       const first = await stage.start({}, { topics: ['t'], dev: false })
       await produce(first)
+      await produce(first)
       const ask = await stage.start({}, { dev: false })
       const other = await stage.connect()
       const reading = Promise.withResolvers<void>()
@@ -137,7 +138,7 @@ export const recordErrors: readonly WireError[] = [
         return deleted.promise
       }
       stage.disk.fail({ on: 'read', path: 't-0', wait })
-      const fetched = fetch(ask)
+      const fetched = fetch(ask, { fetchOffset: 1 }) // one read finds the batch, and the next one fails
       await reading.promise
       await other(DeleteTopics, 3, { topicNames: ['t'], timeoutMs: 1_000 })
       deleted.resolve()
