@@ -233,6 +233,7 @@ describe('a damaged folder is kept until its replica is whole again', () => {
 test('a broker whose folder is emptied while it runs stops, and confirms nothing more', () =>
   OperatedCluster.play(async world => {
     const { disk } = world.host(2)
+    await world.cluster.pause(2_000) // a log that is just creating its files would fail first
     for (const name of await disk.list('/data')) if (!name.startsWith('.')) disk.lose(`/data/${name}`)
     const failure = await Promise.race([world.cluster.brokers.get(2)!.failed, world.cluster.pause(1_000)])
     expect(failure?.message).toContain('was deleted while the broker was running')
