@@ -1,6 +1,6 @@
 /** Tests of checkpoints that are written while other work changes the same files. */
 import { expect, test } from 'vitest'
-import { append, FOLDER, type OneLog, openOneLog, rollWith } from '../../../test/support/one-log.ts'
+import { append, FOLDER, type OneLog, openOneLog, readAll, rollWith } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import type { FaultRule } from '../../base/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -66,4 +66,20 @@ test('waits for a removal of segments, which also writes the leader epochs', asy
   const bytes = await readWhole(one.disk.crash(), `${FOLDER}/${LEADER_EPOCH_FILE}`)
   expect(LeaderEpochs.parse(bytes, LEADER_EPOCH_FILE).entries).toEqual(one.log.epochs.entries)
   expect(one.log.epochs.entries[0]).toMatchObject({ startOffset: 1 })
+})
+
+test('a stop waits for a checkpoint that began meanwhile, and then refuses others', async () => {
+  const one = await openOneLog()
+  const { committed } = one.log.append(buildBatch([{ key: 'k' }]), one.log.term).flight
+  const closed = one.close()
+  await committed
+  const slowDisk = Promise.withResolvers<void>()
+  one.disk.fail({ on: 'write', path: 'loggerhead-checkpoint', wait: () => slowDisk.promise })
+  const checkpoint = one.directory.checkpoint()
+  await one.clock.advance(10)
+  expect(one.log.isClosed).toBe(false)
+  slowDisk.resolve()
+  await Promise.all([closed, checkpoint])
+  await expect(one.directory.checkpoint()).rejects.toThrow('is closed')
+  expect(await readAll((await openOneLog({}, { disk: one.disk.crash() })).log)).toHaveLength(1)
 })

@@ -69,6 +69,7 @@ export class CheckpointWriter {
   readonly #catalogue: Catalogue
   #running: Promise<void> | undefined
   #next: Promise<void> | undefined
+  #isClosed = false
   #directBytes = 0
   readonly #turns = new WeakMap<PartitionLog, Promise<void>>()
   /** The content that was last written to each of Kafka's checkpoint files, by file name. */
@@ -103,6 +104,7 @@ export class CheckpointWriter {
 
   /** Requests a checkpoint. Resolves when a checkpoint that began after this call is durable. */
   request(): Promise<void> {
+    if (this.#isClosed) return Promise.reject(new Error(`${this.#root} is closed`))
     this.#next ??= (this.#running ?? Promise.resolve())
       .catch(() => {})
       .then(() => {
@@ -119,6 +121,15 @@ export class CheckpointWriter {
   async finish(): Promise<void> {
     while (this.#running ?? this.#next) await (this.#running ?? this.#next)!.catch(() => {})
     await this.#run({ isClean: true })
+  }
+
+  /**
+   * Waits for the checkpoints that were requested, and refuses later ones. Only then may the logs be closed.
+   * A checkpoint skips closed logs, so it would free frames of the journal whose records are in no segment.
+   */
+  async close(): Promise<void> {
+    while (this.#running ?? this.#next) await (this.#running ?? this.#next)!.catch(() => {})
+    this.#isClosed = true
   }
 
   /**
