@@ -47,6 +47,8 @@ export const FeatureLevel = {
   LARGE_KV_TRANSACTIONS: 8,
   /** Brokers call each other's methods by number: they serve each other's clients, and ask leaders. */
   NUMBERED_CALLS: 9,
+  /** Three or five brokers vote on the metadata, the others observe, and a broker joins by one address. */
+  OBSERVERS: 10,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -60,10 +62,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   7: 'brokers notice a segment that is missing after a compacted one',
   8: 'transactions of the key-value store can read and delete any number of keys, in little memory',
   9: 'services can reach the partitions and internal topics on other brokers',
+  10: 'large clusters: few brokers vote on the metadata, and new ones join by one address',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 9
+export const NEWEST_LEVEL = 10
 
 /** The levels that a build supports. */
 export interface LevelRange {
