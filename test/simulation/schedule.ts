@@ -4,8 +4,11 @@
  * - Work runs one piece at a time, ordered by its time. Pieces with the same time run in the order in which
  *   they were added. After each piece, all promises that it has resolved run to the end.
  * - Time passes only between pieces, and as fast as the machine can run them.
+ * - With a `meter`, a piece also takes the CPU time that it really takes. The seed no longer determines
+ *   what happens then.
  * - The trace is a hash of everything that has happened. Two runs with equal hashes were the same.
  */
+import type { CpuMeter } from './cpu-meter.ts'
 import { EventHeap, type ScheduledEvent } from './event-heap.ts'
 
 /**
@@ -15,16 +18,23 @@ import { EventHeap, type ScheduledEvent } from './event-heap.ts'
 const TURN_PIECES = 64
 
 export class Schedule {
-  /** Milliseconds since the simulation began. */
-  now = 0
+  /** Set while work takes time. */
+  meter: CpuMeter | undefined
   /** Number of pieces that have run. */
   count = 0
   /** Called for each line of the trace, to find the first difference between two runs. */
   onTrace: ((line: string) => void) | undefined
   readonly #events = new EventHeap()
+  /** The time at which the present piece has begun. */
+  #now = 0
   #isRunning = false
   #low = 0x811c9dc5
   #high = 0x9e3779b9
+
+  /** Milliseconds since the simulation began, as the present piece sees it. */
+  get now(): number {
+    return this.meter ? this.#now + this.meter.elapsedMs : this.#now
+  }
 
   /** Adds a piece of work. */
   add(delayMs: number, run: () => void): ScheduledEvent {
@@ -46,7 +56,7 @@ export class Schedule {
   async run(ms: number): Promise<void> {
     const end = this.now + ms
     await this.#runWhile(() => (this.#events.nextTime ?? Number.POSITIVE_INFINITY) <= end)
-    this.now = end
+    this.#now = end
   }
 
   /** Runs until a promise is settled, and returns its result. Rejects if that takes too long. */
@@ -75,6 +85,7 @@ export class Schedule {
         let isDone = false
         const runNext = () => {
           if (isDone) return
+          this.meter?.end()
           try {
             isDone = !mayRun()
             if (isDone) resolve()
@@ -98,7 +109,7 @@ export class Schedule {
 
   #runNext(): void {
     const event = this.#events.pop()!
-    this.now = Math.max(this.now, event.at)
+    this.#now = Math.max(this.#now, event.at)
     this.count++
     event.run()
   }

@@ -1,6 +1,6 @@
 /**
- * Three brokers that form a cluster in a simulation, and a client. Time is virtual, so tests can wait for
- * minutes, and the seed determines everything that happens.
+ * Brokers that form a cluster in a simulation, and a client. There are three, unless a test wants another
+ * number. Time is virtual, so tests can wait for minutes, and the seed determines everything that happens.
  */
 
 import { pause } from '../../src/base/clock.ts'
@@ -16,23 +16,35 @@ import { startServedBroker } from '../../src/server/served-broker.ts'
 import type { Services } from '../../src/services/catalogue.ts'
 import { etcd } from '../../src/services/etcd/definition.ts'
 import { SERVICES } from '../../src/services/index.ts'
+import { CpuMeter } from '../simulation/cpu-meter.ts'
 import { preload, SimulatedHost, Simulation } from '../simulation/simulation.ts'
 import { PortClient } from './port-client.ts'
 
-const NODES = [1, 2, 3]
 const STORE_PORT = 2379
 const hostOf = (nodeId: number) => `broker-${nodeId}`
 
 /** Settings of all brokers, or a function that returns those of one. */
 type Settings = BrokerSettings | ((nodeId: number) => BrokerSettings)
 
+export interface ClusterShape {
+  /** Number of brokers. Their ids begin with 1. */
+  brokers: number
+  /** Number of brokers that `controller.quorum.voters` lists. The default is all. */
+  listed?: number
+  settings?: Settings
+  seed?: number
+}
+
 export class SimulatedCluster {
   readonly simulation: Simulation
   readonly client: KafkaClient
-  readonly hosts: ReadonlyMap<number, SimulatedHost>
+  /** The ids of the brokers with which the cluster begins. */
+  readonly nodes: readonly number[]
+  readonly hosts = new Map<number, SimulatedHost>()
   /** Closing one of them also closes its ports. */
   readonly brokers = new Map<number, Broker>()
   readonly #settings: Settings
+  readonly #listed: readonly number[]
   readonly #ports = new Map<string, PortClient>()
   /** The feature levels that the brokers support from their next start on, as if they had another build. */
   levels: LevelRange = OWN_LEVELS
@@ -40,12 +52,14 @@ export class SimulatedCluster {
   /** The logger of the brokers that start from now on. */
   logger: Logger = silentLogger
 
-  constructor(seed: number, settings: Settings = {}) {
+  constructor(seed: number, settings: Settings = {}, brokers = 3, listed = brokers) {
     this.simulation = new Simulation(seed)
     this.#settings = settings
-    this.hosts = new Map(NODES.map(nodeId => [nodeId, new SimulatedHost(this.simulation, hostOf(nodeId))]))
+    this.nodes = Array.from({ length: brokers }, (_, index) => index + 1)
+    this.#listed = this.nodes.slice(0, listed)
+    for (const nodeId of this.nodes) this.#hostFor(nodeId)
     this.client = new KafkaClient({
-      bootstrap: NODES.map(nodeId => ({ host: hostOf(nodeId), port: 9092 })),
+      bootstrap: this.nodes.map(nodeId => ({ host: hostOf(nodeId), port: 9092 })),
       world: new SimulatedHost(this.simulation, 'client').boot(),
     })
   }
@@ -76,17 +90,35 @@ export class SimulatedCluster {
     await cluster.#play(story)
   }
 
+  /** Like `play`, but with any number of brokers. */
+  static async playOn(shape: ClusterShape, story: (cluster: SimulatedCluster) => Promise<void>): Promise<void> {
+    await new SimulatedCluster(shape.seed ?? 1, shape.settings, shape.brokers, shape.listed).#play(story)
+  }
+
+  /**
+   * Gives each broker one core from now on, and lets its work take the CPU time that it really takes. Only
+   * benchmarks call this, because a seed no longer repeats the run.
+   */
+  chargeCpuTime(): void {
+    this.simulation.schedule.meter ??= new CpuMeter()
+  }
+
+  #hostFor(nodeId: number): SimulatedHost {
+    if (!this.hosts.has(nodeId)) this.hosts.set(nodeId, new SimulatedHost(this.simulation, hostOf(nodeId)))
+    return this.hosts.get(nodeId)!
+  }
+
   async #play(story: (cluster: SimulatedCluster) => Promise<void>): Promise<void> {
     const played = async () => {
-      await Promise.all(NODES.map(nodeId => this.start(nodeId)))
+      await Promise.all(this.nodes.map(nodeId => this.start(nodeId)))
       await story(this)
     }
     await this.simulation.schedule.finish(played(), 3_600_000)
   }
 
-  /** Starts a broker as a node of the cluster, or alone with other `settings`. */
+  /** Starts a broker as a node of the cluster, or alone with other `settings`. A new id gets a new host. */
   async start(nodeId: number, settings: BrokerSettings = {}): Promise<Broker> {
-    const voters = NODES.map(id => `${id}@${hostOf(id)}:9093`).join(',')
+    const voters = this.#listed.map(id => `${id}@${hostOf(id)}:9093`).join(',')
     const host = hostOf(nodeId)
     const shared = typeof this.#settings === 'function' ? this.#settings(nodeId) : this.#settings
     const { levels, services } = this
@@ -108,7 +140,7 @@ export class SimulatedCluster {
       services,
     )
     const served = await startServedBroker({
-      ...this.hosts.get(nodeId)!.boot(),
+      ...this.#hostFor(nodeId).boot(),
       config,
       levels,
       services,
