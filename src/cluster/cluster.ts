@@ -23,8 +23,8 @@ import { Assignments } from './leadership/assignments.ts'
 import { CopyThrottle } from './leadership/copy-throttle.ts'
 import { findLeadership, type Leadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
+import { LeaderCounts } from './leadership/leader-counts.ts'
 import { PreferredLeaders } from './leadership/preferred-leaders.ts'
-import { groupKey } from './links/peer-frame.ts'
 import { PeerMethod } from './links/peer-methods.ts'
 import { type PeerMetadata, Peers } from './links/peers.ts'
 import { followUuid, uuidChanges } from './membership/cluster-uuid.ts'
@@ -59,6 +59,8 @@ export class Cluster {
   readonly assignments: Assignments
   /** Undefined if this node is alone. */
   readonly lostReplicas: LostReplicas | undefined
+  /** Undefined if this node is alone. */
+  readonly leaderCounts: LeaderCounts | undefined
   readonly isCordoned: (directory: LogDirectory) => boolean
   readonly #options: ClusterOptions
   /** Undefined until the start has replayed the metadata log. */
@@ -91,6 +93,7 @@ export class Cluster {
     const replicas = quorum?.replicas
     this.#quorum = quorum
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
+    this.leaderCounts = replicas && new LeaderCounts(metadata, replicas.leaders)
     this.#preferredLeaders = replicas && new PreferredLeaders({ nodeId, metadata, replicas, clock })
     const returnsMs = options.quorum?.returnsMs ?? null
     if (returnsMs !== null) this.#preferredLeaders?.start(returnsMs)
@@ -344,8 +347,8 @@ export class Cluster {
     const opening = topic && this.partitions.whenOpen(topic)
     if (!opening || !this.#quorum) return opening
     const { leaders } = this.#quorum.replicas
-    const keys = topic.partitions.map((_, index) => groupKey(identityOf(topic, index)))
-    const led = this.#firstLeaders.wait(topic.topicId, new Set(keys.filter(key => !leaders.has(key))))
+    const leaderless = topic.partitions.keys().filter(index => !leaders.of(topic.topicId, index))
+    const led = this.#firstLeaders.wait(topic.topicId, new Set(leaderless))
     return opening.then(
       () => led,
       error => {

@@ -126,8 +126,8 @@ async function join(
 ): Promise<void> {
   const { options, registration, partitions, firstLeaders } = node
   const { leaders } = quorum.replicas
-  leaders.onChange.subscribe(key => {
-    if (leaders.has(key)) firstLeaders.found(key)
+  leaders.onChange.subscribe((topicId, index, _, leader) => {
+    if (leader) firstLeaders.found(topicId, index)
   })
   quorum.events.isListed = ({ topicId, partition }) =>
     options.metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition] !== undefined

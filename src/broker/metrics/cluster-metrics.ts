@@ -8,7 +8,6 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { countLeaders } from '../../cluster/leadership/leader-counts.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { ScrapeRate } from './scrape-rate.ts'
 
@@ -30,7 +29,7 @@ export function registerClusterMetrics(metrics: Metrics, parts: ClusterParts): v
 }
 
 function registerController(metrics: Metrics, { cluster, isOffline }: ClusterParts): void {
-  const { metadata, partitions, quorum } = cluster
+  const { metadata, partitions, quorum, leaderCounts } = cluster
   const gauge = (name: string, help: string, read: () => number) =>
     metrics.gauge(`kafka_controller_kafkacontroller_${name}`, help, () =>
       speaksForCluster(cluster) ? read() : [],
@@ -48,13 +47,13 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterPar
   gauge('globaltopiccount', 'Topics in the cluster.', () => metadata.topicCount)
   gauge('globalpartitioncount', 'Partitions in the cluster.', () => metadata.partitionCount)
   gauge('offlinepartitionscount', 'Partitions without a leader.', () => {
-    if (quorum) return countLeaders(metadata, quorum.replicas.leaders).leaderless
+    if (leaderCounts) return leaderCounts.leaderless
     let count = 0
     for (const partition of partitions) if (isOffline(partition)) count++
     return count
   })
   gauge('preferredreplicaimbalancecount', 'Partitions whose leader is not the preferred replica.', () =>
-    quorum ? countLeaders(metadata, quorum.replicas.leaders).displaced : 0,
+    leaderCounts?.displaced ?? 0,
   )
   metrics.counter(
     'kafka_controller_controllerstats_leaderelectionrateandtimems_count',

@@ -6,7 +6,6 @@
  * make the node unready: it may well serve the others, and no other node could serve these either.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { countLeaders } from '../../cluster/leadership/leader-counts.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Server } from '../connections/server.ts'
@@ -86,9 +85,9 @@ export function checksOf({
 
 /** Returns undefined if the broker runs alone. */
 function clusterHealthOf({ cluster, readiness }: ClusterParts): ClusterHealth | undefined {
-  const { quorum, metadata, isRegistered, controllerId } = cluster
-  if (!quorum) return undefined
-  const { leaderless } = countLeaders(metadata, quorum.replicas.leaders)
+  const { leaderCounts, metadata, isRegistered, controllerId } = cluster
+  if (!leaderCounts) return undefined
+  const { leaderless } = leaderCounts
   return {
     hasController: controllerId >= 0,
     isRegistered,

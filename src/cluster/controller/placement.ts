@@ -87,10 +87,10 @@ function alternateRacks(brokers: readonly PlaceableBroker[]): PlaceableBroker[] 
  * including those that the function has placed before.
  */
 export function directoriesOf(metadata: Metadata): (nodeId: number) => string {
-  let counts: Map<string, number> | undefined
+  const placed = new Map<string, number>()
   return nodeId => {
-    counts ??= metadata.countReplicas()
-    const countOf = (directoryId: string) => counts!.get(directoryId) ?? 0
+    const present = metadata.counts.byDirectoryOf(nodeId)
+    const countOf = (directoryId: string) => placed.get(directoryId) ?? present.get(directoryId) ?? 0
     const { directories } = metadata.findBroker(nodeId)!
     if (directories.length === 0)
       throw new KafkaError(
@@ -98,7 +98,7 @@ export function directoriesOf(metadata: Metadata): (nodeId: number) => string {
         `Unable to replicate the partition: all log directories of broker ${nodeId} that are online are cordoned.`,
       )
     const fewest = directories.reduce((a, b) => (countOf(b) < countOf(a) ? b : a))
-    counts.set(fewest, countOf(fewest) + 1)
+    placed.set(fewest, countOf(fewest) + 1)
     return fewest
   }
 }

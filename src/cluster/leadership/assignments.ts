@@ -8,13 +8,12 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Placement } from '../controller/controller.ts'
-import { groupKey } from '../links/peer-frame.ts'
 import { MetadataVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { Metadata, TopicImage } from '../metadata/metadata.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
-import { identityOf, type Partitions } from '../partitions/partitions.ts'
+import type { Partitions } from '../partitions/partitions.ts'
 import { findBestCopy } from '../repair/best-copy.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { FirstLeaders } from './first-leaders.ts'
@@ -75,8 +74,7 @@ export class Assignments {
 
   /** Continues the moves that were in progress when this broker started. */
   start(): void {
-    for (const topic of this.#options.metadata.topics)
-      for (const index of topic.partitions.keys()) this.#reassignments?.note(topic, index)
+    this.#reassignments?.watch()
   }
 
   /** Begins to keep the voters on the metadata up to date. `replica` is this broker's own one. */
@@ -132,8 +130,8 @@ export class Assignments {
       return { changes, result: changes.length > 0 }
     })
     if (isForced) this.recoveredCount++
-    const key = groupKey(identityOf(topic, index))
-    if (quorum && !quorum.replicas.leaders.has(key)) await firstLeaders.wait(topic.topicId, new Set([key]))
+    if (quorum && !quorum.replicas.leaders.of(topic.topicId, index))
+      await firstLeaders.wait(topic.topicId, new Set([index]))
     // The brokers that were left out may be running again, with empty folders.
     if (isForced && isEverywhere?.(topic.name)) await this.followBrokers()
   }
@@ -177,12 +175,12 @@ export class Assignments {
   follow(changes: readonly MetadataChange[]): Promise<void>[] {
     const { metadata, partitions } = this.#options
     this.#voters?.replayed()
+    if (changes.length > 0) this.#reassignments?.watch()
     // Moves that needed a higher level can begin now. Only the controller can do that.
     if (changes.some(({ type }) => type === 'featureLevel')) this.followBrokers().catch(() => {})
     return changes.flatMap(change => {
       const topic = change.type === 'partition' ? metadata.findTopicById(change.topicId) : undefined
       if (change.type !== 'partition' || !topic?.partitions[change.index]) return []
-      this.#reassignments?.note(topic, change.index)
       return partitions.follow(topic, change.index) ?? []
     })
   }

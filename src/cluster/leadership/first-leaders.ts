@@ -10,8 +10,8 @@ const WAIT_MS = 1_000
 const ROUND_TRIPS = 5
 
 interface Topic {
-  /** Keys of the partitions that have no leader yet. */
-  readonly missing: Set<string>
+  /** Indexes of the partitions that have no leader yet. */
+  readonly missing: Set<number>
   readonly led: PromiseWithResolvers<void>
 }
 
@@ -32,7 +32,7 @@ export class FirstLeaders {
   }
 
   /** Begins to wait for the leaders of these partitions. */
-  async wait(topicId: string, missing: Set<string>): Promise<void> {
+  async wait(topicId: string, missing: Set<number>): Promise<void> {
     if (missing.size === 0) return
     const topic = { missing, led: Promise.withResolvers<void>() }
     this.#topics.set(topicId, topic)
@@ -44,9 +44,8 @@ export class FirstLeaders {
   }
 
   /** Called when a partition has a leader. */
-  found(key: string): void {
-    for (const { missing, led } of this.#topics.values()) {
-      if (missing.delete(key) && missing.size === 0) led.resolve()
-    }
+  found(topicId: string, index: number): void {
+    const topic = this.#topics.get(topicId)
+    if (topic?.missing.delete(index) && topic.missing.size === 0) topic.led.resolve()
   }
 }

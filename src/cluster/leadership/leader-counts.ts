@@ -1,28 +1,37 @@
 /**
  * Counts the partitions of the whole cluster that have no leader, or not their preferred one. Metrics and
  * health checks use the result.
+ *
+ * The counts follow each change of a partition and of a claim, so reading them costs nothing. Claims and
+ * metadata arrive in any order. A claim counts only while the metadata lists its partition.
  */
-import type { Leaders } from '../links/leaders.ts'
+import type { Leader, Leaders } from '../links/leaders.ts'
 import type { Metadata } from '../metadata/metadata.ts'
+import type { PartitionImage } from '../metadata/metadata-records.ts'
 
-export interface LeaderCounts {
+export class LeaderCounts {
   /** Number of partitions without a leader. */
-  readonly leaderless: number
+  leaderless = 0
   /** Number of partitions that another broker leads than that of their first replica. */
-  readonly displaced: number
-}
+  displaced = 0
 
-/** Looks at every partition, which takes a few milliseconds if there are ten thousand. */
-export function countLeaders(metadata: Metadata, leaders: Leaders): LeaderCounts {
-  let leaderless = 0
-  let displaced = 0
-  for (const { topicId: id, partitions } of metadata.topics) {
-    const topicId = Buffer.from(id, 'base64url')
-    for (const [partition, { incarnation, voters }] of partitions.entries()) {
-      const leader = leaders.find({ topicId, partition, incarnation })
-      if (!leader) leaderless++
-      else if (leader.nodeId !== voters[0]?.nodeId) displaced++
-    }
+  /** Must be called before the metadata has partitions. */
+  constructor(metadata: Metadata, leaders: Leaders) {
+    metadata.onPartitionChange.subscribe((topicId, index, before, after) => {
+      const leader = leaders.of(topicId, index)
+      this.#count(before, leader, -1)
+      this.#count(after, leader, 1)
+    })
+    leaders.onChange.subscribe((topicId, index, before, after) => {
+      const image = metadata.findTopicById(topicId)?.partitions[index]
+      this.#count(image, before, -1)
+      this.#count(image, after, 1)
+    })
   }
-  return { leaderless, displaced }
+
+  #count(image: PartitionImage | undefined, leader: Leader | undefined, step: number): void {
+    if (!image) return
+    if (leader?.incarnation !== image.incarnation) this.leaderless += step
+    else if (leader.nodeId !== image.voters[0]?.nodeId) this.displaced += step
+  }
 }

@@ -14,7 +14,7 @@ import { mustTransferLeadership } from '../controller/reassignment.ts'
 import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
 import { VotersReady } from '../links/peer-messages.ts'
 import type { Quorum } from '../membership/quorum.ts'
-import { isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import type { Metadata, TopicImage } from '../metadata/metadata.ts'
 import { identityOf, type Partitions } from '../partitions/partitions.ts'
 
 /** A partition whose voters may change, according to its leader. */
@@ -34,8 +34,6 @@ const INTERVAL_MS = 100
 
 export class Reassignments {
   readonly #options: ReassignmentsOptions
-  /** The partitions whose replicas are being replaced, by topic id. */
-  readonly #open = new Map<string, Set<number>>()
   #timer: Timer | undefined
   #isAdvancing = false
   #isClosed = false
@@ -47,20 +45,17 @@ export class Reassignments {
   /** Number of partitions that this broker leads, and that are moving. */
   get ledCount(): number {
     let count = 0
-    for (const [topicId, open] of this.#open)
+    for (const [topicId, open] of this.#options.metadata.counts.moving)
       for (const index of open)
         if (this.#options.partitions.findById(topicId, index)?.replica.isServing) count++
     return count
   }
 
-  /** Notes that the metadata of a partition has changed. */
-  note({ topicId, partitions }: TopicImage, index: number): void {
-    const open = this.#open.get(topicId) ?? new Set()
-    if (isReassigning(partitions[index]!)) open.add(index)
-    else open.delete(index)
-    if (open.size > 0) this.#open.set(topicId, open)
-    else this.#open.delete(topicId)
-    this.#checkLater()
+  /** Watches the partitions that are moving, until none is left. Called when the metadata has changed. */
+  watch(): void {
+    const { metadata, clock } = this.#options
+    if (this.#timer || this.#isClosed || metadata.counts.moving.size === 0) return
+    this.#timer = clock.after(INTERVAL_MS, () => this.#check(), 'reassignments')
   }
 
   /** Takes in what another broker says of the partitions that it leads. */
@@ -73,19 +68,12 @@ export class Reassignments {
     this.#timer?.cancel()
   }
 
-  #checkLater(): void {
-    if (this.#timer || this.#isClosed || this.#open.size === 0) return
-    this.#timer = this.#options.clock.after(INTERVAL_MS, () => this.#check(), 'reassignments')
-  }
-
   #check(): void {
     this.#timer = undefined
-    const { nodeId, quorum } = this.#options
-    const ready = [...this.#open].flatMap(([topicId, open]) => {
-      const topic = this.#options.metadata.findTopicById(topicId)
-      if (topic) return [...open].flatMap(index => this.#findReady(topic, index) ?? [])
-      this.#open.delete(topicId)
-      return []
+    const { nodeId, quorum, metadata } = this.#options
+    const ready = [...metadata.counts.moving].flatMap(([topicId, open]) => {
+      const topic = metadata.findTopicById(topicId)!
+      return [...open].flatMap(index => this.#findReady(topic, index) ?? [])
     })
     const { controllerId } = quorum
     if (ready.length > 0) {
@@ -93,7 +81,7 @@ export class Reassignments {
       else
         quorum.send(controllerId, encodeMessage(FrameKind.VOTERS_READY, VotersReady, { partitions: ready }))
     }
-    this.#checkLater()
+    this.watch()
   }
 
   /** Returns a partition if this broker leads it, and its voters may change. */

@@ -6,11 +6,16 @@
  * partition that it does not have.
  *
  * If two brokers claim the same group, the one with the newer term leads: the other has not heard of it yet.
+ *
+ * Every broker has a claim for each partition of the cluster. So the claims are small, and no method looks at
+ * more of them than one broker has made.
  */
+import { Interner } from '../../base/collections/interner.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
+import { readUuid } from '../../protocol/uuid.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import { encodeMessage, FrameKind, groupKey } from './peer-frame.ts'
+import { encodeMessage, FrameKind } from './peer-frame.ts'
 import { groupFields, Leaders as LeadersMessage, namedGroup } from './peer-messages.ts'
 
 export interface Claim {
@@ -21,46 +26,83 @@ export interface Claim {
   readonly inSync: readonly number[]
 }
 
+/** A claim for a partition that the reader already knows. `incarnation` is that of the claimed log. */
+export interface Leader extends Omit<Claim, 'group'> {
+  readonly incarnation: number
+}
+
+interface Entry extends Leader {
+  readonly topic: TopicClaims
+  readonly partition: number
+}
+
+/** The claims for the partitions of one topic. It has at least one. */
+interface TopicClaims {
+  readonly topicId: string
+  readonly topicIdBytes: Buffer
+  readonly entries: (Entry | undefined)[]
+  count: number
+  revision: number
+}
+
 export class Leaders {
-  readonly #claims = new Map<string, Claim>()
-  /** Called when the leader of a group has changed. */
-  readonly onChange = new Subscribers<[key: string]>()
+  readonly #byTopic = new Map<string, TopicClaims>()
+  readonly #byBroker = new Map<number, Set<Entry>>()
+  readonly #lists = new Interner<readonly number[]>(
+    ids => ids.join(),
+    ids => ids.slice(),
+  )
+  #revision = 0
+  /** Called when the leader of a group, its term or its replicas in sync have changed. */
+  readonly onChange = new Subscribers<
+    [topicId: string, partition: number, before: Leader | undefined, after: Leader | undefined]
+  >()
 
   find(group: LogIdentity): Claim | undefined {
-    return this.#claims.get(groupKey(group))
+    const leader = this.of(readUuid(group.topicId, 0), group.partition)
+    if (leader?.incarnation !== group.incarnation) return undefined
+    return { group, nodeId: leader.nodeId, term: leader.term, inSync: leader.inSync }
   }
 
-  /** Returns whether the group with this key has a leader. */
-  has(key: string): boolean {
-    return this.#claims.has(key)
+  /** Like `find`, but allocates nothing, and leaves it to the caller to compare the incarnation. */
+  of(topicId: string, partition: number): Leader | undefined {
+    return this.#byTopic.get(topicId)?.entries[partition]
+  }
+
+  /** Returns a number that is the same as before only if the claims for a topic are. */
+  revisionOf(topicId: string): number {
+    return this.#byTopic.get(topicId)?.revision ?? 0
   }
 
   /** Returns all groups that a broker leads. */
   ledBy(nodeId: number): Claim[] {
-    return [...this.#claims.values()].filter(claim => claim.nodeId === nodeId)
+    return Array.from(this.#byBroker.get(nodeId) ?? [], ({ topic, partition, incarnation, term, inSync }) => {
+      return { group: { topicId: topic.topicIdBytes, partition, incarnation }, nodeId, term, inSync }
+    })
   }
 
   /** Takes in what a broker says of a group. An empty `inSync` means that it no longer leads the group. */
-  claim(claim: Claim): void {
-    const key = groupKey(claim.group)
-    const known = this.#claims.get(key)
-    if (claim.inSync.length === 0) {
-      if (known?.nodeId !== claim.nodeId || known.term > claim.term) return
-      this.#claims.delete(key)
-    } else {
-      if (known && known.term > claim.term) return
-      this.#claims.set(key, claim)
+  claim({ group, nodeId, term, inSync: ids }: Claim): void {
+    const { partition, incarnation } = group
+    const topicId = readUuid(group.topicId, 0)
+    const known = this.#byTopic.get(topicId)?.entries[partition]
+    if (known && (known.incarnation - incarnation || known.term - term) > 0) return
+    const isSameLeader = known?.nodeId === nodeId && known.incarnation === incarnation
+    if (ids.length === 0) {
+      if (isSameLeader) this.#replace(known.topic, partition, undefined)
+      return
     }
-    if (known?.nodeId !== claim.nodeId || claim.inSync.length === 0) this.onChange.notify(key)
+    const inSync = this.#lists.intern(ids)
+    if (isSameLeader && known.term === term && known.inSync === inSync) return
+    const topic = this.#claimsFor(topicId)
+    this.#replace(topic, partition, { topic, partition, incarnation, nodeId, term, inSync })
   }
 
   /** Forgets what a broker leads, because it cannot be reached, or because its whole list follows. */
   forget(nodeId: number): void {
-    for (const [key, claim] of this.#claims) {
-      if (claim.nodeId !== nodeId) continue
-      this.#claims.delete(key)
-      this.onChange.notify(key)
-    }
+    for (const { topic, partition } of this.#byBroker.get(nodeId) ?? [])
+      this.#replace(topic, partition, undefined)
+    this.#byBroker.delete(nodeId)
   }
 
   /** Takes in a list that another broker has sent, and returns its claims. */
@@ -72,6 +114,32 @@ export class Leaders {
     })
     for (const claim of claims) this.claim(claim)
     return claims
+  }
+
+  #claimsFor(topicId: string): TopicClaims {
+    const known = this.#byTopic.get(topicId)
+    if (known) return known
+    // A slice of Node's pool would keep the whole pool in memory.
+    const topicIdBytes = Buffer.alloc(16, topicId, 'base64url')
+    const topic = { topicId, topicIdBytes, entries: [], count: 0, revision: 0 }
+    this.#byTopic.set(topicId, topic)
+    return topic
+  }
+
+  #replace(topic: TopicClaims, partition: number, after: Entry | undefined): void {
+    const before = topic.entries[partition]
+    topic.entries[partition] = after
+    topic.revision = ++this.#revision
+    if (before) {
+      this.#byBroker.get(before.nodeId)!.delete(before)
+      topic.count--
+    }
+    if (after) {
+      this.#byBroker.set(after.nodeId, (this.#byBroker.get(after.nodeId) ?? new Set<Entry>()).add(after))
+      topic.count++
+    }
+    if (topic.count === 0) this.#byTopic.delete(topic.topicId)
+    this.onChange.notify(topic.topicId, partition, before, after)
   }
 }
 

@@ -4,7 +4,11 @@
  *
  * Only `replay` changes the metadata. It is called for each record of the metadata log, in order. Every
  * broker that has replayed the same records therefore has the same state.
+ *
+ * A cluster may have 200,000 partitions. So a change costs at most as much as its topic is large, and what is
+ * true of all partitions is counted as they change.
  */
+import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Acls } from '../../security/acls.ts'
 import { Credentials } from '../../security/credentials.ts'
@@ -16,37 +20,16 @@ import { ClientQuotas } from './client-quotas.ts'
 import { FeatureLevel, LEVEL_FEATURE } from './feature-level.ts'
 import { METADATA_TOPIC_ID } from './metadata-log.ts'
 import type { BrokerImage, MetadataChange, PartitionImage, ReplicaImage } from './metadata-records.ts'
+import { partitionInterner } from './partition-image.ts'
+import { ReplicaCounts } from './replica-counts.ts'
+
+export { goalOf, isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 
 /** A topic in its state after the last replayed record. */
 export interface TopicImage {
   readonly name: string
   readonly topicId: string
   readonly partitions: readonly PartitionImage[]
-}
-
-/** Returns whether the replicas of a partition are being replaced; see `reassignment`. */
-export function isReassigning({ wanted }: PartitionImage): boolean {
-  return wanted.length > 0
-}
-
-/**
- * Returns the ids of the brokers that have a replica of the partition, or shall have one. The preferred
- * leader is the first.
- */
-export function nodesOf(image: PartitionImage): number[] {
-  const present = replicasOf(image).map(({ nodeId }) => nodeId)
-  return isReassigning(image) ? [...new Set([...image.wanted, ...present])] : present
-}
-
-/** Returns the ids of the brokers that have the partition when no move is in progress any more. */
-export function goalOf(image: PartitionImage): readonly number[] {
-  return isReassigning(image) ? image.wanted : nodesOf(image)
-}
-
-/** Returns all copies of a partition, also those of brokers that do not vote. */
-export function replicasOf(image: PartitionImage): readonly ReplicaImage[] {
-  const { voters, learners, leaving } = image
-  return isReassigning(image) ? [...voters, ...learners, ...leaving] : voters
 }
 
 /** Types of resources that can have settings, with their numbers on the wire. */
@@ -67,6 +50,14 @@ export class Metadata {
   readonly #byId = new Map<string, TopicImage>()
   /** Topics by their name in Kafka's metrics, in which every "." is replaced by "_". */
   readonly #byMetricName = new Map<string, TopicImage>()
+  /** The names of all topics, sorted. */
+  readonly #names: string[] = []
+  readonly #images = partitionInterner()
+  readonly counts = new ReplicaCounts()
+  /** Called for each partition that is added, changed or removed, before `findTopic` shows the change. */
+  readonly onPartitionChange = new Subscribers<
+    [topicId: string, index: number, before: PartitionImage | undefined, after: PartitionImage | undefined]
+  >()
   /** Settings by resource type, then by resource name. */
   readonly #configs = new Map<number, Map<string, ReadonlyMap<string, string>>>()
   readonly clientQuotas = new ClientQuotas()
@@ -83,6 +74,8 @@ export class Metadata {
   quorum: PartitionImage | undefined
   /** The UUID that the cluster got in an upgrade; see `cluster-uuid`. */
   clusterUuid: string | undefined
+  /** Grows with each change of a registration. */
+  brokersRevision = 0
   #nextProducerId = 0
   #featureLevel: number = FeatureLevel.FIRST
 
@@ -95,14 +88,12 @@ export class Metadata {
   }
 
   get partitionCount(): number {
-    let count = 0
-    for (const topic of this.#byName.values()) count += topic.partitions.length
-    return count
+    return this.counts.partitions
   }
 
   /** Whether a partition votes on several brokers. */
   get isReplicated(): boolean {
-    return [...this.#byName.values()].some(topic => topic.partitions.some(({ voters }) => voters.length > 1))
+    return this.counts.replicated > 0
   }
 
   /** First producer id that no broker has reserved yet. */
@@ -127,18 +118,6 @@ export class Metadata {
     return this.#brokers
   }
 
-  /** Returns the number of replicas in each log directory of the cluster. */
-  countReplicas(): Map<string, number> {
-    const counts = new Map<string, number>()
-    for (const { partitions } of this.#byName.values()) {
-      for (const partition of partitions) {
-        for (const { directoryId } of replicasOf(partition))
-          counts.set(directoryId, (counts.get(directoryId) ?? 0) + 1)
-      }
-    }
-    return counts
-  }
-
   /** Returns how a broker has registered itself. Undefined if it is not a member of the cluster. */
   findBroker(nodeId: number): BrokerImage | undefined {
     return this.#brokers.get(nodeId)
@@ -149,9 +128,21 @@ export class Metadata {
    * gone, or it may have forgotten something (`lost-replicas`).
    */
   isLost(replica: ReplicaImage, topicId: string, index: number): boolean {
-    const present = this.findBroker(replica.nodeId)?.presentDirectories ?? []
-    if (present.length > 0 && !present.includes(replica.directoryId)) return true
+    if (this.#isGone(replica.nodeId, replica.directoryId)) return true
     return this.#reported.get(replica.nodeId)?.get(reportKey(topicId, index, replica)) === 'lost'
+  }
+
+  /** Whether a replica is in a log directory that its broker no longer has. */
+  get hasLostDirectories(): boolean {
+    for (const nodeId of this.#brokers.keys())
+      for (const directoryId of this.counts.byDirectoryOf(nodeId).keys())
+        if (this.#isGone(nodeId, directoryId)) return true
+    return false
+  }
+
+  #isGone(nodeId: number, directoryId: string): boolean {
+    const present = this.findBroker(nodeId)?.presentDirectories
+    return present !== undefined && present.length > 0 && !present.includes(directoryId)
   }
 
   /** Whether any broker has asked to have single replicas replaced. */
@@ -174,6 +165,26 @@ export class Metadata {
    */
   findTopicLike(name: string): TopicImage | undefined {
     return this.#byMetricName.get(metricNameOf(name))
+  }
+
+  /** Returns the sorted names of the topics from `first` on. The metadata may change between two of them. */
+  *topicNamesFrom(first: string): Generator<string> {
+    for (let name = this.#names[this.#rankOf(first)]; name !== undefined; ) {
+      yield name
+      const rank = this.#rankOf(name)
+      name = this.#names[this.#names[rank] === name ? rank + 1 : rank]
+    }
+  }
+
+  /** Returns the number of topics whose names come before this one. */
+  #rankOf(name: string): number {
+    let [low, high] = [0, this.#names.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#names[middle]! < name) low = middle + 1
+      else high = middle
+    }
+    return low
   }
 
   findTopicById(topicId: string): TopicImage | undefined {
@@ -231,6 +242,7 @@ export class Metadata {
   }
 
   #replayBroker(nodeId: number, value: BrokerImage | null): void {
+    this.brokersRevision++
     if (value) this.#brokers.set(nodeId, value)
     else this.#brokers.delete(nodeId)
     const reported = (value?.lostReplicas ?? []).map(
@@ -284,7 +296,8 @@ export class Metadata {
     for (; end < changes.length; end++) {
       const change = changes[end]!
       if (change.type !== 'partition' || change.topicId !== topicId) break
-      if (change.value) partitions[change.index] = change.value
+      if (topic && change.value)
+        partitions[change.index] = this.#change(topicId, change.index, partitions[change.index], change.value)
       if (topicId === QUORUM_ID) this.quorum = change.value ?? undefined
     }
     // If the topic is unknown, it was deleted.
@@ -298,14 +311,31 @@ export class Metadata {
   ): void {
     const before = this.#byId.get(topicId)
     if (before) {
-      this.#byName.delete(before.name)
+      for (const [index, image] of before.partitions.entries()) this.#count(topicId, index, image, undefined)
+      if (this.#byName.delete(before.name)) this.#names.splice(this.#rankOf(before.name), 1)
       this.#byMetricName.delete(metricNameOf(before.name))
     }
     if (!value) {
       this.#byId.delete(topicId)
       return
     }
-    this.#store({ name: value.name, topicId, partitions: value.partitions ?? [] })
+    const { name, partitions: images = [] } = value
+    if (!this.#byName.has(name)) this.#names.splice(this.#rankOf(name), 0, name)
+    const partitions = images.map((image, index) => this.#change(topicId, index, undefined, image))
+    this.#store({ name, topicId, partitions })
+  }
+
+  /** Counts the new state of a partition, and returns it in the form in which it is kept. */
+  #change(topicId: string, index: number, before: PartitionImage | undefined, after: PartitionImage) {
+    const shared = this.#images.intern(after)
+    this.#count(topicId, index, before, shared)
+    return shared
+  }
+
+  #count(topicId: string, index: number, before?: PartitionImage, after?: PartitionImage): void {
+    if (before) this.counts.count(topicId, index, before, -1)
+    if (after) this.counts.count(topicId, index, after, 1)
+    this.onPartitionChange.notify(topicId, index, before, after)
   }
 
   #store(topic: TopicImage): void {

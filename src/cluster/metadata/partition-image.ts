@@ -1,0 +1,42 @@
+/**
+ * Reads the record of a partition: which brokers have it, and which shall have it.
+ *
+ * Every broker keeps these records for the whole cluster, and most of them equal others. So equal records
+ * share one object, and nobody may change one.
+ */
+import { Interner } from '../../base/collections/interner.ts'
+import type { PartitionImage, ReplicaImage } from './metadata-records.ts'
+
+/** Returns whether the replicas of a partition are being replaced; see `reassignment`. */
+export function isReassigning({ wanted }: PartitionImage): boolean {
+  return wanted.length > 0
+}
+
+/**
+ * Returns the ids of the brokers that have a replica of the partition, or shall have one. The preferred
+ * leader is the first.
+ */
+export function nodesOf(image: PartitionImage): number[] {
+  const present = replicasOf(image).map(({ nodeId }) => nodeId)
+  return isReassigning(image) ? [...new Set([...image.wanted, ...present])] : present
+}
+
+/** Returns the ids of the brokers that have the partition when no move is in progress any more. */
+export function goalOf(image: PartitionImage): readonly number[] {
+  return isReassigning(image) ? image.wanted : nodesOf(image)
+}
+
+/** Returns all copies of a partition, also those of brokers that do not vote. */
+export function replicasOf(image: PartitionImage): readonly ReplicaImage[] {
+  const { voters, learners, leaving } = image
+  return isReassigning(image) ? [...voters, ...learners, ...leaving] : voters
+}
+
+/** Returns a table in which equal partitions share one object, and the others at least their replicas. */
+export function partitionInterner(): Interner<PartitionImage> {
+  const replicas = new Interner<ReplicaImage>(JSON.stringify)
+  return new Interner<PartitionImage>(JSON.stringify, image => ({
+    ...image,
+    voters: image.voters.map(one => replicas.intern(one)),
+  }))
+}
