@@ -17,7 +17,7 @@
  */
 
 import { BufferPool } from '../base/buffer-pool.ts'
-import { nextTurn } from '../base/clock.ts'
+import { nextTurn, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry, type Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
@@ -86,6 +86,7 @@ import { askController } from './requests/forward.ts'
 import { serveOtherBrokers } from './requests/forwarded-request.ts'
 import { LimitHits } from './requests/limit-hits.ts'
 import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
+import { TopicEncoder } from './requests/topic-encoder.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
 import type { ServiceClientOptions } from './service-clients/service-clients.ts'
 import { ConfigAlterations } from './settings/alter.ts'
@@ -429,6 +430,7 @@ function contextOf(
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
+  const turnBudget = new TurnBudget(clock)
   const context: BrokerContext = {
     config,
     settings,
@@ -451,6 +453,8 @@ function contextOf(
     fetchSessions: new FetchSessions(sessionsMax, clock, random),
     keys,
     topicCreation,
+    topicEncoder: new TopicEncoder(cluster, name => owners.internalTopics.isInternal(name), turnBudget),
+    turnBudget,
     ackDeadlines: new AckDeadlines(clock),
     telemetry: openTelemetry(start, cluster),
     clock,

@@ -4,7 +4,7 @@
  */
 
 import type { BufferRef } from '../base/buffer-pool.ts'
-import type { Clock } from '../base/clock.ts'
+import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
@@ -27,6 +27,7 @@ import type { KeyValueStore } from './kv/key-value-store.ts'
 import type { Throttle } from './quotas/throttle.ts'
 import type { AckDeadlines } from './requests/ack-deadlines.ts'
 import type { LimitHits } from './requests/limit-hits.ts'
+import type { TopicEncoder } from './requests/topic-encoder.ts'
 import type { ConfigAlterations } from './settings/alter.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
@@ -65,6 +66,9 @@ export interface BrokerContext {
   readonly machines: StateMachines
   readonly keys: KeyCounter
   readonly topicCreation: TopicCreation
+  readonly topicEncoder: TopicEncoder
+  /** The time in a turn for all requests that look at the whole cluster. */
+  readonly turnBudget: TurnBudget
   readonly telemetry: ClientTelemetry
   readonly clock: Clock
   readonly random: Random

@@ -75,15 +75,15 @@ export class KeyCounter {
   /** Returns a counter whose metrics include all topics for clients. */
   static open(
     { disk, clock, logger, config }: Omit<KeyCounterOptions, 'ratio' | 'topics'> & { config: Config },
-    { metadata, partitions }: Cluster,
+    { partitions }: Cluster,
     internalTopics: InternalTopics,
   ): KeyCounter {
     const ratio = config.value('loggerhead.keys.count.ratio')
     const topics = function* () {
-      for (const { name, topicId } of metadata.topics) {
+      for (const [name, own] of partitions.byTopic) {
         if (internalTopics.isInternal(name)) continue
-        const led = partitions.ofTopic(name).filter(({ replica, log }) => replica.isServing && !log.damage)
-        if (led.length > 0) yield { name, topicId, logs: led.map(({ log }) => log) }
+        const led = own.filter(({ replica, log }) => replica.isServing && !log.damage)
+        if (led.length > 0) yield { name, topicId: led[0]!.topicId, logs: led.map(({ log }) => log) }
       }
     }
     return new KeyCounter({ disk, clock, logger, ratio, topics })

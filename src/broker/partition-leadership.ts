@@ -13,5 +13,5 @@ import { ErrorCode } from '../protocol/errors.ts'
 export function leadershipOf(cluster: Cluster, topic: TopicImage, index: number) {
   const { leaderId, leaderEpoch, inSync, offline } = cluster.leadershipOf(topic, index)
   const errorCode = leaderId === -1 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
-  return { errorCode, leaderId, leaderEpoch, isrNodes: [...inSync], offlineReplicas: [...offline] }
+  return { errorCode, leaderId, leaderEpoch, isrNodes: inSync, offlineReplicas: offline }
 }

@@ -347,7 +347,7 @@ export class Cluster {
     const opening = topic && this.partitions.whenOpen(topic)
     if (!opening || !this.#quorum) return opening
     const { leaders } = this.#quorum.replicas
-    const leaderless = topic.partitions.keys().filter(index => !leaders.of(topic.topicId, index))
+    const leaderless = [...topic.partitions.keys()].filter(index => !leaders.of(topic.topicId, index))
     const led = this.#firstLeaders.wait(topic.topicId, new Set(leaderless))
     return opening.then(
       () => led,

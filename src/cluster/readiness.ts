@@ -44,12 +44,15 @@ type Waiting = Record<'lagging' | 'leaderless' | 'lost', PartitionTally>
 const CHECK_MS = 25
 /** Number of partitions that are checked in one turn of the event loop. */
 const PARTITIONS_PER_CHECK = 1_000
+/** Weight of a partition that only other nodes have. It needs no more than a glance. */
+const FOREIGN_WEIGHT = 1 / 32
 /**
  * A partition counts as leaderless only after this number of election timeouts. Until then, an election may
  * be in progress, or its leader may not be connected yet.
  */
 const ELECTION_TIMEOUTS = 2
 const REPORT_MS = 60_000
+const isNever = () => false
 
 export class Readiness {
   readonly #options: ReadinessOptions
@@ -107,7 +110,9 @@ export class Readiness {
     const { cluster, timeoutMs } = this.#options
     if (!cluster.hasOthers) return
     // Pauses are counted, and not the time: a busy process needs longer for its elections, too.
-    const pausesPerPass = 1 + Math.floor(cluster.metadata.partitionCount / PARTITIONS_PER_CHECK)
+    const { partitions, byBroker } = cluster.metadata.counts
+    const own = byBroker.get(cluster.nodeId) ?? 0
+    const pausesPerPass = 1 + Math.floor((own + (partitions - own) * FOREIGN_WEIGHT) / PARTITIONS_PER_CHECK)
     let leaderlessMs = 0
     for (;;) {
       const forMetadata = this.#findMetadataReason()
@@ -132,7 +137,7 @@ export class Readiness {
   }
 
   *#checkPartitions(): Generator<void, Waiting> {
-    const { metadata } = this.#options.cluster
+    const { metadata, nodeId } = this.#options.cluster
     const waiting = {
       lagging: new PartitionTally(),
       leaderless: new PartitionTally(),
@@ -141,9 +146,15 @@ export class Readiness {
     let checked = 0
     for (const [topicId, count] of this.#partitionCounts) {
       for (let index = 0; index < count; index++) {
-        if (++checked % PARTITIONS_PER_CHECK === 0) yield
+        if (checked >= PARTITIONS_PER_CHECK) {
+          checked = 0
+          yield
+        }
         const topic = metadata.findTopicById(topicId)
-        const cause = topic && this.#findCause(topic, index)
+        if (!topic) break
+        const isForeign = roleOf(topic.partitions[index]!, nodeId, isNever) === 'none'
+        checked += isForeign ? FOREIGN_WEIGHT : 1
+        const cause = !isForeign && this.#findCause(topic, index)
         if (cause) waiting[cause].add(`${topic.name}-${index}`)
       }
     }
@@ -158,7 +169,6 @@ export class Readiness {
     // This node suspends a replica that has forgotten something before the metadata says that it is lost.
     const isLost = (one: ReplicaImage) => replica?.isSuspended || metadata.isLost(one, topic.topicId, index)
     const role = roleOf(topic.partitions[index]!, nodeId, isLost)
-    if (role === 'none') return undefined
     const claim = quorum!.replicas.leaders.find(identityOf(topic, index))
     if (!claim) return role === 'lost' && !ignoresLost() ? 'lost' : 'leaderless'
     if (claim.nodeId === nodeId) return undefined

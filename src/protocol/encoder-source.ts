@@ -95,7 +95,8 @@ class EncoderBuilder {
     const length = compact ? 'writer.unsignedVarint(list.length + 1)' : 'writer.int32(list.length)'
     const none = compact ? 'writer.unsignedVarint(0)' : 'writer.int32(-1)'
     const each = `for (let i = 0; i < list.length; i++) ${this.#statement(field.element!, 'list[i]', path)}`
-    const write = `${length}; ${each}`
+    const encoded = field.takesEncoded ? 'if (list.parts) writer.batches(list.parts); else ' : ''
+    const write = `${length}; ${encoded}${each}`
     if (this.#version < field.nullableFrom) return `{ const list = ${value}; ${write} }`
     return `{ const list = ${value}; if (list === null) ${none}; else { ${write} } }`
   }

@@ -68,6 +68,16 @@ interface Shape {
   readonly fallback: unknown
   /** Whether the field may be left out of a message that is encoded. */
   readonly omittable: boolean
+  /** Whether an `EncodedArray` may stand for this array. */
+  readonly takesEncoded: boolean
+}
+
+/** The elements of an array, already encoded in the version of their message. */
+export interface EncodedArray {
+  /** Number of elements. */
+  readonly length: number
+  /** Their bytes. Large parts are sent without a copy, so they must never change. */
+  readonly parts: readonly Buffer[]
 }
 
 const plain = {
@@ -77,6 +87,7 @@ const plain = {
   tag: undefined,
   compact: true,
   omittable: false,
+  takesEncoded: false,
 }
 
 /** The type and the modifiers of a field. A field never changes: each modifier returns a new field. */
@@ -96,6 +107,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   readonly compact: boolean
   readonly fallback: unknown
   readonly omittable: boolean
+  readonly takesEncoded: boolean
 
   constructor(shape: Shape) {
     this.kind = shape.kind
@@ -108,6 +120,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     this.compact = shape.compact
     this.fallback = shape.fallback
     this.omittable = shape.omittable
+    this.takesEncoded = shape.takesEncoded
   }
 
   since(version: number): Field<Read, Write, Optional> {
@@ -141,6 +154,11 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
    */
   neverCompact(): Field<Read, Write, Optional> {
     return new Field({ ...this, compact: false })
+  }
+
+  /** Lets the sender encode the elements of this array in advance, if there are too many for one turn. */
+  orEncoded(): Field<Read, Write | EncodedArray, Optional> {
+    return new Field({ ...this, takesEncoded: true })
   }
 }
 

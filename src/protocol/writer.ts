@@ -237,7 +237,7 @@ export class Writer {
     else this.compactRecords(value, what)
   }
 
-  /** Writes record batches without a length prefix. Large ones are not copied. */
+  /** Writes record batches, or other encoded parts, without a length prefix. Large ones are not copied. */
   batches(value: readonly Buffer[]): void {
     this.#putRecords(value)
   }

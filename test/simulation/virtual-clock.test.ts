@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../src/base/random.ts'
+import { CpuMeter } from './cpu-meter.ts'
 import { EventHeap } from './event-heap.ts'
 import { Schedule } from './schedule.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -117,4 +118,22 @@ test('the heap returns events by time, then in the order in which they were adde
   }
   for (let event = heap.pop(); event; event = heap.pop()) event.run()
   expect(found).toEqual(added.toSorted((a, b) => a.at - b.at).map(({ number }) => number))
+})
+
+test('with a meter, work waits for the turn before it, but only in its own process', async () => {
+  const { schedule, log, one, other } = twoClocks()
+  const real = { mono: 0, cpu: 0 }
+  schedule.meter = new CpuMeter({ mono: () => real.mono, cpu: () => real.cpu })
+  one.slowdown = 2
+  one.soon(async () => {
+    await undefined
+    // For 70 ms, the machine has run another program.
+    Object.assign(real, { mono: 100, cpu: 30 })
+    other.soon(() => log.push(`its message at ${other.mono()}`))
+  })
+  for (const ms of [5, 6]) one.after(ms, () => log.push(`timer ${ms} at ${one.mono()}`), 'test')
+  other.after(5, () => log.push(`timer of the other at ${other.mono()}`), 'test')
+  await schedule.run(100)
+  expect(log).toEqual(['timer of the other at 5', 'its message at 60', 'timer 5 at 60', 'timer 6 at 60'])
+  expect([one.longestTurnMs, other.longestTurnMs]).toEqual([60, 0])
 })

@@ -91,7 +91,10 @@ export class SimulatedCluster {
   }
 
   /** Like `play`, but with any number of brokers. */
-  static async playOn(shape: ClusterShape, story: (cluster: SimulatedCluster) => Promise<void>): Promise<void> {
+  static async playOn(
+    shape: ClusterShape,
+    story: (cluster: SimulatedCluster) => Promise<void>,
+  ): Promise<void> {
     await new SimulatedCluster(shape.seed ?? 1, shape.settings, shape.brokers, shape.listed).#play(story)
   }
 

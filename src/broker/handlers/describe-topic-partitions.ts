@@ -23,11 +23,14 @@ export const describeTopicPartitions = handler(DescribeTopicPartitions, {
   async handle(request, context) {
     const names = namesFrom(request, context)
     if (!names) return refuse(request)
-    const { cluster, config } = context.broker
+    const { cluster, config, turnBudget } = context.broker
     const wanted = Math.min(request.responsePartitionLimit, config.value('max.request.partition.size.limit'))
     let room = Math.max(1, wanted)
     const topics: Topic[] = []
+    let count = 0
     for (const name of names) {
+      if (++count % TOPICS_PER_STEP === 0) await turnBudget.pause()
+      if (request.topics.length === 0 && !isAllowedOnTopic(context, Operation.DESCRIBE, name)) continue
       if (room === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } }
       if (!isGrantedOnTopic(context, Operation.DESCRIBE, name)) {
         topics.push({ ...unknownTopic(name, context), errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
@@ -51,6 +54,9 @@ export const describeTopicPartitions = handler(DescribeTopicPartitions, {
   },
 })
 
+/** Number of topics after which the time of the turn is looked at. */
+const TOPICS_PER_STEP = 256
+
 type Request = RequestOf<typeof DescribeTopicPartitions>
 type Topic = ResponseOf<typeof DescribeTopicPartitions>['topics'][number]
 
@@ -58,14 +64,12 @@ type Topic = ResponseOf<typeof DescribeTopicPartitions>['topics'][number]
  * Returns the requested topic names from the cursor on, sorted and without duplicates. Returns undefined if
  * the cursor is invalid.
  */
-function namesFrom({ topics, cursor }: Request, context: RequestContext): string[] | undefined {
+function namesFrom({ topics, cursor }: Request, context: RequestContext): Iterable<string> | undefined {
   const first = cursor?.topicName ?? ''
-  const maySee = ({ name }: TopicImage) => isAllowedOnTopic(context, Operation.DESCRIBE, name)
-  const all = () => [...context.broker.cluster.metadata.topics].filter(maySee)
-  const asked = topics.length > 0 ? topics : all()
-  const names = new Set(asked.map(({ name }) => name).filter(name => name >= first))
   if (cursor && cursor.partitionIndex < 0) return undefined
-  if (cursor && topics.length > 0 && !names.has(cursor.topicName)) return undefined
+  if (topics.length === 0) return context.broker.cluster.metadata.topicNamesFrom(first)
+  const names = new Set(topics.map(({ name }) => name).filter(name => name >= first))
+  if (cursor && !names.has(cursor.topicName)) return undefined
   return [...names].sort()
 }
 

@@ -34,7 +34,7 @@ export const electLeaders = handler(ElectLeaders, {
       return { errorCode: refusal.errorCode, ...answer(topicPartitions ?? [], () => refusal) }
     }
     const { cluster } = broker
-    const wanted = topicPartitions ?? Array.from(cluster.metadata.topics, allOf)
+    const wanted = topicPartitions ?? (await findDue(electionType, broker))
     const due = wanted.flatMap(({ topic, partitions }) =>
       partitions.map(index => findElection(cluster, topic, index, electionType)),
     )
@@ -53,7 +53,8 @@ export const electLeaders = handler(ElectLeaders, {
       const failure = failures.get(one as Election)
       return failure ? wireErrorOf(failure, broker) : resultOf(one, electionType, broker)
     })
-    const { replicaElectionResults } = answer(wanted, () => results.shift()!)
+    let next = 0
+    const { replicaElectionResults } = answer(wanted, () => results[next++]!)
     if (topicPartitions) return { replicaElectionResults }
     return { replicaElectionResults: replicaElectionResults.map(withoutNeedless) }
   },
@@ -61,8 +62,18 @@ export const electLeaders = handler(ElectLeaders, {
 
 type Topics = NonNullable<RequestOf<typeof ElectLeaders>['topicPartitions']>
 
-function allOf({ name, partitions }: TopicImage): Topics[number] {
-  return { topic: name, partitions: partitions.map((_, index) => index) }
+/** Returns all topics, each with the partitions that need an election of this type. */
+async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Promise<Topics> {
+  const topics: Topics[number][] = []
+  for (const topic of [...cluster.metadata.topics]) {
+    const partitions = topic.partitions.flatMap((image, index) => {
+      const { leaderId } = cluster.leadershipOf(topic, index)
+      return (type === PREFERRED ? leaderId !== nodesOf(image)[0] : leaderId < 0) ? index : []
+    })
+    topics.push({ topic: topic.name, partitions })
+    await turnBudget.pause()
+  }
+  return topics
 }
 
 function answer(topics: Topics, nextResult: () => WireError) {

@@ -1,7 +1,7 @@
 /** ListPartitionReassignments: lists the partitions that move to other brokers. */
 
 import { differenceOf } from '../../cluster/controller/reassignment.ts'
-import { isReassigning, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { type Metadata, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { handler } from '../requests/handler.ts'
 
@@ -12,19 +12,26 @@ export const listPartitionReassignments = handler(ListPartitionReassignments, {
     const { metadata } = broker.cluster
     // Partitions that do not exist cause no error, as in Kafka.
     const topics = wanted
-      ? wanted.flatMap(({ name, partitionIndexes }) => reassigned(metadata.findTopic(name), partitionIndexes))
-      : [...metadata.topics].flatMap(topic => reassigned(topic))
+      ? wanted.flatMap(({ name, partitionIndexes }) =>
+          reassigned(metadata, metadata.findTopic(name), partitionIndexes),
+        )
+      : [...metadata.counts.moving.keys()].flatMap(topicId =>
+          reassigned(metadata, metadata.findTopicById(topicId)),
+        )
     return { errorCode: 0, errorMessage: null, topics }
   },
 })
 
-function reassigned(topic: TopicImage | undefined, indexes?: readonly number[]) {
-  const partitions = [...(topic?.partitions.entries() ?? [])]
-    .filter(([index, image]) => isReassigning(image) && (indexes?.includes(index) ?? true))
-    .map(([partitionIndex, image]) => {
+function reassigned({ counts }: Metadata, topic: TopicImage | undefined, indexes?: readonly number[]) {
+  if (!topic) return []
+  const partitions = [...(counts.moving.get(topic.topicId) ?? [])]
+    .filter(index => indexes?.includes(index) ?? true)
+    .sort((a, b) => a - b)
+    .map(partitionIndex => {
+      const image = topic.partitions[partitionIndex]!
       const { adding, removing } = differenceOf(image)
       const replicas = nodesOf(image)
       return { partitionIndex, replicas, addingReplicas: adding, removingReplicas: removing }
     })
-  return topic && partitions.length > 0 ? [{ name: topic.name, partitions }] : []
+  return partitions.length > 0 ? [{ name: topic.name, partitions }] : []
 }

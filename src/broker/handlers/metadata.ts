@@ -13,7 +13,7 @@
  * - v10: the response contains topic ids.
  * - v12: the request can identify topics by id.
  */
-import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, type MetadataRequestTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -21,20 +21,27 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { RequestContext } from '../context.ts'
-import { leadershipOf } from '../partition-leadership.ts'
 import { isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED, topicOperations } from '../requests/authorized-operations.ts'
 import { brokerAddresses } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
+import type { WantedTopic } from '../requests/topic-encoder.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const metadata = handler(Metadata, {
   versions: [0, 13],
   notes: 'When a request creates a topic, the response already contains its leaders.',
+  encodesParts: true,
   async handle(request, context) {
     const { broker, version } = context
     const { cluster } = broker
-    const topics = await describeTopics(request, context)
+    const operationsOn = request.includeTopicAuthorizedOperations
+      ? (name: string) => topicOperations(context, name)
+      : undefined
+    const topics = await broker.topicEncoder.encode(await findTopics(request, context), {
+      version,
+      operationsOn,
+    })
     return {
       brokers: brokerAddresses(context),
       clusterId: cluster.clusterId,
@@ -47,26 +54,34 @@ export const metadata = handler(Metadata, {
 })
 
 const { DESCRIBE } = Operation
+/** Number of topics after which the time of the turn is looked at. */
+const TOPICS_PER_STEP = 256
 
 type Request = RequestOf<typeof Metadata>
 
-async function describeTopics(request: Request, context: RequestContext): Promise<MetadataTopic[]> {
-  const { cluster } = context.broker
-  const wantsAll = request.topics === null || (context.version === 0 && request.topics.length === 0)
-  if (wantsAll) {
-    const visible = [...cluster.metadata.topics].filter(({ name }) =>
-      isAllowedOnTopic(context, DESCRIBE, name),
-    )
-    const topics = await Promise.all(visible.map(topic => cluster.whenUsable(topic)))
-    return topics.filter(topic => topic !== undefined).map(topic => describe(topic, request, context))
+/** Returns all topics that the client may see. */
+async function findAll(context: RequestContext): Promise<TopicImage[]> {
+  const { cluster, turnBudget } = context.broker
+  const visible: TopicImage[] = []
+  let count = 0
+  for (const known of [...cluster.metadata.topics]) {
+    if (++count % TOPICS_PER_STEP === 0) await turnBudget.pause()
+    const topic = isAllowedOnTopic(context, DESCRIBE, known.name) && (await cluster.whenUsable(known))
+    if (topic) visible.push(topic)
   }
-  const wanted = request.topics!
+  return visible
+}
+
+async function findTopics(request: Request, context: RequestContext): Promise<WantedTopic[]> {
+  if (request.topics === null || (context.version === 0 && request.topics.length === 0))
+    return findAll(context)
+  const wanted = request.topics
   if (context.version < IDS_SINCE && wanted.some(one => one.name === null || one.topicId !== ZERO_UUID)) {
     return wanted.map(({ name, topicId }) =>
       unknownTopic({ name: name ?? '', topicId }, ErrorCode.INVALID_REQUEST),
     )
   }
-  return Promise.all(withoutRepetition(wanted).map(one => describeWanted(one, request, context)))
+  return Promise.all(withoutRepetition(wanted).map(one => findWanted(one, request, context)))
 }
 
 /** Removes duplicates, because the response contains each topic only once, as in Kafka. */
@@ -80,29 +95,29 @@ function withoutRepetition(topics: readonly MetadataRequestTopic[]): MetadataReq
  */
 const IDS_SINCE = 12
 
-async function describeWanted(
+async function findWanted(
   wanted: MetadataRequestTopic,
   request: Request,
   context: RequestContext,
-): Promise<MetadataTopic> {
+): Promise<WantedTopic> {
   const { cluster } = context.broker
   if (wanted.name === null || wanted.topicId !== ZERO_UUID) {
     const known = cluster.metadata.findTopicById(wanted.topicId)
     if (known && !isGrantedOnTopic(context, DESCRIBE, known.name))
       return unknownTopic({ name: null, topicId: wanted.topicId }, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     const topic = await cluster.whenUsable(known)
-    return topic ? describe(topic, request, context) : unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_ID)
+    return topic ?? unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_ID)
   }
   if (!isGrantedOnTopic(context, DESCRIBE, wanted.name))
     return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const topic = await cluster.whenUsable(cluster.metadata.findTopic(wanted.name))
-  if (topic) return describe(topic, request, context)
+  if (topic) return topic
   // A request may name tens of thousands of unknown topics, so no error is thrown for each of them.
   if (findTopicNameFault(wanted.name)) return unknownTopic(wanted, ErrorCode.INVALID_TOPIC_EXCEPTION)
   if (!mayCreate(request, context)) return unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
-    return describe(await createOnUse(wanted.name, context), request, context)
+    return await createOnUse(wanted.name, context)
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
@@ -116,23 +131,6 @@ async function createOnUse(name: string, { broker }: RequestContext): Promise<To
   const { internalTopics, topicCreation } = broker
   const internal = internalTopics.find(name)
   return internal ? internalTopics.require(internal) : topicCreation.createOnUse(name)
-}
-
-function describe(topic: TopicImage, request: Request, context: RequestContext): MetadataTopic {
-  const { cluster, internalTopics } = context.broker
-  const partitions = topic.partitions.map((image, partitionIndex) => {
-    return { ...leadershipOf(cluster, topic, partitionIndex), partitionIndex, replicaNodes: nodesOf(image) }
-  })
-  return {
-    errorCode: ErrorCode.NONE,
-    name: topic.name,
-    topicId: topic.topicId,
-    isInternal: internalTopics.isInternal(topic.name),
-    partitions,
-    topicAuthorizedOperations: request.includeTopicAuthorizedOperations
-      ? topicOperations(context, topic.name)
-      : NOT_ASKED,
-  }
 }
 
 function unknownTopic({ name, topicId }: MetadataRequestTopic, errorCode: number): MetadataTopic {

@@ -13,6 +13,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
 import type { MetricRegistry, Metrics, Sample } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { partitionsOn, topicsMaxOf } from '../../cluster/controller/limits.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { Authorizer } from '../../security/authorizer.ts'
@@ -270,10 +271,14 @@ function registerMemory(metrics: Metrics, { config, pool, cache }: MeasuredParts
 function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: MeasuredParts): void {
   const { metadata, partitions } = cluster
   metrics.gauge('loggerhead_topics', 'Topics.', () => metadata.topicCount)
-  metrics.gauge('loggerhead_topics_max', 'The setting loggerhead.topics.max.', () =>
-    config.value('loggerhead.topics.max'),
+  metrics.gauge(
+    'loggerhead_topics_max',
+    'The most topics that the cluster may have; see loggerhead.topics.max.',
+    () => topicsMaxOf(config.value('loggerhead.topics.max'), metadata),
   )
-  metrics.gauge('loggerhead_partitions', 'Partitions.', () => metadata.partitionCount)
+  metrics.gauge('loggerhead_partitions', 'Partitions of which this broker has a replica.', () =>
+    partitionsOn(cluster.nodeId, metadata),
+  )
   metrics.gauge('loggerhead_partitions_max', 'The setting loggerhead.partitions.max.', () =>
     config.value('loggerhead.partitions.max'),
   )
@@ -284,8 +289,8 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
   )
   metrics.gauge('loggerhead_log_bytes', 'Size of all logs of a topic.', () => {
     const samples: Sample[] = []
-    for (const { name } of metadata.topics) {
-      const value = partitions.ofTopic(name).reduce((sum, { log }) => sum + log.sizeBytes, 0)
+    for (const [name, own] of partitions.byTopic) {
+      const value = own.reduce((sum, { log }) => sum + log.sizeBytes, 0)
       samples.push({ labels: { topic: name }, value })
     }
     return samples

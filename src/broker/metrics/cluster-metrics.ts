@@ -52,8 +52,10 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterPar
     for (const partition of partitions) if (isOffline(partition)) count++
     return count
   })
-  gauge('preferredreplicaimbalancecount', 'Partitions whose leader is not the preferred replica.', () =>
-    leaderCounts?.displaced ?? 0,
+  gauge(
+    'preferredreplicaimbalancecount',
+    'Partitions whose leader is not the preferred replica.',
+    () => leaderCounts?.displaced ?? 0,
   )
   metrics.counter(
     'kafka_controller_controllerstats_leaderelectionrateandtimems_count',

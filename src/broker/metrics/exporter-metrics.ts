@@ -183,14 +183,14 @@ async function gatherGroups({ cluster, groups, seriesMax }: ExporterParts): Prom
  * fails at the first record of a partition would otherwise never show a lag.
  */
 function lagsWithoutOffset(
-  { metadata, partitions }: ExporterParts['cluster'],
+  { partitions }: ExporterParts['cluster'],
   labels: { consumergroup: string; topic: string },
   committed: ReadonlySet<number>,
 ): Sample[] {
-  return (metadata.findTopic(labels.topic)?.partitions ?? []).flatMap((_, index) => {
-    const partition = committed.has(index) ? undefined : partitions.find(labels.topic, index)
-    return partition ? [{ labels: { ...labels, partition: String(index) }, value: partition.lagOf(0) }] : []
-  })
+  return partitions
+    .ofTopic(labels.topic)
+    .filter(({ index }) => !committed.has(index))
+    .map(one => ({ labels: { ...labels, partition: String(one.index) }, value: one.lagOf(0) }))
 }
 
 /**

@@ -44,10 +44,9 @@ function registerTraffic(metrics: Metrics, { cluster }: KafkaParts): void {
       const all = new TopicTraffic()
       all.add(partitions.strayTraffic)
       const samples: Sample[] = []
-      for (const { name: topic } of metadata.topics) {
-        const traffic = partitions.trafficOf(topic)
+      for (const [topic, traffic] of partitions.traffic) {
         all.add(traffic)
-        samples.push({ labels: { topic }, value: read(traffic) })
+        if (metadata.findTopic(topic)) samples.push({ labels: { topic }, value: read(traffic) })
       }
       return [{ labels: {}, value: read(all) }, ...samples]
     })

@@ -6,7 +6,6 @@
  */
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 
 export class ReplicaStates {
@@ -27,7 +26,7 @@ export class ReplicaStates {
     const { quorum, metadata } = this.#cluster
     if (!quorum || partition.replica.isServing) return true
     const topic = metadata.findTopicById(partition.topicId)
-    return topic !== undefined && !quorum.replicas.leaders.find(identityOf(topic, partition.index))
+    return topic !== undefined && !quorum.replicas.leaders.of(topic.topicId, partition.index)
   }
 
   replicasOf(partition: Partition): number {

@@ -3,7 +3,7 @@
  * the documentation and the tests read that list.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { decodeLeading } from '../../protocol/codec.ts'
+import { decode, decodeLeading, encode } from '../../protocol/codec.ts'
 import { encodeResponse } from '../../protocol/header.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
@@ -53,6 +53,8 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
   refusedBelow?: number
   notes?: string
   overlaps?: boolean
+  /** Whether the response has an `EncodedArray`. An interceptor gets it decoded. */
+  encodesParts?: boolean
   /** Whether only the controller can serve this API, or a request. Other brokers pass such requests on. */
   isForController?: boolean | ((request: Decoded<Request>, context: RequestContext) => boolean)
   handle(request: Decoded<Request>, context: RequestContext): Served<Response>
@@ -102,7 +104,12 @@ function answerTo<Request extends Fields, Response extends Fields>(
   if (interceptor === undefined) return serveHere(api, parts, request, context)
   const handle = (body: AnyBody) =>
     serveHere(api, parts, body as Decoded<Request>, context) as PendingResponse
-  return interceptor.serve({ api, request, context, handle }) as Served<Response>
+  const handlePlainly = async (body: AnyBody) => {
+    const response = (await handle(body)) as Encodable<Response>
+    return decode(api.response, context.version, encode(api.response, context.version, response))
+  }
+  const call = { api, request, context, handle: parts.encodesParts ? handlePlainly : handle }
+  return interceptor.serve(call) as Served<Response>
 }
 
 /** Serves a request, as far as the client has the rights. */

@@ -221,7 +221,10 @@ export const loggerheadSettings = {
     min: 0,
     doc: 'File descriptors reserved for logs and administration. Connections cannot use them.',
   }),
-  'loggerhead.partitions.max': int(10_000, { min: 1, doc: 'Maximum number of partitions of all topics.' }),
+  'loggerhead.partitions.max': int(10_000, {
+    min: 1,
+    doc: 'Maximum number of partitions of which one broker has a replica. One topic may have as many.',
+  }),
   'loggerhead.producers.max': int(100_000, {
     min: 1,
     doc: 'Maximum number of producers that are remembered to detect duplicates.',
@@ -290,7 +293,10 @@ export const loggerheadSettings = {
     min: 0,
     doc: 'Maximum number of series from client metrics (KIP-714) on /metrics.',
   }),
-  'loggerhead.topics.max': int(2000, { min: 1, doc: 'Maximum number of topics.' }),
+  'loggerhead.topics.max': int(2000, {
+    min: 1,
+    doc: 'Maximum number of topics. A cluster of more than three brokers may have this number for every three brokers.',
+  }),
   'loggerhead.transaction.partitions.max': int(200_000, {
     min: 1,
     doc: 'Maximum number of open transactions and their partitions, all together, of one broker.',

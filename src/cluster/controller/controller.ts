@@ -6,11 +6,12 @@
  */
 import { jumpFrom } from '../../base/counter-jump.ts'
 import type { Random } from '../../base/random.ts'
-import { KafkaError, LimitError } from '../../protocol/errors.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
+import { requireRoomForReplicas, requireRoomForTopic, requireSmallTopic } from './limits.ts'
 import { type PlaceableBroker, placeReplicas, requireKnownNodes } from './placement.ts'
 
 /** Maximum number of resources with settings, for each type of resource except topics. */
@@ -100,12 +101,9 @@ export class Controller {
     this.#requireFreeName(name)
     const configs = topic.configs()
     const assignments = this.#assign(topic, place)
-    const { topicsMax } = this.#settings
-    if (this.#metadata.topicCount >= topicsMax) {
-      const text = `there are ${topicsMax} topics already, which is the limit (loggerhead.topics.max)`
-      throw new LimitError('loggerhead.topics.max', 'POLICY_VIOLATION', text)
-    }
-    this.#requireRoom(assignments.length)
+    requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
+    requireSmallTopic(assignments.length, this.#settings.partitionsMax)
+    requireRoomForReplicas(assignments, this.#settings.partitionsMax, this.#metadata)
     const topicId = newUuid(this.#random)
     const changes: MetadataChange[] = [
       { type: 'topic', topicId, value: { name } },
@@ -154,13 +152,14 @@ export class Controller {
         `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
       )
     }
-    this.#requireRoom(added)
+    requireSmallTopic(count, this.#settings.partitionsMax)
     const factor = goalOf(topic.partitions[0]!).length
     const nodes = assignments ?? this.#placeAutomatically(added, factor, place)
     for (const replicas of nodes) {
       requireKnownNodes(replicas, place)
       requireSameFactor(replicas, factor)
     }
+    requireRoomForReplicas(nodes, this.#settings.partitionsMax, this.#metadata)
     return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place))
   }
 
@@ -271,7 +270,7 @@ export class Controller {
       )
     }
     // The limit is checked first. Otherwise, a request for too many partitions could create a very long list.
-    if (factor <= place.brokers.length) this.#requireRoom(count)
+    if (factor <= place.brokers.length) requireSmallTopic(count, this.#settings.partitionsMax)
     return this.#placeAutomatically(count, factor, place)
   }
 
@@ -320,13 +319,6 @@ export class Controller {
         'partitions should be a consecutive 0-based integer sequence',
       )
     })
-  }
-
-  #requireRoom(partitions: number): void {
-    const { partitionsMax } = this.#settings
-    if (this.#metadata.partitionCount + partitions <= partitionsMax) return
-    const text = `a broker holds at most ${partitionsMax} partitions (loggerhead.partitions.max)`
-    throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
   }
 
   #requireRoomForConfigs(resourceType: number): void {

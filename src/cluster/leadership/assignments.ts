@@ -4,7 +4,7 @@
  * The `ReplicaController` decides, `Reassignments` and `MetadataVoters` carry out what takes time, and
  * `follow` adapts the replicas of this broker. A broker without others has nothing to change.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Placement } from '../controller/controller.ts'
@@ -43,6 +43,8 @@ export interface AssignmentsOptions {
   /** Resolves when this broker knows the change. */
   changeInBackground: ChangeMetadata
 }
+
+const PARTITIONS_PER_TURN = 1_000
 
 export class Assignments {
   readonly #options: AssignmentsOptions
@@ -149,8 +151,27 @@ export class Assignments {
 
   /** Begins the moves that follow from a change of the brokers: some are new or gone, or have lost a disk. */
   async followBrokers(): Promise<void> {
-    await this.#changeInBackground(() => this.#controller.replaceLost())
+    await this.#replaceLost()
     await this.#changeInBackground(() => this.#controller.spread(this.#options.placement()))
+  }
+
+  /** Looks at the partitions only if a replica is lost, and then at a few of them in each turn. */
+  async #replaceLost(): Promise<void> {
+    const { metadata, clock, changeInBackground } = this.#options
+    // In the controller's turn, the metadata includes all earlier changes.
+    const isDue = await changeInBackground(() => {
+      return { changes: [], result: metadata.hasLostReplicas || metadata.hasLostDirectories }
+    })
+    const topics = isDue ? [...metadata.topics] : []
+    for (let at = 0; at < topics.length; ) {
+      if (at > 0) await nextTurn(clock)
+      const topicIds: string[] = []
+      for (let count = 0; count < PARTITIONS_PER_TURN && at < topics.length; at++) {
+        topicIds.push(topics[at]!.topicId)
+        count += topics[at]!.partitions.length
+      }
+      await this.#changeInBackground(() => this.#controller.replaceLost(topicIds))
+    }
   }
 
   /** Removes a broker that is gone for good from the voters on the metadata. */

@@ -1,4 +1,9 @@
-/** Tells who leads a partition, as far as this node knows it, and how its replicas are. */
+/**
+ * Tells who leads a partition, as far as this node knows it, and how its replicas are.
+ *
+ * Invariant: everything that `findLeadership` reads is in the stamp of `leadershipStamps`. Metadata responses
+ * are reused while that stamp is the same.
+ */
 
 import type { Quorum } from '../membership/quorum.ts'
 import { type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
@@ -38,9 +43,9 @@ export function findLeadership(
     const offline = own.log.damage || hasDamagedSegments ? replicas : []
     return { leaderId: nodeId, leaderEpoch: own.leaderEpoch, inSync, offline }
   }
-  const identity = identityOf(topic, index)
-  const damaged = quorum.patchPeers.damagedIn(identity)
-  const claim = quorum.replicas.leaders.find(identity)
+  const damaged = quorum.patchPeers.knowsDamage ? quorum.patchPeers.damagedIn(identityOf(topic, index)) : []
+  const leader = quorum.replicas.leaders.of(topic.topicId, index)
+  const claim = leader?.incarnation === image.incarnation ? leader : undefined
   const isOffline = (id: number) => {
     if (!quorum.isAlive(id) || (id === nodeId && own?.log.damage)) return true
     // A replica with damaged segments votes. Without a leader, it must not look like a lost one.
@@ -52,4 +57,28 @@ export function findLeadership(
   const offline = replicas.filter(isOffline)
   if (!claim) return { leaderId: -1, leaderEpoch: own?.leaderEpoch ?? 0, inSync: [], offline }
   return { leaderId: claim.nodeId, leaderEpoch: claim.term, inSync: claim.inSync, offline }
+}
+
+/**
+ * Returns a function that stamps the leadership of a topic's partitions. If two stamps of one `TopicImage`
+ * are equal, `findLeadership` says the same. A topic has no stamp while that depends on this node's own logs.
+ * The function is valid until the end of this turn.
+ */
+export function leadershipStamps(knowing: Knowing): (topic: TopicImage) => string | undefined {
+  const { metadata, partitions, quorum } = knowing
+  if (!quorum) return () => undefined
+  const { leaders } = quorum.replicas
+  const brokers = `${metadata.brokersRevision} ${quorum.patchPeers.revision} ${livenessStamp(knowing)}`
+  return ({ name, topicId }) => {
+    for (const { log, index } of partitions.ofTopic(name)) {
+      const isLed = leaders.of(topicId, index)?.incarnation === log.identity.incarnation
+      if (!isLed || log.damage || !log.damagedSegments.isEmpty) return undefined
+    }
+    return `${leaders.revisionOf(topicId)} ${brokers}`
+  }
+}
+
+/** Returns a text that changes when a broker with replicas is lost, or is back. */
+export function livenessStamp({ metadata, quorum }: Knowing): string {
+  return [...metadata.counts.byBroker.keys()].filter(nodeId => quorum && !quorum.isAlive(nodeId)).join()
 }

@@ -93,12 +93,13 @@ export class ReplicaController {
   }
 
   /**
-   * Begins to replace the replicas that are lost or damaged. A partition without another replica stays
-   * as it is: nobody has its records.
+   * Begins to replace the replicas of some topics that are lost or damaged. A partition without another
+   * replica stays as it is: nobody has its records.
    */
-  replaceLost(): MetadataChange[] {
+  replaceLost(topicIds: readonly string[]): MetadataChange[] {
     if (this.#metadata.featureLevel < FeatureLevel.VOTER_CHANGES) return []
-    return [...this.#metadata.topics].flatMap(({ topicId, partitions }) =>
+    const topics = topicIds.flatMap(topicId => this.#metadata.findTopicById(topicId) ?? [])
+    return topics.flatMap(({ topicId, partitions }) =>
       partitions.flatMap((image, index) => {
         const isDue = !isReassigning(image) && image.voters.length > 1
         const isHurt = (one: ReplicaImage) =>
@@ -113,8 +114,7 @@ export class ReplicaController {
   spread({ directoryOn }: Placement): MetadataChange[] {
     if (this.#metadata.featureLevel < FeatureLevel.VOTER_CHANGES) return []
     const brokers = [...this.#metadata.brokers.keys()]
-    return [...this.#metadata.topics].flatMap(({ name, topicId, partitions }) => {
-      if (!this.#isEverywhere(name)) return []
+    return this.#topicsEverywhere().flatMap(({ topicId, partitions }) => {
       return partitions.flatMap((image, index) => {
         const goal = goalOf(image)
         const wanted = [
@@ -175,12 +175,21 @@ export class ReplicaController {
       throw new KafkaError('BROKER_ID_NOT_REGISTERED', `Broker ID ${nodeId} is not currently registered`)
     if (isAlive(nodeId))
       throw new KafkaError('INVALID_REQUEST', `broker ${nodeId} is running, and would register again`)
-    let count = 0
-    for (const { name, partitions } of this.#metadata.topics)
-      for (const image of partitions)
-        if (nodesOf(image).includes(nodeId) && !this.#isEverywhere(name)) count++
+    let count = this.#metadata.counts.byBroker.get(nodeId) ?? 0
+    for (const { partitions } of this.#topicsEverywhere())
+      count -= partitions.filter(image => nodesOf(image).includes(nodeId)).length
     if (count === 0) return [{ type: 'broker', nodeId, value: null }]
     const text = `broker ${nodeId} still has replicas of ${count} partitions. Move them to other brokers first.`
     throw new KafkaError('INVALID_REQUEST', text)
+  }
+
+  /** Returns the topics that all brokers have. They are internal, so their names begin with `__`. */
+  #topicsEverywhere(): TopicImage[] {
+    const topics: TopicImage[] = []
+    for (const name of this.#metadata.topicNamesFrom('__')) {
+      if (!name.startsWith('__')) break
+      if (this.#isEverywhere(name)) topics.push(this.#metadata.findTopic(name)!)
+    }
+    return topics
   }
 }

@@ -4,8 +4,9 @@
  *
  * Invariant: no map has a count of 0, or an empty collection.
  */
-import { isReassigning, nodesOf, replicasOf } from './partition-image.ts'
+
 import type { PartitionImage } from './metadata-records.ts'
+import { isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 
 const NO_DIRECTORIES: ReadonlyMap<string, number> = new Map()
 

@@ -74,6 +74,8 @@ export class Partitions {
   /** The partitions of each topic, by index. Undefined for a partition that only other brokers have. */
   readonly #byName = new Map<string, readonly (Partition | undefined)[]>()
   readonly #byId = new Map<string, readonly (Partition | undefined)[]>()
+  /** The replicas of this node, by the name of their topic. No list is empty. */
+  readonly #own = new Map<string, readonly Partition[]>()
   readonly #traffic = new Map<string, TopicTraffic>()
   /**
    * The last pending operation for each topic name. The names are in lower case, because a file system may
@@ -112,7 +114,17 @@ export class Partitions {
   }
 
   *[Symbol.iterator](): Iterator<Partition> {
-    for (const partitions of this.#byName.values()) yield* partitions.filter(isHere)
+    for (const partitions of this.#own.values()) yield* partitions
+  }
+
+  /** The replicas of this node, by the name of their topic. Topics without any are left out. */
+  get byTopic(): ReadonlyMap<string, readonly Partition[]> {
+    return this.#own
+  }
+
+  /** The counters of the topics of which this node has a replica, or has had one. */
+  get traffic(): ReadonlyMap<string, TopicTraffic> {
+    return this.#traffic
   }
 
   find(topic: string, index: number): Partition | undefined {
@@ -124,7 +136,7 @@ export class Partitions {
   }
 
   /** Returns the counters that all partitions of a topic share. */
-  trafficOf(topic: string): TopicTraffic {
+  #trafficOf(topic: string): TopicTraffic {
     const known = this.#traffic.get(topic)
     if (known) return known
     const traffic = new TopicTraffic()
@@ -133,7 +145,7 @@ export class Partitions {
   }
 
   ofTopic(topic: string): readonly Partition[] {
-    return (this.#byName.get(topic) ?? []).filter(isHere)
+    return this.#own.get(topic) ?? []
   }
 
   /**
@@ -180,8 +192,12 @@ export class Partitions {
    */
   async openAll(): Promise<Promise<void>[]> {
     const topics = [...this.#metadata.topics]
-    const missing = topics.flatMap(topic => topic.partitions.map((_, index) => ({ topic, index })))
-    const opened = new Map<TopicImage, (Partition | undefined)[]>(topics.map(topic => [topic, []]))
+    const missing = topics.flatMap(topic =>
+      topic.partitions.flatMap((_, index) => (this.#homeOf(topic, index) ? { topic, index } : [])),
+    )
+    const opened = new Map(
+      topics.map(topic => [topic, topic.partitions.map<Partition | undefined>(() => undefined)]),
+    )
     const leading: Promise<void>[] = []
     await forEachConcurrently(CONCURRENT_OPENS, missing, async ({ topic, index }) => {
       const partition = await this.#openPartition(topic, index)
@@ -273,14 +289,14 @@ export class Partitions {
   async remove(topic: TopicImage): Promise<void> {
     const partitions = this.#byId.get(topic.topicId) ?? []
     this.#byId.delete(topic.topicId)
-    if (partitions.length > 0) this.#byName.delete(topic.name)
+    if (partitions.length > 0) for (const map of [this.#byName, this.#own]) map.delete(topic.name)
     for (const partition of partitions) {
       if (!partition) continue
       this.#replicas?.remove(partition.replica)
       partition.log.onAdvance() // wakes consumers that wait for new records
     }
     await this.#inTurn(topic.name, async () => {
-      this.strayTraffic.add(this.trafficOf(topic.name))
+      this.strayTraffic.add(this.#trafficOf(topic.name))
       this.#traffic.delete(topic.name)
       await Promise.all(topic.partitions.map((_, index) => this.#removeLog(topic, index, partitions[index])))
     })
@@ -297,7 +313,7 @@ export class Partitions {
 
   /** Applies the current settings of all topics, after a default has changed. */
   reconfigureAll(): void {
-    for (const topic of this.#byName.keys()) this.reconfigure(topic)
+    for (const topic of this.#own.keys()) this.reconfigure(topic)
   }
 
   /**
@@ -429,7 +445,7 @@ export class Partitions {
     replica.inheritJump(this.#metadata.place?.term ?? 0)
     replica.hasReadLeases = hasReadLeases ?? false
     const names = { topic: topic.name, topicId: topic.topicId, index }
-    const traffic = this.trafficOf(topic.name)
+    const traffic = this.#trafficOf(topic.name)
     const partition = new Partition(names, replica, rules, this.#clock, traffic, this.#validator)
     replica.onServing = isServing => {
       if (isServing && !rules.hasOwnCounters) trySkippingLostOffsets(replica, this.#clock)
@@ -479,6 +495,9 @@ export class Partitions {
     const partitions = open.toSpliced(index ?? open.length, index === undefined ? 0 : added.length, ...added)
     this.#byName.set(topic.name, partitions)
     this.#byId.set(topic.topicId, partitions)
+    const own = partitions.filter(isHere)
+    if (own.length > 0) this.#own.set(topic.name, own)
+    else this.#own.delete(topic.name)
   }
 }
 

@@ -46,6 +46,8 @@ export class PatchPeers {
   /** Ends the wait for each answer that is still to come. */
   readonly #waits = new Set<(answer: Buffer) => void>()
   #isClosed = false
+  /** Grows whenever `damagedIn` may have changed. */
+  revision = 0
   /** Called with this broker's log of a group, when another replica turns out to be damaged. */
   readonly onPeerDamaged = new Subscribers<[log: PartitionLog]>()
 
@@ -56,6 +58,11 @@ export class PatchPeers {
 
   get isEnabled(): boolean {
     return this.#options.isEnabled()
+  }
+
+  /** Whether any other broker has damaged segments. */
+  get knowsDamage(): boolean {
+    return this.#damaged.size > 0
   }
 
   /** Returns the ids of the other brokers whose replicas of a group have damaged segments. */
@@ -75,12 +82,12 @@ export class PatchPeers {
 
   /** Called when a broker can be reached, and has perhaps missed messages. */
   connected(nodeId: number): void {
-    this.#damaged.delete(nodeId)
+    this.lost(nodeId)
     if (this.#own.length > 0) this.#announceTo(nodeId)
   }
 
   lost(nodeId: number): void {
-    this.#damaged.delete(nodeId)
+    if (this.#damaged.delete(nodeId)) this.revision++
   }
 
   #announceTo(nodeId: number): void {
@@ -92,6 +99,7 @@ export class PatchPeers {
   heard(nodeId: number, { reader }: Frame): void {
     const before = this.#damaged.get(nodeId)
     const keys = new Set(decodeFrom(reader, Damaged, 0).groups.map(group => groupKey(namedGroup(group))))
+    this.revision++
     if (keys.size > 0) this.#damaged.set(nodeId, keys)
     else this.#damaged.delete(nodeId)
     for (const key of keys) {

@@ -14,6 +14,8 @@ import { ReadLeases } from './read-leases.ts'
 import type { Replica } from './replica.ts'
 
 const LATEST = -1
+const VOTING = { id: '1.0', voters: { members: ['1.0', '2.0'] }, majorityRound: -1 }
+const LINKED = { alive: [2], isAlive: () => true, roundTripMs: 0 }
 
 /** Asks a broker where a partition ends. */
 async function askEnd(cluster: SimulatedCluster, nodeId: number) {
@@ -82,7 +84,7 @@ test('a confirmation that was meant for the process before confirms no read', as
     identity: METADATA_LOG,
     term: 1,
     isServing: true,
-    majorityRound: -1,
+    ...VOTING,
     requireServing: () => {},
     heard: (nodeId: number) => heard.push(nodeId),
   } as unknown as Replica
@@ -93,7 +95,7 @@ test('a confirmation that was meant for the process before confirms no read', as
       round = decodeFrom(openFrame(Buffer.concat(parts).subarray(4)).reader, Confirm, 0).round
       return true
     }
-    const world = { clock, random: new SeededRandom(seed), links: { alive: [2], roundTripMs: 0, send } }
+    const world = { clock, random: new SeededRandom(seed), links: { ...LINKED, send } }
     const readIndex = new ReadIndex({ ...world, leases: new ReadLeases(clock), timeoutMs: 1_000 })
     void readIndex.wait(replica, false)
     await clock.settle()
@@ -113,11 +115,11 @@ test('the question whether all have heard of a commit follows the appends of its
     term: 1,
     log: { committedEnd: 1 },
     isServing: true,
-    majorityRound: -1,
+    ...VOTING,
     requireServing: () => {},
   } as unknown as Replica
   const streams: unknown[] = []
-  const links = { alive: [2], roundTripMs: 0, send: (...args: unknown[]) => streams.push(args[3]) > 0 }
+  const links = { ...LINKED, send: (...args: unknown[]) => streams.push(args[3]) > 0 }
   const world = { clock, random: new SeededRandom(1), links, timeoutMs: 1_000 }
   const readIndex = new ReadIndex({ ...world, leases: new ReadLeases(clock) })
   void readIndex.wait(replica, false)
@@ -125,3 +127,25 @@ test('the question whether all have heard of a commit follows the appends of its
   await clock.settle()
   expect(streams).toEqual([undefined, groupKey(METADATA_LOG)])
 })
+
+test('a read asks only the voters of its partition, however many brokers there are', () =>
+  SimulatedCluster.playOn({ brokers: 5 }, async cluster => {
+    await cluster.createTopic('t', [
+      [1, 2, 3],
+      [1, 2, 4],
+    ])
+    await cluster.pause(100)
+    const asked: string[] = []
+    for (const [nodeId, { context }] of cluster.brokers) {
+      const { readIndex } = context.cluster.quorum!.replicas
+      const answer = readIndex.answer.bind(readIndex)
+      readIndex.answer = (from, question, find) => {
+        asked.push(`${nodeId}: ${question.groups.map(({ partition }) => partition)}`)
+        answer(from, question, find)
+      }
+    }
+    const { partitions } = cluster.brokers.get(1)!.context.cluster
+    await Promise.all(partitions.ofTopic('t').map(({ replica }) => replica.confirm()))
+    await cluster.pause(10)
+    expect(asked.sort()).toEqual(['2: 0,1', '3: 0', '4: 1'])
+  }))

@@ -4,7 +4,7 @@
  * Before a leader answers such a read, it asks the other voters whether they know a newer term. If a majority
  * knows none, the leader led when the read arrived, and knows everything that was committed before
  * (dissertation §6.4, "ReadIndex"). All reads that arrive in one turn of the event loop share a round, which
- * costs one small message for each other broker, and needs no clock.
+ * costs one small message for each other voter of their groups, and needs no clock.
  *
  * The question may overtake appends that wait for a slow link. That does no harm: an answer speaks only of
  * terms, and the leader reads from its own log.
@@ -20,10 +20,12 @@ import { encodeMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
 import { Confirm, Confirmed, groupFields, namedGroup } from '../links/peer-messages.ts'
 import type { ReadLeases } from './read-leases.ts'
 import type { Replica } from './replica.ts'
+import { nodeOf } from './replica-id.ts'
 
 interface ReadIndexLinks {
   readonly alive: readonly number[]
   readonly roundTripMs: number
+  isAlive(nodeId: number): boolean
   send(nodeId: number, parts: readonly Buffer[], onSent?: () => void, stream?: string): boolean
 }
 
@@ -49,11 +51,10 @@ interface Read {
 interface Round {
   readonly number: number
   readonly askedAt: number
-  readonly replicas: readonly Replica[]
   readonly reads: Read[]
   readonly timer: Timer
-  /** Ids of the brokers that have not answered yet. */
-  readonly missing: Set<number>
+  /** The brokers that have not answered yet, with the groups about which each was asked. */
+  readonly missing: Map<number, readonly Replica[]>
 }
 
 export class ReadIndex {
@@ -130,9 +131,10 @@ export class ReadIndex {
 
   confirmed(nodeId: number, { round: number, refused }: DecodedOf<typeof Confirmed>): void {
     const round = this.#rounds.find(one => one.number === number)
-    if (!round) return
+    const asked = round?.missing.get(nodeId)
+    if (!round || !asked) return
     round.missing.delete(nodeId)
-    for (const [index, replica] of round.replicas.entries())
+    for (const [index, replica] of asked.entries())
       if (!refused.includes(index)) replica.heard(nodeId, number)
     this.#settle(round)
   }
@@ -170,16 +172,40 @@ export class ReadIndex {
       this.#refuse(round)
     }
     const timer = clock.after(this.#patienceMs, expire, 'read-barrier')
-    const missing = new Set(links.alive)
-    const round: Round = { number, askedAt: clock.mono(), replicas, reads, timer, missing }
+    const missing = reads[0]!.needsAll
+      ? new Map(links.alive.map(nodeId => [nodeId, replicas]))
+      : this.#votersOf(replicas)
+    const round: Round = { number, askedAt: clock.mono(), reads, timer, missing }
     this.#rounds.push(round)
-    const groups = replicas.map(replica => ({
-      ...groupFields(replica.identity, replica.term),
-      wantsLease: leased.has(replica),
-    }))
-    const frame = encodeMessage(FrameKind.CONFIRM, Confirm, { round: number, groups })
-    for (const nodeId of links.alive) links.send(nodeId, frame, undefined, stream)
+    const frameOf = (asked: readonly Replica[]) => {
+      const groups = asked.map(replica => ({
+        ...groupFields(replica.identity, replica.term),
+        wantsLease: leased.has(replica),
+      }))
+      return encodeMessage(FrameKind.CONFIRM, Confirm, { round: number, groups })
+    }
+    let whole: Buffer[] | undefined
+    for (const [nodeId, asked] of missing) {
+      const frame = asked.length < replicas.length ? frameOf(asked) : (whole ?? frameOf(replicas))
+      if (asked.length === replicas.length) whole = frame
+      links.send(nodeId, frame, undefined, stream)
+    }
     this.#settle(round)
+  }
+
+  /** Returns the other brokers that can be reached, each with those of the groups in which it votes. */
+  #votersOf(replicas: readonly Replica[]): Map<number, Replica[]> {
+    const byBroker = new Map<number, Replica[]>()
+    for (const replica of replicas) {
+      for (const id of replica.voters.members) {
+        const nodeId = nodeOf(id)
+        if (nodeId === nodeOf(replica.id) || !this.#options.links.isAlive(nodeId)) continue
+        const asked = byBroker.get(nodeId)
+        if (!asked) byBroker.set(nodeId, [replica])
+        else if (asked.at(-1) !== replica) asked.push(replica)
+      }
+    }
+    return byBroker
   }
 
   /** Ends the reads of a round that are confirmed by a majority, or whose replica has resigned. */

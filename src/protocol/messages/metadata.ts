@@ -18,14 +18,33 @@ import {
   api,
   arrayOf,
   bool,
+  type EncodableOf,
   int16,
   int32,
+  message,
   type RequestOf,
   type ResponseOf,
   string,
   uuid,
   ZERO_UUID,
 } from '../schema.ts'
+
+const topic = {
+  errorCode: int16,
+  name: string.nullable(12),
+  topicId: uuid.since(10).default(ZERO_UUID),
+  isInternal: bool.since(1).default(false),
+  partitions: arrayOf({
+    errorCode: int16,
+    partitionIndex: int32,
+    leaderId: int32,
+    leaderEpoch: int32.since(7).default(-1),
+    replicaNodes: arrayOf(int32),
+    isrNodes: arrayOf(int32),
+    offlineReplicas: arrayOf(int32).since(5).default([]),
+  }),
+  topicAuthorizedOperations: int32.since(8).default(-2147483648),
+}
 
 export const Metadata = api(3, 'Metadata', {
   versions: [0, 13],
@@ -46,28 +65,20 @@ export const Metadata = api(3, 'Metadata', {
     }),
     clusterId: string.since(2).nullable().default(null),
     controllerId: int32.since(1).default(-1),
-    topics: arrayOf({
-      errorCode: int16,
-      name: string.nullable(12),
-      topicId: uuid.since(10).default(ZERO_UUID),
-      isInternal: bool.since(1).default(false),
-      partitions: arrayOf({
-        errorCode: int16,
-        partitionIndex: int32,
-        leaderId: int32,
-        leaderEpoch: int32.since(7).default(-1),
-        replicaNodes: arrayOf(int32),
-        isrNodes: arrayOf(int32),
-        offlineReplicas: arrayOf(int32).since(5).default([]),
-      }),
-      topicAuthorizedOperations: int32.since(8).default(-2147483648),
-    }),
+    topics: arrayOf(topic).orEncoded(),
     clusterAuthorizedOperations: int32.since(8).until(10).default(-2147483648),
     errorCode: int16.since(13).default(0),
   },
 })
 
+/** One topic of the response. */
+export const MetadataResponseTopic = message('MetadataResponseTopic', {
+  versions: Metadata.versions,
+  flexibleSince: Metadata.flexibleSince,
+  fields: topic,
+})
+
 export type MetadataRequestTopic = NonNullable<RequestOf<typeof Metadata>['topics']>[number]
 export type MetadataBroker = ResponseOf<typeof Metadata>['brokers'][number]
-export type MetadataTopic = ResponseOf<typeof Metadata>['topics'][number]
+export type MetadataTopic = EncodableOf<typeof MetadataResponseTopic>
 export type MetadataPartition = MetadataTopic['partitions'][number]

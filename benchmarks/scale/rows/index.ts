@@ -1,0 +1,12 @@
+/** Lists the scenarios by the names that `--rows` takes, in the order of the table. */
+import type { Scenario } from '../scenario.ts'
+import { hang, kill } from './failover.ts'
+import { frames } from './frames.ts'
+import { turns } from './turns.ts'
+
+export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  turns,
+  frames,
+  kill,
+  hang,
+}

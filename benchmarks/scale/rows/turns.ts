@@ -1,0 +1,113 @@
+/**
+ * Measures the longest turns and the heap of brokers that know all partitions of a large cluster.
+ *
+ * The replicas of a whole cluster do not fit in one process. So only three brokers run, each with its full
+ * share of the replicas. The others exist as their replicas in the metadata, and as their claims.
+ */
+
+import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
+import { type MetadataChange, newPartition } from '../../../src/cluster/metadata/metadata-records.ts'
+import { CreateTopics } from '../../../src/protocol/messages/create-topics.ts'
+import { DescribeTopicPartitions } from '../../../src/protocol/messages/describe-topic-partitions.ts'
+import { ElectLeaders } from '../../../src/protocol/messages/elect-leaders.ts'
+import { Metadata } from '../../../src/protocol/messages/metadata.ts'
+import { newUuid } from '../../../src/protocol/uuid.ts'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
+import { figure, type Row, type Scenario, type Size } from '../scenario.ts'
+
+const PARTITIONS_PER_TOPIC = 100
+const FACTOR = 3
+const HTTP_PORT = 9644
+const TURN_MS_MAX = 50
+
+export const turns: Scenario = async size => {
+  const rows: Row[] = []
+  const settings = (nodeId: number) => ({
+    ...QUIET,
+    'loggerhead.topics.max': size.partitions,
+    'loggerhead.partitions.max': size.partitions,
+    'loggerhead.http.host': `broker-${nodeId}`,
+    'loggerhead.http.port': HTTP_PORT,
+  })
+  await SimulatedCluster.playOn({ brokers: FACTOR, settings }, async cluster => {
+    rows.push(await fill(cluster, size))
+    cluster.chargeCpuTime()
+    for (const [event, cause] of eventsOf(cluster)) {
+      const clocks = [...cluster.hosts.values()].map(({ clock }) => clock)
+      for (const clock of clocks) clock.longestTurnMs = 0
+      await cause()
+      const value = Math.max(...clocks.map(({ longestTurnMs }) => longestTurnMs))
+      const what = `longest turn at ${figure(size.partitions)} partitions: ${event}`
+      rows.push({ what, value, unit: 'ms', max: TURN_MS_MAX })
+    }
+  })
+  return rows
+}
+
+/** Returns what happens to the cluster, in this order. */
+function eventsOf(cluster: SimulatedCluster): [string, () => Promise<unknown>][] {
+  const asked = controllerOf(cluster).nodeId
+  const lost = cluster.nodes.find(id => id !== asked)!
+  const get = async (path: string) => {
+    const { status } = await cluster.portOf(asked, HTTP_PORT).fetch(`GET ${path}`)
+    if (status !== 200) throw new Error(`${path} has the status ${status}`)
+  }
+  const askAll = () => cluster.ask(asked, Metadata, { topics: null })
+  const create = async () => {
+    const topic = { name: 'new', numPartitions: PARTITIONS_PER_TOPIC, replicationFactor: FACTOR }
+    const topics = [{ ...topic, assignments: [], configs: [] }]
+    const [created] = (await cluster.ask(asked, CreateTopics, { topics, timeoutMs: 5_000 })).topics
+    if (created!.errorCode !== 0) throw new Error(created!.errorMessage!)
+  }
+  const lose = async () => {
+    cluster.hosts.get(lost)!.kill()
+    await cluster.pause(3_000)
+  }
+  return [
+    ['health check', () => get('/health/ready')],
+    ['scrape', () => get('/metrics')],
+    ['Metadata for all topics', () => askAll().then(askAll)],
+    [
+      'DescribeTopicPartitions',
+      () => cluster.ask(asked, DescribeTopicPartitions, { topics: [], cursor: null }),
+    ],
+    ['ElectLeaders for all', () => cluster.ask(asked, ElectLeaders, { topicPartitions: null })],
+    ['new topic', create],
+    ['lost broker', lose],
+  ]
+}
+
+/** Creates the topics, and returns the heap that a partition of other brokers takes. */
+async function fill(cluster: SimulatedCluster, { brokers, partitions }: Size): Promise<Row> {
+  const random = cluster.simulation.random.fork('topics')
+  const topicIds = Array.from({ length: Math.round(partitions / PARTITIONS_PER_TOPIC) }, () =>
+    newUuid(random),
+  )
+  const own = Math.max(1, Math.round((PARTITIONS_PER_TOPIC * FACTOR) / brokers))
+  const foreign = PARTITIONS_PER_TOPIC - own
+  const absent = Array.from({ length: brokers - FACTOR }, (_, index) => placeable(FACTOR + 1 + index))
+  const directories = new Map(absent.map(({ nodeId }) => [nodeId, newUuid(random)]))
+  const before = heapBytes()
+  for (const [number, topicId] of topicIds.entries()) {
+    const changes: MetadataChange[] = [{ type: 'topic', topicId, value: { name: `topic-${number}` } }]
+    for (const [index, nodes] of placeReplicas(absent, foreign, FACTOR, random).entries()) {
+      const value = newPartition(nodes.map(nodeId => ({ nodeId, directoryId: directories.get(nodeId)! })))
+      changes.push({ type: 'partition', topicId, index, value })
+      const group = { topicId: Buffer.from(topicId, 'base64url'), partition: index, incarnation: 0 }
+      for (const { context } of cluster.brokers.values())
+        context.cluster.quorum!.replicas.leaders.claim({ group, nodeId: nodes[0]!, term: 1, inSync: nodes })
+    }
+    await controllerOf(cluster).metadataLog.change(() => ({ changes, result: undefined }))
+  }
+  await cluster.pause(1_000)
+  const value = (heapBytes() - before) / cluster.nodes.length / (topicIds.length * foreign)
+  const running = cluster.nodes.map(placeable)
+  await addPartitions(cluster, new Map(topicIds.map(id => [id, placeReplicas(running, own, FACTOR, random)])))
+  return { what: 'heap of a broker for each partition of the others', value, unit: 'bytes', max: 250 }
+}
+
+function heapBytes(): number {
+  globalThis.gc!()
+  return process.memoryUsage().heapUsed
+}
