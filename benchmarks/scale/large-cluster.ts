@@ -14,7 +14,7 @@ export function controllerOf({ brokers }: SimulatedCluster): Cluster {
 }
 
 export function placeable(nodeId: number): PlaceableBroker {
-  return { nodeId, rack: null, isAlive: true }
+  return { nodeId, host: '', rack: null, isAlive: true }
 }
 
 /**

@@ -37,6 +37,8 @@ export interface ProcessUsage {
 }
 
 export interface HostProcess {
+  /** Name of the machine on which the process runs. */
+  readonly machineName: string
   /**
    * Largest number of files that the process may have open. Undefined if the operating system does not report
    * it.

@@ -305,7 +305,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     quorum: quorumOf(start, pool),
     onFailure: error => reportBroken(start, error),
     controller: controllerOf(config),
-    registration: registrationOf(config, start.serviceListeners),
+    registration: registrationOf(start),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
     isEverywhere: topic => topicTable.get(topic)?.placement === 'every broker',
     reservedTopics: new Map(Array.from(topicTable, ([name, topic]) => [name, levelOf(topic)])),
@@ -505,7 +505,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   if (config.quorum) {
     serveOtherBrokers(context, dispatcher)
     if (config.listeners.some(({ port }) => port === 0))
-      await context.cluster.reregister(registrationOf(config, start.serviceListeners, server.ports))
+      await context.cluster.reregister(registrationOf(start, server.ports))
     // Clients learn who takes over while this broker still answers them.
     stops.push(() => context.cluster.transferLeadership())
   }

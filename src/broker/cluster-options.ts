@@ -3,6 +3,7 @@
  */
 import type { BufferPool } from '../base/buffer-pool.ts'
 import type { Clock } from '../base/clock.ts'
+import type { HostProcess } from '../base/host-process.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -23,6 +24,12 @@ interface QuorumParts {
   readonly network: Network
   readonly peerNetwork?: Network
   readonly certificates: Certificates
+}
+
+interface RegistrationParts {
+  readonly config: Config
+  readonly serviceListeners: ServiceListeners
+  readonly host: HostProcess
 }
 
 /** Returns how this broker reaches the others of its cluster, or undefined if it is alone. */
@@ -67,8 +74,7 @@ export function readinessOf(
  * are known already. For a broker without others, an empty host means any address of the machine.
  */
 export function registrationOf(
-  config: Config,
-  ofServices: ServiceListeners,
+  { config, serviceListeners, host: { machineName } }: RegistrationParts,
   ports: readonly number[] = [],
 ): ClusterOptions['registration'] {
   const listeners = config.listeners.map((listener, index) => {
@@ -77,7 +83,8 @@ export function registrationOf(
     return { name: listener.name, ...address, securityProtocol: listener.protocol }
   })
   return {
-    listeners: [...listeners, ...ofServices],
+    listeners: [...listeners, ...serviceListeners],
     rack: config.value('broker.rack'),
+    host: config.value('loggerhead.host') || machineName,
   }
 }

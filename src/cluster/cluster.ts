@@ -362,9 +362,9 @@ export class Cluster {
   /** Returns the nodes that can get replicas, and chooses their log directories. */
   #placement(): Placement {
     const quorum = this.#quorum
-    const own = { nodeId: this.nodeId, rack: this.#registration.rack, isAlive: true }
-    const others = Array.from(quorum ? this.metadata.brokers : [], ([nodeId, { rack }]) => {
-      return { nodeId, rack, isAlive: quorum!.isAlive(nodeId) }
+    const own = { nodeId: this.nodeId, ...this.#registration.location, isAlive: true }
+    const others = Array.from(quorum ? this.metadata.brokers : [], ([nodeId, { host, rack }]) => {
+      return { nodeId, host, rack, isAlive: quorum!.isAlive(nodeId) }
     }).filter(({ nodeId }) => nodeId !== this.nodeId)
     const elsewhere = directoriesOf(this.metadata)
     return {

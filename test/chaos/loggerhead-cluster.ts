@@ -68,6 +68,7 @@ export async function createLoggerhead({
       // another one, because the ports of the proxies differ.
       'loggerhead.cluster.id': clusterId,
       'loggerhead.cluster.secret': 'a secret for tests',
+      'loggerhead.host': `node-${id}`,
       'loggerhead.http.port': `${httpPort}`,
       'loggerhead.kv.listeners': `http://${host}:${storePort}`,
       'loggerhead.kv.log.bytes': storeLogBytes,

@@ -106,7 +106,7 @@ export class SimulatedHost {
       network,
       http: new MemoryHttpServer(network, this.clock),
       readDocument: () => Promise.reject(new Error('a simulated host has no web')),
-      host: idleProcess,
+      host: idleProcessOn(this.name),
     }
   }
 
@@ -179,4 +179,7 @@ const usage: ProcessUsage = {
   diskReadBytes: undefined,
   diskWrittenBytes: undefined,
 }
-const idleProcess: HostProcess = { openFilesMax: undefined, usage: () => usage }
+
+function idleProcessOn(machineName: string): HostProcess {
+  return { machineName, openFilesMax: undefined, usage: () => usage }
+}

@@ -6,6 +6,7 @@
  * call, as Prometheus' client for Node does. Otherwise the maximum would never decrease.
  */
 import { readdirSync, readFileSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { HostProcess, ProcessUsage } from '../host-process.ts'
 import { processTimes } from './time/real-time.ts'
@@ -18,6 +19,10 @@ type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
 let loopDelay: IntervalHistogram | undefined
 
 export class NodeHostProcess implements HostProcess {
+  get machineName(): string {
+    return hostname()
+  }
+
   get openFilesMax(): number | undefined {
     return numberIn(readText('/proc/self/limits'), /^Max open files\s+(\d+)/m)
   }

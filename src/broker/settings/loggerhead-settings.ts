@@ -82,6 +82,12 @@ export const loggerheadSettings = {
     doc: 'Time that a new group waits for more members when group.initial.rebalance.delay.ms is 0.',
   }),
   'loggerhead.groups.max': int(20_000, { min: 1, doc: 'Maximum number of consumer groups.' }),
+  'loggerhead.host': string(null, {
+    pattern: { test: /^[\w.:-]{0,255}$/, allowed: 'up to 255 letters, digits, or any of -_.:' },
+    doc:
+      'Machine on which this broker runs. The replicas of a partition are on different ones, if there are enough. ' +
+      'Unset: the name of the machine.',
+  }),
   'loggerhead.http.host': string('localhost', {
     doc: 'Host for health and metrics over HTTP. localhost: both loopback addresses; empty: all addresses.',
   }),

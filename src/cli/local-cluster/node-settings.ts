@@ -88,6 +88,8 @@ export function dependentSettings(
   const replicas = Math.min(3, nodes)
   const defaults = {
     'loggerhead.cluster.id': clusterId,
+    // The nodes act as separate machines.
+    'loggerhead.host': `node-${nodeId}`,
     'default.replication.factor': replicas,
     // All producers with acks=all then wait for a majority of the replicas.
     'min.insync.replicas': Math.floor(replicas / 2) + 1,

@@ -14,7 +14,7 @@ const settings = {
 }
 const directoryOn = (nodeId: number) => `directory ${nodeId}`
 const place: Placement = {
-  brokers: [1, 2, 3].map(nodeId => ({ nodeId, rack: null, isAlive: true })),
+  brokers: [1, 2, 3].map(nodeId => ({ nodeId, host: '', rack: null, isAlive: true })),
   directoryOn,
 }
 

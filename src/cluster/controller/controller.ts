@@ -274,7 +274,7 @@ export class Controller {
     return this.#placeAutomatically(count, factor, place)
   }
 
-  #placeAutomatically(count: number, factor: number, { brokers }: Placement): number[][] {
+  #placeAutomatically(count: number, factor: number, { brokers }: Placement): (readonly number[])[] {
     if (factor <= brokers.length) return placeReplicas(brokers, count, factor, this.#random)
     throw new KafkaError(
       'INVALID_REPLICATION_FACTOR',

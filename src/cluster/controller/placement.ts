@@ -1,11 +1,14 @@
 /**
  * Chooses the brokers and log directories for the replicas of new partitions. Pure.
  *
- * - The leaders of neighbouring partitions are on different brokers, and so are the followers of partitions
- *   that have the same leader.
- * - The replicas of a partition are in different racks, as far as there are enough racks.
- * - A broker that cannot be reached gets replicas only if there are not enough others. It creates them when
- *   it is back.
+ * - The leaders of neighbouring partitions are on different brokers.
+ * - The replicas of a partition are on different hosts, and then in different racks, as far as there are
+ *   enough.
+ * - The brokers form a ring, and followers come from the next few after the leader. So a broker shares
+ *   partitions with few others, its partners, however large the cluster is. If it fails, `SUCCESSORS` of them
+ *   take over equal parts.
+ * - A broker that cannot be reached gets replicas only if there are not enough other brokers or hosts. It
+ *   creates them when it is back.
  *
  * The first broker of a partition is its preferred leader, as in Kafka.
  */
@@ -13,34 +16,84 @@ import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 
-/** A broker that can get new replicas. */
-export interface PlaceableBroker {
-  readonly nodeId: number
+/** The place of a broker. An empty host, or no rack, is shared with no other broker. */
+export interface Location {
+  readonly host: string
   readonly rack: string | null
+}
+
+/** A broker that can get new replicas. */
+export interface PlaceableBroker extends Location {
+  readonly nodeId: number
   /** Whether the broker can be reached. */
   readonly isAlive: boolean
 }
 
+/** Number of brokers among which the first followers of one leader are spread. */
+const SUCCESSORS = 8
+/** A multiple of every number up to `SUCCESSORS`, so that all successors are equally likely. */
+const SHIFTS = 840
+/** The weights of what speaks against a broker. Each outweighs any number of the next. */
+const Penalty = { SAME_HOST: 2 ** 32, ABSENT: 2 ** 16, SAME_RACK: 1 } as const
+
+/** Returns how likely two brokers are to fail together. The result is 0 if they share nothing. */
+export function overlapOf(a: Location, b: Location): number {
+  const ofHost = a.host !== '' && a.host === b.host ? Penalty.SAME_HOST : 0
+  return ofHost + (a.rack !== null && a.rack === b.rack ? Penalty.SAME_RACK : 0)
+}
+
 /**
  * Returns the ids of the brokers for each partition. `factor` is the number of replicas, which must not
- * exceed the number of brokers.
+ * exceed the number of brokers. Partitions with the same brokers share one list, which is chosen only once.
  */
 export function placeReplicas(
   brokers: readonly PlaceableBroker[],
   partitions: number,
   factor: number,
   random: Random,
-): number[][] {
-  const order = alternateRacks(brokers.filter(({ isAlive }) => isAlive))
+): (readonly number[])[] {
+  const ring = ringOf(brokers.filter(({ isAlive }) => isAlive))
   const absent = brokers.filter(({ isAlive }) => !isAlive)
-  const start = random.below(order.length)
+  const start = random.below(ring.length)
+  const firstShift = factor > 1 ? random.below(SHIFTS) : 0
+  const choices: (readonly number[])[][] = []
   return Array.from({ length: partitions }, (_, index) => {
-    const first = (start + index) % order.length
+    const first = (start + index) % ring.length
+    choices[first] ??= choicesOf(rotate(ring, first), rotate(absent, first), factor)
     // After each full turn, the followers are another selection than in the turn before.
-    const shift = Math.floor(index / order.length) % Math.max(1, order.length - 1)
-    const rotated = rotate(rotate(order, first + 1).slice(0, -1), shift)
-    return choose(order[first]!, [...rotated, ...rotate(absent, index)], factor)
+    const shift = firstShift + Math.floor(index / ring.length)
+    return choices[first][shift % choices[first].length]!
   })
+}
+
+/** Returns the lists of replicas that the first broker of a ring may lead: one for each of its successors. */
+function choicesOf(
+  ring: readonly PlaceableBroker[],
+  absent: readonly PlaceableBroker[],
+  factor: number,
+): number[][] {
+  const [leader, ...others] = ring as [PlaceableBroker, ...PlaceableBroker[]]
+  const least = Math.min(...others.map(one => overlapOf(one, leader)))
+  const shifts = [...others.keys()].filter(at => overlapOf(others[at]!, leader) === least)
+  return (shifts.length > 0 ? shifts.slice(0, SUCCESSORS) : [0]).map(shift =>
+    choose(leader, [...rotate(others, shift), ...absent], factor),
+  )
+}
+
+/** Chooses the followers of a leader. Of the brokers that are equally good, each time the first one wins. */
+function choose(leader: PlaceableBroker, others: PlaceableBroker[], factor: number): number[] {
+  const chosen = [leader]
+  while (chosen.length < factor) {
+    let best = { at: 0, penalty: Infinity }
+    for (let at = 0; at < others.length && best.penalty > 0; at++) {
+      const broker = others[at]!
+      const own = broker.isAlive ? 0 : Penalty.ABSENT
+      const penalty = chosen.reduce((sum, one) => sum + overlapOf(one, broker), own)
+      if (penalty < best.penalty) best = { at, penalty }
+    }
+    chosen.push(...others.splice(best.at, 1))
+  }
+  return chosen.map(({ nodeId }) => nodeId)
 }
 
 /** Returns the same brokers, beginning with the one at `first`. */
@@ -49,37 +102,17 @@ function rotate(brokers: readonly PlaceableBroker[], first: number): PlaceableBr
   return [...brokers.slice(at), ...brokers.slice(0, at)]
 }
 
-/** Chooses the followers of a leader: first live brokers in racks that have no replica yet. */
-function choose(leader: PlaceableBroker, others: readonly PlaceableBroker[], factor: number): number[] {
-  const chosen = [leader]
-  const racks = new Set([leader.rack])
-  for (const broker of others) {
-    if (chosen.length === factor) break
-    if (!broker.isAlive || (broker.rack !== null && racks.has(broker.rack))) continue
-    racks.add(broker.rack)
-    chosen.push(broker)
-  }
-  for (const broker of others) {
-    if (chosen.length === factor) break
-    if (!chosen.includes(broker)) chosen.push(broker)
-  }
-  return chosen.map(({ nodeId }) => nodeId)
+/** Orders the brokers so that neighbours are in different racks and on different hosts, if possible. */
+function ringOf(brokers: readonly PlaceableBroker[]): PlaceableBroker[] {
+  const sorted = brokers.toSorted((a, b) => a.nodeId - b.nodeId)
+  const racks = [...Map.groupBy(sorted, ({ rack }) => rack).values()]
+  return interleave(racks.map(rack => interleave([...Map.groupBy(rack, ({ host }) => host).values()])))
 }
 
-/** Orders the brokers so that neighbours are in different racks, if possible. */
-function alternateRacks(brokers: readonly PlaceableBroker[]): PlaceableBroker[] {
-  const byRack = new Map<string | null, PlaceableBroker[]>()
-  for (const broker of [...brokers].sort((a, b) => a.nodeId - b.nodeId)) {
-    byRack.set(broker.rack, [...(byRack.get(broker.rack) ?? []), broker])
-  }
-  const order: PlaceableBroker[] = []
-  while (order.length < brokers.length) {
-    for (const rack of byRack.values()) {
-      const next = rack.shift()
-      if (next) order.push(next)
-    }
-  }
-  return order
+/** Returns the first item of each list, then the second of each, and so on. */
+function interleave<T>(lists: readonly (readonly T[])[]): T[] {
+  const longest = Math.max(...lists.map(({ length }) => length))
+  return Array.from({ length: longest }).flatMap((_, at) => lists.flatMap(list => list.slice(at, at + 1)))
 }
 
 /**

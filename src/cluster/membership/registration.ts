@@ -4,9 +4,12 @@
  */
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
+import { encode } from '../../protocol/codec.ts'
+import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { Location } from '../controller/placement.ts'
 import { LEVEL_FEATURE, type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { BrokerImage, MetadataChange } from '../metadata/metadata-records.ts'
@@ -51,8 +54,9 @@ export class Registration {
     this.#incarnationId = options.quorum ? newUuid(options.random) : ZERO_UUID
   }
 
-  get rack(): string | null {
-    return this.#own.rack
+  /** The host and the rack of this broker. */
+  get location(): Location {
+    return { host: this.#own.host, rack: this.#own.rack }
   }
 
   /** Whether the metadata has the present registration of this broker. */
@@ -149,10 +153,15 @@ function registerBrokers(
   if (metadata.place === undefined && firstLevel > metadata.featureLevel)
     changes.push({ type: 'featureLevel', name: LEVEL_FEATURE, level: firstLevel })
   for (const [nodeId, value] of brokers) {
-    const isKnown = JSON.stringify(metadata.findBroker(nodeId)) === JSON.stringify(value)
+    const known = metadata.findBroker(nodeId)
+    const isKnown = known !== undefined && bytesOf(known).equals(bytesOf(value))
     // A broker that is too old for the cluster notices that itself, and stops.
     const fits = levelsOf(value).newest >= metadata.featureLevel
     if (!isKnown && fits) changes.push({ type: 'broker', nodeId, value })
   }
   return changes
+}
+
+function bytesOf(image: BrokerImage): Buffer {
+  return encode(BrokerMetadataValue, 0, image)
 }

@@ -127,6 +127,8 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
     lostReplicas: arrayOf({ topicId: uuid, partition: int32, joinedVersion: int32, isVoting: bool })
       .default([])
       .tagged(2),
+    /** The machine on which the broker runs. Empty if it is not known. */
+    host: string.default('').tagged(3),
   },
 })
 
