@@ -20,7 +20,7 @@ import { FrameAssembler } from '../protocol/frame.ts'
 import { encodeRequest, readResponseHeader } from '../protocol/header.ts'
 import { ApiVersions } from '../protocol/messages/api-versions.ts'
 import { SaslHandshake } from '../protocol/messages/sasl-handshake.ts'
-import { Reader } from '../protocol/reader.ts'
+import { RESPONSE_LIMITS, Reader } from '../protocol/reader.ts'
 import type { AnyApi, Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
 import { ConnectionError } from './connection-error.ts'
 import { type Ask, type ClientLogin, findMechanisms, logIn } from './login.ts'
@@ -168,7 +168,8 @@ export class BrokerConnection {
     body: Encodable<Request>,
     { version = this.versionFor(api), timeoutMs }: RequestOptions = {},
   ): Promise<Decoded<Response>> {
-    const reader = new Reader(await this.#exchange(api, version, body, timeoutMs))
+    const frame = await this.#exchange(api, version, body, timeoutMs)
+    const reader = new Reader(frame, 0, frame.length, RESPONSE_LIMITS)
     readResponseHeader(reader, api as AnyApi, version)
     return decodeFrom(reader, api.response, version)
   }

@@ -48,6 +48,8 @@ export interface DecodeLimits {
 }
 
 export const DECODE_LIMITS: DecodeLimits = { elementsMax: 100_000, heapRatio: 8 }
+/** The limits for responses. Metadata has seven elements for each partition of the cluster. */
+export const RESPONSE_LIMITS: DecodeLimits = { ...DECODE_LIMITS, elementsMax: 20_000_000 }
 /** Largest number of unknown tagged fields in one struct. */
 export const UNKNOWN_TAGS_MAX = 64
 /** Largest length of a string in Kafka's protocol, in bytes. */

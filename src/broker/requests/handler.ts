@@ -3,9 +3,9 @@
  * the documentation and the tests read that list.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { decode, decodeLeading, encode } from '../../protocol/codec.ts'
+import { decodeLeading, encode } from '../../protocol/codec.ts'
 import { encodeResponse } from '../../protocol/header.ts'
-import type { Reader } from '../../protocol/reader.ts'
+import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
 import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '../context.ts'
 import { hasRules } from './access.ts'
@@ -105,8 +105,8 @@ function answerTo<Request extends Fields, Response extends Fields>(
   const handle = (body: AnyBody) =>
     serveHere(api, parts, body as Decoded<Request>, context) as PendingResponse
   const handlePlainly = async (body: AnyBody) => {
-    const response = (await handle(body)) as Encodable<Response>
-    return decode(api.response, context.version, encode(api.response, context.version, response))
+    const bytes = encode(api.response, context.version, (await handle(body)) as Encodable<Response>)
+    return decodeLeading(new Reader(bytes, 0, bytes.length, RESPONSE_LIMITS), api.response, context.version)
   }
   const call = { api, request, context, handle: parts.encodesParts ? handlePlainly : handle }
   return interceptor.serve(call) as Served<Response>

@@ -5,6 +5,9 @@ import { decode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, MetadataResponseTopic } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import { newPartition } from '../../cluster/metadata/metadata-records.ts'
+import { ZERO_UUID } from '../../protocol/schema.ts'
+import { newUuid } from '../../protocol/uuid.ts'
 import { TopicEncoder } from './topic-encoder.ts'
 
 const PARTITIONS = 8
@@ -120,4 +123,13 @@ test('a turn encodes few partitions, and a response begins again if a leader is 
     expect(first.partitions[0]!.errorCode).toBe(ErrorCode.LEADER_NOT_AVAILABLE)
     expect(counts.length).toBeGreaterThan(5)
     expect(Math.max(...counts.slice(1).map((count, at) => count - counts[at]!))).toBeLessThanOrEqual(256)
+  }))
+
+test('our client reads the Metadata of a cluster with more partitions than one broker may have', () =>
+  SimulatedCluster.play(async cluster => {
+    const image = newPartition([4, 5, 6].map(nodeId => ({ nodeId, directoryId: ZERO_UUID })))
+    const value = { name: 'elsewhere', partitions: new Array(15_000).fill(image) }
+    contextOf(cluster, 1).cluster.metadata.replay({ type: 'topic', topicId: newUuid(cluster.simulation.random), value })
+    const { topics } = await cluster.ask(1, Metadata, { topics: null })
+    expect(topics[0]!.partitions).toHaveLength(15_000)
   }))
