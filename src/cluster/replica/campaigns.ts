@@ -4,6 +4,9 @@
  * The first live replica in the list of voters campaigns at once, and the others later, so that usually only
  * one asks for votes. If thousands of replicas lose their leaders together, they campaign in groups.
  *
+ * Brokers open the partitions of a large new topic at their own pace, and may be seconds apart. The other
+ * replicas wait for the first one while that work goes on. Otherwise the fastest broker would lead them all.
+ *
  * A campaign must end before the next one begins. The delays are made for a fast network, so they count on a
  * clock of their own, which runs slower while round trips are long.
  */
@@ -27,6 +30,12 @@ const CAMPAIGNS_MAX = 500
 const LATE_MS = 50
 /** A disk that has not finished a write for this number of timeouts hangs. */
 const STALLS = 3
+/** With more new replicas than this without a leader, a large topic is being opened. */
+const NEW_REPLICAS_MAX = 16
+/** That work has ended when no new replica has come, or got its first replica as leader, for this time. */
+const OPENING_MS = 500
+/** Maximum time for which a new replica waits for that end. */
+const OPENING_MS_MAX = 10_000
 
 export interface CampaignsOptions {
   clock: Clock
@@ -45,6 +54,9 @@ export class Campaigns {
   readonly #options: CampaignsOptions
   /** Replicas without a known leader, and when each campaigns. */
   readonly #leaderless = new Map<Replica, number>()
+  /** Those of them that have never had a leader, and since when. */
+  readonly #new = new Map<Replica, number>()
+  #openingEndsAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   /** Time of the next campaign; Infinity if none is due. */
   #nextAt = Infinity
@@ -64,7 +76,12 @@ export class Campaigns {
 
   /** Lets a replica campaign, later than the live replicas before it in the list of voters. */
   awaitLeader(replica: Replica): void {
-    if (!this.#leaderless.has(replica)) this.#plan(replica)
+    if (this.#leaderless.has(replica)) return
+    if (replica.term < 0) {
+      this.#new.set(replica, this.#now())
+      this.#noteOpening()
+    }
+    this.#plan(replica)
   }
 
   /** Lets an election end before a replica campaigns. Called when it has granted a vote or a pre-vote. */
@@ -93,6 +110,10 @@ export class Campaigns {
   /** Called when a replica has a leader, or is gone. */
   forget(replica: Replica): void {
     this.#leaderless.delete(replica)
+    if (!this.#new.delete(replica)) return
+    // A takeover by another replica is no sign that the first one's broker is still at work.
+    const [first] = replica.voters.members
+    if (first !== undefined && nodeOf(first) === replica.leaderId) this.#noteOpening()
   }
 
   /** Returns whether a majority of the voters can be reached, and still votes. */
@@ -121,6 +142,16 @@ export class Campaigns {
     this.#lagMs += (mono - this.#readAt) * (1 - 1 / this.#slowdown)
     this.#readAt = mono
     return mono - this.#lagMs
+  }
+
+  #noteOpening(): void {
+    const now = this.#now()
+    if (this.#new.size > NEW_REPLICAS_MAX || now < this.#openingEndsAt) this.#openingEndsAt = now + OPENING_MS
+  }
+
+  /** Returns whether the broker of a group's first replica may not have opened it yet. */
+  #isOpening(replica: Replica, now: number): boolean {
+    return now < this.#openingEndsAt && now < (this.#new.get(replica) ?? -Infinity) + OPENING_MS_MAX
   }
 
   #plan(replica: Replica): void {
@@ -173,7 +204,7 @@ export class Campaigns {
       // after one or two round trips, before the turn of the next one has come.
       const haste = isFirst ? Math.min(slowdown, RETRY_MS / ROUND_TRIP_MS) : 1
       this.#leaderless.set(replica, now + (RETRY_MS + random.below(RETRY_MS)) / haste)
-      if (isLate && !isFirst) continue
+      if (!isFirst && (isLate || this.#isOpening(replica, now))) continue
       if (!this.mayLead(replica) || !this.hasMajority(replica)) continue
       if (this.#options.isPromised(replica)) continue
       if (this.#holdsSoleVoters && replica.voters.members.length === 1) continue
