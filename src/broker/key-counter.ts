@@ -8,7 +8,7 @@
  * For the metrics, the broker rests after each step, so that all its counting takes no more than a small
  * share of one processor core (`docs/decisions/0030-counting-keys.md`).
  */
-import { type Clock, nextTurn } from '../base/clock.ts'
+import { type Clock, nextTurn, TurnBudget } from '../base/clock.ts'
 import type { Disk } from '../base/disk.ts'
 import { HyperLogLog } from '../base/hyper-log-log.ts'
 import type { Logger } from '../base/logger.ts'
@@ -179,7 +179,12 @@ export class KeyCounter {
     const topics = [...this.#options.topics()]
     const ids = new Set(topics.map(({ topicId }) => topicId))
     for (const topicId of this.#estimates.keys()) if (!ids.has(topicId)) this.#estimates.delete(topicId)
-    for (const topic of topics) await this.#refreshTopic(topic)
+    // A topic without new records needs no step, but its first estimate takes time, too.
+    const budget = new TurnBudget(this.#options.clock)
+    for (const topic of topics) {
+      await this.#refreshTopic(topic)
+      await budget.pause()
+    }
   }
 
   async #refreshTopic({ topicId, logs }: CountedTopic): Promise<void> {

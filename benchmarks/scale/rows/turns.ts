@@ -35,6 +35,7 @@ export const turns: Scenario = async size => {
     cluster.chargeCpuTime()
     for (const [event, cause] of eventsOf(cluster)) {
       const clocks = [...cluster.hosts.values()].map(({ clock }) => clock)
+      globalThis.gc!() // otherwise a broker would pay for the garbage of the client
       for (const clock of clocks) clock.longestTurnMs = 0
       await cause()
       const value = Math.max(...clocks.map(({ longestTurnMs }) => longestTurnMs))
@@ -67,7 +68,8 @@ function eventsOf(cluster: SimulatedCluster): [string, () => Promise<unknown>][]
   return [
     ['health check', () => get('/health/ready')],
     ['scrape', () => get('/metrics')],
-    ['Metadata for all topics', () => askAll().then(askAll)],
+    ['Metadata for all topics', askAll],
+    ['Metadata for all topics again', askAll],
     [
       'DescribeTopicPartitions',
       () => cluster.ask(asked, DescribeTopicPartitions, { topics: [], cursor: null }),

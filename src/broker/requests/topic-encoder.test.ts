@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { TurnBudget } from '../../base/clock.ts'
+import { newPartition } from '../../cluster/metadata/metadata-records.ts'
 import { decode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, MetadataResponseTopic } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { newPartition } from '../../cluster/metadata/metadata-records.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { TopicEncoder } from './topic-encoder.ts'
@@ -129,7 +129,11 @@ test('our client reads the Metadata of a cluster with more partitions than one b
   SimulatedCluster.play(async cluster => {
     const image = newPartition([4, 5, 6].map(nodeId => ({ nodeId, directoryId: ZERO_UUID })))
     const value = { name: 'elsewhere', partitions: new Array(15_000).fill(image) }
-    contextOf(cluster, 1).cluster.metadata.replay({ type: 'topic', topicId: newUuid(cluster.simulation.random), value })
+    contextOf(cluster, 1).cluster.metadata.replay({
+      type: 'topic',
+      topicId: newUuid(cluster.simulation.random),
+      value,
+    })
     const { topics } = await cluster.ask(1, Metadata, { topics: null })
     expect(topics[0]!.partitions).toHaveLength(15_000)
   }))
