@@ -66,7 +66,7 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/cluster': [
       ['raft'],
       ['links'],
-      ['replica'],
+      ['replica', 'gossip'],
       ['metadata'],
       ['controller'],
       ['membership', 'partitions'],
@@ -109,6 +109,7 @@ test('the consensus core knows nothing of logs, and replicas know nothing of top
   const allowed: [folder: string, imports: RegExp][] = [
     ['src/cluster/raft/', /^src\/(base|cluster\/raft)\//],
     ['src/cluster/links/', /^src\/(base|protocol|storage\/journal|cluster\/(raft|links))\//],
+    ['src/cluster/gossip/', /^src\/(base|protocol|cluster\/(links|gossip))\//],
     ['src/cluster/replica/', /^src\/(base|protocol|storage|cluster\/(raft|links|replica))\//],
   ]
   const findings = allowed.flatMap(([folder, pattern]) =>

@@ -45,4 +45,6 @@ export interface HostProcess {
    */
   readonly openFilesMax: number | undefined
   usage(): ProcessUsage
+  /** Returns `loopActiveMs` and `loopIdleMs`. Unlike `usage`, it needs no system call. */
+  loopTimes(): { readonly activeMs: number; readonly idleMs: number }
 }

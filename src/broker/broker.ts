@@ -77,6 +77,7 @@ import { createFirstUsers } from './logins/first-users.ts'
 import { Logins } from './logins/logins.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { type HealthCheck, healthOf } from './metrics/health.ts'
+import { loadMeter } from './metrics/load-meter.ts'
 import { LoopWatch } from './metrics/loop-watch.ts'
 import { openThrottle } from './quotas/throttle.ts'
 import { reportAssignment } from './replica-assignment.ts'
@@ -523,6 +524,8 @@ function registerMetrics(
   const loop = new LoopWatch({ clock, logger, blockMs: config.value('loggerhead.request.block.ms') })
   loop.start()
   stops.push(() => loop.close())
+  const { quorum, partitions } = context.cluster
+  if (quorum) quorum.gossip.measure = loadMeter({ clock, host, space: context.space, partitions })
   const metrics = new MetricRegistry({
     samplesMax: config.value('loggerhead.metrics.series.max'),
     pause: () => nextTurn(clock),

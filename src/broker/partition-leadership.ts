@@ -11,7 +11,7 @@ import { ErrorCode } from '../protocol/errors.ts'
  *   offline. Clients that read from this partition or write to it get KAFKA_STORAGE_ERROR and try again.
  */
 export function leadershipOf(cluster: Cluster, topic: TopicImage, index: number) {
-  const { leaderId, leaderEpoch, inSync, offline } = cluster.leadershipOf(topic, index)
+  const { leaderId, leaderEpoch, inSync, offline } = cluster.leadershipForClients(topic, index)
   const errorCode = leaderId === -1 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
   return { errorCode, leaderId, leaderEpoch, isrNodes: inSync, offlineReplicas: offline }
 }

@@ -11,6 +11,7 @@ import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
 import { DescribeQuorum } from '../protocol/messages/describe-quorum.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import { UnregisterBroker } from '../protocol/messages/unregister-broker.ts'
+import { readMembers } from './cluster-members.ts'
 import type { TopicView } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
 import { errorOf, requireSuccess } from './error-response.ts'
@@ -63,6 +64,9 @@ export async function nodesSeenBy(
 ): Promise<ReadonlySet<number> | undefined> {
   try {
     const connection = await client.toBroker(nodeId)
+    // With gossip, Metadata also names the nodes that only others reach.
+    const members = await readMembers(connection)
+    if (members.length > 0) return new Set(members.flatMap(({ id, link }) => (link === 'down' ? [] : id)))
     const { brokers } = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
     return new Set(brokers.map(broker => broker.nodeId))
   } catch (error) {

@@ -93,7 +93,7 @@ export class Cluster {
     const replicas = quorum?.replicas
     this.#quorum = quorum
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
-    this.leaderCounts = replicas && new LeaderCounts(metadata, replicas.leaders)
+    this.leaderCounts = quorum && new LeaderCounts(metadata, quorum.gossip.hints)
     this.#preferredLeaders = replicas && new PreferredLeaders({ nodeId, metadata, replicas, clock })
     const returnsMs = options.quorum?.returnsMs ?? null
     if (returnsMs !== null) this.#preferredLeaders?.start(returnsMs)
@@ -210,12 +210,12 @@ export class Cluster {
     return this.#quorum ? this.#quorum.controllerId : this.nodeId
   }
 
-  /** The nodes that are registered and can be reached. Empty if this node is alone. */
+  /** The nodes that are registered, and that this one or any other reaches. Empty if this node is alone. */
   get nodes(): { readonly nodeId: number; readonly image: BrokerImage }[] {
     const quorum = this.#quorum
     if (!quorum) return []
     return [...this.metadata.brokers]
-      .filter(([nodeId]) => quorum.isAlive(nodeId))
+      .filter(([nodeId]) => quorum.gossip.isUp(nodeId))
       .map(([nodeId, image]) => ({ nodeId, image }))
   }
 
@@ -239,9 +239,16 @@ export class Cluster {
     await this.#preferredLeaders?.restore(claims.flat())
   }
 
-  /** Returns who leads a partition, and the state of its replicas. */
+  /**
+   * Returns who leads a partition, and the state of its replicas. It names only a leader that can be reached.
+   */
   leadershipOf(topic: TopicImage, index: number): Leadership {
-    return findLeadership(this, topic, index)
+    return findLeadership(this, topic, index, this.#quorum?.replicas.leaders)
+  }
+
+  /** Like `leadershipOf`, but also names a leader that only others reach. No decision may depend on it. */
+  leadershipForClients(topic: TopicImage, index: number): Leadership {
+    return findLeadership(this, topic, index, this.#quorum?.gossip.hints)
   }
 
   /**
@@ -309,6 +316,7 @@ export class Cluster {
     )
     this.metadata.replayAll(changes)
     this.metadata.place = place
+    this.#quorum?.gossip.tryStart()
     if (!this.#isOpen) return this.#followAsStranger(changes)
     const work = deleted.map(topic => {
       this.onTopicDeleted.notify(topic)

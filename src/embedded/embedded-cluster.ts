@@ -266,8 +266,8 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
       const up = [...this.#members.values()].filter(({ id, running }) => running && !this.#cut.has(id))
       const ids = up.map(({ id }) => id)
       return up.every(({ running }) => {
-        const known = new Set(running!.context.cluster.nodes.map(({ nodeId }) => nodeId))
-        return ids.every(id => known.has(id))
+        const { metadata, quorum } = running!.context.cluster
+        return ids.every(id => metadata.findBroker(id) && quorum?.isAlive(id))
       })
     }
     while (!isConnected() && this.#clock.mono() < deadline)

@@ -42,6 +42,13 @@ export const clusterMutants: readonly Mutant[] = [
     instead: "''}`",
   },
   {
+    breaks: 'gossip alone lets the controller remove a broker that runs',
+    file: 'src/cluster/gossip/gossip.ts',
+    text: 'this.#options.links.isAlive(nodeId) || this.hints.isRelayed(nodeId)',
+    instead:
+      "(this.#options.links.isAlive(nodeId) && this.statusOf(nodeId) !== 'left') || this.hints.isRelayed(nodeId)",
+  },
+  {
     breaks: 'consumers read records that are not committed',
     file: 'src/cluster/partitions/partition.ts',
     text: 'this.lastStableOffset : this.log.committedEnd',

@@ -68,6 +68,7 @@ export class ClusterNodes {
   mistake: Promise<void> | undefined
   /** Called when the frames of a link are about to be delayed. */
   onStall: (stall: Stall) => void = () => {}
+  onStarted: (broker: Broker) => void = () => {}
   readonly foreign: ForeignCluster
   readonly #simulation: Simulation
   readonly #random: Random
@@ -103,6 +104,7 @@ export class ClusterNodes {
       ({ broker, close }) => {
         if (!isPresent()) return
         node.broker = { ...broker, close }
+        this.onStarted(broker)
         this.#simulation.note(`node ${node.id} has started`)
         broker.failed.then(error => isPresent() && this.#ended(node, error))
       },

@@ -13,6 +13,7 @@ import { ClusterClients, PARTITIONS, TOPICS } from './cluster-clients.ts'
 import { ClusterNodes } from './cluster-nodes.ts'
 import { describeFault, FAULTS_MS, type Fault, planFaults } from './fault-plan.ts'
 import { settingsForFlips } from './flipped-bits.ts'
+import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from './gossip-faults.ts'
 import { GroupClients, SETTLE_MS } from './group-clients.ts'
 import { History } from './history.ts'
 import { findExcess, remainsOf } from './remains.ts'
@@ -71,11 +72,13 @@ export class ClusterRun {
   /** In some runs, somebody makes a backup. */
   readonly #backups: BackupOperator | undefined
   readonly #hasFinalCut: boolean
+  /** In some runs, gossip is dropped or falsified from the start to the end. */
+  readonly #gossipFault: GossipFault | undefined
   readonly #violated = Promise.withResolvers<never>()
   #isEnded = false
 
-  /** `faults` replaces the faults of the seed. */
-  constructor(seed: number, faults?: readonly Fault[]) {
+  /** `faults` and `gossipFault` replace those of the seed. */
+  constructor(seed: number, faults?: readonly Fault[], gossipFault?: GossipFault) {
     this.simulation = new Simulation(seed)
     const { random } = this.simulation
     const fail = (text: string) => this.#fail(text)
@@ -106,6 +109,10 @@ export class ClusterRun {
     if (forBackup.below(4) === 0 && isWhole)
       this.#backups = new BackupOperator(this.#nodes, this.#clients, forBackup, fail)
     this.#hasFinalCut = random.fork('end').below(2) === 0
+    const forGossip = random.fork('gossip')
+    this.#gossipFault = gossipFault ?? GOSSIP_FAULTS[forGossip.below(3 * GOSSIP_FAULTS.length)]
+    this.#nodes.onStarted = ({ context }) =>
+      this.#gossipFault && spoilGossip(context.cluster, this.#gossipFault, forGossip)
     this.#violated.promise.catch(() => {})
   }
 

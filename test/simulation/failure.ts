@@ -3,11 +3,14 @@
  */
 import { ClusterRun } from './cluster-run.ts'
 import { describeFault, type Fault } from './fault-plan.ts'
+import type { GossipFault } from './gossip-faults.ts'
 
 export interface FailureOptions {
   /** Indexes of the faults that happen. By default, all of the seed's do. */
   faults?: readonly number[] | undefined
   shrinks?: boolean
+  /** By default, the seed decides what happens to gossip. */
+  gossip?: GossipFault | undefined
 }
 
 export interface RunResult {
@@ -21,17 +24,17 @@ export interface RunResult {
 
 export async function findFailure(
   seed: number,
-  { faults, shrinks = true }: FailureOptions = {},
+  { faults, shrinks = true, gossip }: FailureOptions = {},
 ): Promise<RunResult> {
   const { faults: all } = new ClusterRun(seed)
   let kept = faults ?? all.map((_, index) => index)
-  let { run, error } = await play(seed, all, kept)
+  let { run, error } = await play(seed, all, kept, gossip)
   const { count: events, traceHash: trace } = run.simulation.schedule
   const { acknowledged } = run.history
   if (!error) return { events, trace, acknowledged, report: undefined }
   for (const index of shrinks ? kept : []) {
     const fewer = kept.filter(one => one !== index)
-    const next = await play(seed, all, fewer)
+    const next = await play(seed, all, fewer, gossip)
     if (!next.error) continue
     kept = fewer
     run = next.run
@@ -39,7 +42,7 @@ export async function findFailure(
   }
   const lines = [
     `seed ${seed}: ${error.message.split('\n').slice(0, 12).join('\n')}`,
-    `repeat it with: npm run simulate -- --seed ${seed} --faults=${kept.join()}`,
+    `repeat it with: npm run simulate -- --seed ${seed} --faults=${kept.join()}${gossip ? ` --gossip ${gossip}` : ''}`,
     ...kept.map(index => `  fault ${index} at ${describeFault(all[index]!)}`),
     ...run.simulation.notes,
   ]
@@ -50,10 +53,12 @@ async function play(
   seed: number,
   all: readonly Fault[],
   kept: readonly number[],
+  gossip: GossipFault | undefined,
 ): Promise<{ run: ClusterRun; error: Error | undefined }> {
   const run = new ClusterRun(
     seed,
     kept.map(index => all[index]!),
+    gossip,
   )
   try {
     await run.play()

@@ -6,12 +6,14 @@
  *     npm run simulate -- --seed 17 --faults=0,3  only with these faults of the run
  *     npm run simulate -- --seed 17 --faults=     without any faults
  *     npm run simulate -- --seed 1 --count 100    runs the seeds from 1 to 100
+ *     npm run simulate -- --gossip falsified      with false gossip in every run; or `dropped`, with none
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { findFailure } from './failure.ts'
+import { GOSSIP_FAULTS } from './gossip-faults.ts'
 
 const { values } = parseArgs({
   options: {
@@ -19,6 +21,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     count: { type: 'string', default: '1' },
     faults: { type: 'string' },
+    gossip: { type: 'string' },
     verbose: { type: 'boolean', default: false },
   },
 })
@@ -35,6 +38,9 @@ function previousSeed(): number {
 }
 
 const faults = values.faults?.split(',').filter(Boolean).map(Number)
+const gossip = GOSSIP_FAULTS.find(fault => fault === values.gossip)
+if (gossip !== values.gossip)
+  throw new Error(`--gossip is ${values.gossip}; choose ${GOSSIP_FAULTS.join(' or ')}`)
 const first = isNext ? previousSeed() + 1 : Number(values.seed)
 const last = isNext ? Infinity : first + Number(values.count) - 1
 const begun = performance.now()
@@ -43,7 +49,11 @@ const minutesSoFar = () => (performance.now() - begun) / 60_000
 const total = { passed: 0, failed: 0, events: 0, acknowledged: 0 }
 
 for (let seed = first; seed <= last && minutesSoFar() < minutes; seed++) {
-  const { report, events, acknowledged } = await findFailure(seed, { faults, shrinks: faults === undefined })
+  const { report, events, acknowledged } = await findFailure(seed, {
+    faults,
+    gossip,
+    shrinks: faults === undefined,
+  })
   total.events += events
   total.acknowledged += acknowledged
   if (report === undefined) total.passed++

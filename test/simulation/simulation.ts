@@ -181,5 +181,10 @@ const usage: ProcessUsage = {
 }
 
 function idleProcessOn(machineName: string): HostProcess {
-  return { machineName, openFilesMax: undefined, usage: () => usage }
+  return {
+    machineName,
+    openFilesMax: undefined,
+    usage: () => usage,
+    loopTimes: () => ({ activeMs: 0, idleMs: 0 }),
+  }
 }

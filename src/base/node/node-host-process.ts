@@ -27,6 +27,10 @@ export class NodeHostProcess implements HostProcess {
     return numberIn(readText('/proc/self/limits'), /^Max open files\s+(\d+)/m)
   }
 
+  loopTimes(): { activeMs: number; idleMs: number } {
+    return processTimes()
+  }
+
   usage(): ProcessUsage {
     if (!loopDelay) {
       loopDelay = monitorEventLoopDelay({ resolution: SAMPLE_MS })

@@ -1,10 +1,14 @@
 /**
  * DescribeCluster: returns the brokers. From v1, a client can ask for controllers instead. It then gets an
  * error, because only the listener of a controller returns controllers. From v2, a client can ask for fenced
- * brokers too, which are registered, but cannot be reached.
+ * brokers too, which are registered, but cannot be reached. Loggerhead's own client can also ask for the
+ * members: what this broker knows of each node through its links and gossip.
  */
 import { ErrorCode } from '../../protocol/errors.ts'
-import { DescribeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { DescribeCluster, type DescribeClusterMember } from '../../protocol/messages/describe-cluster.ts'
+import { Operation } from '../../security/acl.ts'
+import type { RequestContext } from '../context.ts'
+import { isAllowedOnCluster } from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED } from '../requests/authorized-operations.ts'
 import { brokerAddresses, fencedAddresses } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
@@ -35,6 +39,25 @@ export const describeCluster = handler(DescribeCluster, {
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations(context)
         : NOT_ASKED,
+      members: request.includeMembers ? membersOf(context) : [],
     }
   },
 })
+
+function membersOf(context: RequestContext): DescribeClusterMember[] {
+  const { metadata, quorum, nodeId: own } = context.broker.cluster
+  if (!quorum) return [{ brokerId: own, status: 'alive', link: 'self', load: null }]
+  const { gossip, replicas } = quorum
+  const linkTo = (id: number) =>
+    !quorum.isAlive(id) ? 'down' : replicas.partners.has(id) ? 'partner' : 'idle'
+  // DescribeLogDirs needs the same right to tell the free space.
+  const showsLoad = isAllowedOnCluster(context, Operation.DESCRIBE)
+  return [...new Set([own, ...metadata.brokers.keys()])]
+    .sort((a, b) => a - b)
+    .map(brokerId => ({
+      brokerId,
+      status: gossip.statusOf(brokerId) ?? null,
+      link: brokerId === own ? 'self' : linkTo(brokerId),
+      load: (showsLoad && gossip.loadOf(brokerId)) || null,
+    }))
+}

@@ -42,7 +42,7 @@ async function find(key: string, keyType: number, context: RequestContext): Prom
   try {
     const topic = await requireTopic(key, keyType, context)
     const index = coordinatorPartition(key, topic.partitions.length)
-    const address = brokerAddress(broker.cluster.leadershipOf(topic, index).leaderId, context)
+    const address = brokerAddress(broker.cluster.leadershipForClients(topic, index).leaderId, context)
     if (!address) throw new KafkaError('COORDINATOR_NOT_AVAILABLE')
     const { nodeId, host, port } = address
     return { key, nodeId, host, port, errorCode: 0, errorMessage: '' }

@@ -10,8 +10,8 @@ export interface BrokerAddress {
 }
 
 /**
- * Returns the brokers that can be reached, by id. Each has the address that it advertises on the listener to
- * which the client has connected.
+ * Returns the brokers that any broker reaches, by id. Each has the address that it advertises on the listener
+ * to which the client has connected.
  */
 export function brokerAddresses({
   broker,
@@ -25,11 +25,11 @@ export function brokerAddresses({
   return [own, ...others].sort((a, b) => a.nodeId - b.nodeId)
 }
 
-/** Returns the brokers that are registered, but cannot be reached. */
+/** Returns the brokers that are registered, but that no broker reaches. */
 export function fencedAddresses({ broker, session }: Pick<RequestContext, 'broker' | 'session'>) {
   const { metadata, quorum } = broker.cluster
   return [...metadata.brokers]
-    .filter(([nodeId]) => quorum !== undefined && !quorum.isAlive(nodeId))
+    .filter(([nodeId]) => quorum !== undefined && !quorum.gossip.isUp(nodeId))
     .flatMap(([nodeId, image]) => registeredAddress(nodeId, image, session))
     .map(one => ({ ...one, isFenced: true }))
 }

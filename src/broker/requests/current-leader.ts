@@ -24,7 +24,7 @@ export function currentLeaderOf(
   const { metadata } = cluster
   const image = topicId === ZERO_UUID ? metadata.findTopic(topic) : metadata.findTopicById(topicId)
   if (!image?.partitions[index]) return undefined
-  const { leaderId, leaderEpoch } = cluster.leadershipOf(image, index)
+  const { leaderId, leaderEpoch } = cluster.leadershipForClients(image, index)
   return leaderId === -1 ? undefined : { leaderId, leaderEpoch }
 }
 

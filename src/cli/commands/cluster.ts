@@ -25,6 +25,7 @@ import type { Terminal } from '../terminal.ts'
 import { registerBalance } from './cluster/balance.ts'
 import { registerElect } from './cluster/elect.ts'
 import { registerLogDirs } from './cluster/log-dirs.ts'
+import { registerMembers } from './cluster/members.ts'
 import { registerQuorum } from './cluster/quorum.ts'
 import { registerReassign } from './cluster/reassign.ts'
 import { registerRecover } from './cluster/recover.ts'
@@ -64,6 +65,7 @@ export function register(program: Command, terminal: Terminal): void {
       )
       .option('-e, --exit-when-healthy', 'wait until the cluster is healthy'),
   ).action((options: HealthOptions) => showHealth(terminal, options))
+  registerMembers(cluster, terminal)
   registerQuorum(cluster, terminal)
   registerBalance(cluster, terminal)
   registerReassign(cluster, terminal)

@@ -206,9 +206,10 @@ export class Assignments {
     })
   }
 
+  /** Gossip can only add brokers. So it may prevent a recovery or a removal, but never cause one. */
   #isAlive(nodeId: number): boolean {
     const { quorum, nodeId: own } = this.#options
-    return quorum ? quorum.isAlive(nodeId) : nodeId === own
+    return quorum ? quorum.gossip.isUp(nodeId) : nodeId === own
   }
 
   #changeInBackground(decide: () => readonly MetadataChange[]): Promise<void> {

@@ -5,6 +5,7 @@
  * are reused while that stamp is the same.
  */
 
+import type { Leaders } from '../links/leaders.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
 import { identityOf, type Partitions } from '../partitions/partitions.ts'
@@ -32,6 +33,7 @@ export function findLeadership(
   { metadata, partitions, quorum, nodeId }: Knowing,
   topic: TopicImage,
   index: number,
+  leaders: Pick<Leaders, 'of'> | undefined,
 ): Leadership {
   const image = topic.partitions[index]!
   const replicas = nodesOf(image)
@@ -44,10 +46,10 @@ export function findLeadership(
     return { leaderId: nodeId, leaderEpoch: own.leaderEpoch, inSync, offline }
   }
   const damaged = quorum.patchPeers.knowsDamage ? quorum.patchPeers.damagedIn(identityOf(topic, index)) : []
-  const leader = quorum.replicas.leaders.of(topic.topicId, index)
+  const leader = leaders?.of(topic.topicId, index)
   const claim = leader?.incarnation === image.incarnation ? leader : undefined
   const isOffline = (id: number) => {
-    if (!quorum.isAlive(id) || (id === nodeId && own?.log.damage)) return true
+    if (!quorum.gossip.isUp(id) || (id === nodeId && own?.log.damage)) return true
     // A replica with damaged segments votes. Without a leader, it must not look like a lost one.
     if (claim && (id === nodeId ? hasDamagedSegments : damaged.includes(id))) return true
     const voter = image.voters.find(one => one.nodeId === id)
@@ -74,11 +76,11 @@ export function leadershipStamps(knowing: Knowing): (topic: TopicImage) => strin
       const isLed = leaders.of(topicId, index)?.incarnation === log.identity.incarnation
       if (!isLed || log.damage || !log.damagedSegments.isEmpty) return undefined
     }
-    return `${leaders.revisionOf(topicId)} ${brokers}`
+    return `${leaders.revisionOf(topicId)} ${quorum.gossip.hints.revisionOf(topicId)} ${brokers}`
   }
 }
 
 /** Returns a text that changes when a broker with replicas is lost, or is back. */
 export function livenessStamp({ metadata, quorum }: Knowing): string {
-  return [...metadata.counts.byBroker.keys()].filter(nodeId => quorum && !quorum.isAlive(nodeId)).join()
+  return [...metadata.counts.byBroker.keys()].filter(nodeId => quorum && !quorum.gossip.isUp(nodeId)).join()
 }

@@ -16,7 +16,7 @@ export class LeaderCounts {
   displaced = 0
 
   /** Must be called before the metadata has partitions. */
-  constructor(metadata: Metadata, leaders: Leaders) {
+  constructor(metadata: Metadata, leaders: Pick<Leaders, 'of' | 'onChange'>) {
     metadata.onPartitionChange.subscribe((topicId, index, before, after) => {
       const leader = leaders.of(topicId, index)
       this.#count(before, leader, -1)

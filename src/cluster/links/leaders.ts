@@ -3,7 +3,7 @@
  *
  * Each broker tells all others which groups it leads, in which term, and which replicas are in sync. It sends
  * the whole list when a connection begins, and changes afterwards. So every broker can name the leader of a
- * partition that it does not have.
+ * partition that it does not have. For brokers that it cannot reach, see `gossip/leader-hints`.
  *
  * If two brokers claim the same group, the one with the newer term leads: the other has not heard of it yet.
  *
@@ -29,6 +29,12 @@ export interface Claim {
 /** A claim for a partition that the reader already knows. `incarnation` is that of the claimed log. */
 export interface Leader extends Omit<Claim, 'group'> {
   readonly incarnation: number
+}
+
+/** How far a broker's claims are known. `run` is random for each process, and `number` counts its changes. */
+export interface ClaimsVersion {
+  readonly run: number
+  readonly number: number
 }
 
 interface Entry extends Leader {
@@ -106,7 +112,10 @@ export class Leaders {
   }
 
   /** Takes in a list that another broker has sent, and returns its claims. */
-  receive(nodeId: number, { isComplete, groups }: DecodedOf<typeof LeadersMessage>): Claim[] {
+  receive(
+    nodeId: number,
+    { isComplete, groups }: Omit<DecodedOf<typeof LeadersMessage>, keyof ClaimsVersion>,
+  ): Claim[] {
     if (isComplete) this.forget(nodeId)
     const claims = groups.map(one => {
       const { term, inSync } = one
@@ -144,7 +153,12 @@ export class Leaders {
 }
 
 /** Encodes claims of this broker for the others. */
-export function encodeClaims(claims: Iterable<Omit<Claim, 'nodeId'>>, isComplete: boolean): Buffer[] {
-  const groups = Array.from(claims, ({ group, term, inSync }) => ({ ...groupFields(group, term), inSync }))
-  return encodeMessage(FrameKind.LEADERS, LeadersMessage, { isComplete, groups })
+export function encodeClaims(claims: Iterable<Claim>, isComplete: boolean, version: ClaimsVersion): Buffer[] {
+  const groups = Array.from(claims, claimFields)
+  return encodeMessage(FrameKind.LEADERS, LeadersMessage, { isComplete, groups, ...version })
+}
+
+/** Returns the fields of a claim in a message. */
+export function claimFields({ group, term, inSync }: Claim) {
+  return { ...groupFields(group, term), inSync }
 }

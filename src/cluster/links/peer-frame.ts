@@ -52,6 +52,9 @@ export const FrameKind = {
   COPY_RESPONSE: 28,
   CALL_REQUEST: 29,
   CALL_RESPONSE: 30,
+  GOSSIP: 31,
+  CLAIMS_DIGEST: 32,
+  RELAYED_CLAIMS: 33,
 } as const
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 

@@ -165,6 +165,11 @@ export class PeerLink {
     this.#hasSent = false
   }
 
+  /** Shows that this broker is alive, but sends no PING, which would ask for the same in return. */
+  answerBeat(): void {
+    this.send(HEARTBEAT)
+  }
+
   /** Sends a PING, unless the other broker may not know it. Returns whether it did. */
   #ping(): boolean {
     if (!this.#outbox || !this.#options.hasFlowControl()) return false

@@ -16,6 +16,7 @@ const frameOf = (text: string, bytes = 0) =>
 
 interface NodeOptions {
   hasFlowControl?: boolean
+  watches?: boolean
   /** Changes how the node connects. */
   connect?: (connect: Network['connect']) => Network['connect']
 }
@@ -49,6 +50,7 @@ async function openNode(simulation: Simulation, nodeId: number, options: NodeOpt
       pool: new BufferPool(),
       timeoutMs: 1_000,
       hasFlowControl: () => hasFlowControl,
+      isWatched: () => options.watches ?? true,
       onBroken: error => expect.unreachable(String(error)),
       onMisfit: reason => expect.unreachable(reason),
     },
@@ -109,6 +111,30 @@ test('without flow control, a broker sends nothing that an older build does not 
     one.links.send(2, frameOf('large', 1_000_000), undefined, 'stream')
     await one.pause(1_000)
     expect(kinds).toEqual(new Set([FrameKind.HELLO, FrameKind.PROOF, FrameKind.LEADERS, FrameKind.HEARTBEAT]))
+  }))
+
+test('a link that nobody watches is silent, and only a check finds that it is cut', () =>
+  play(async simulation => {
+    const one = await openNode(simulation, 1, { watches: false })
+    await openNode(simulation, 2, { watches: false })
+    await one.pause(1_000)
+    one.links.check(2)
+    await one.pause(2_000)
+    const { sentFrames } = one.links.traffic[0]!
+    simulation.network.cut('node-1', 'node-2')
+    await one.pause(10_000)
+    expect(one.links.traffic).toMatchObject([{ isAlive: true, timesLost: 0, sentFrames }])
+    one.links.check(2)
+    await one.pause(1_500)
+    expect(one.links.alive).toEqual([])
+  }))
+
+test('a broker answers the heartbeats of one that it does not watch', () =>
+  play(async simulation => {
+    const one = await openNode(simulation, 1)
+    await openNode(simulation, 2, { watches: false })
+    await one.pause(10_000)
+    expect(one.events).toEqual(['introduction'])
   }))
 
 test('brokers connect although a connection needs several timeouts to open', () =>

@@ -5,12 +5,17 @@
  * open in each direction, and any byte has arrived from it within the timeout. Brokers that have nothing to
  * say send a heartbeat.
  *
+ * That would be too many frames in a large cluster. So only a watched link has heartbeats and a timeout. The
+ * others stay open, but silent. A broker answers the heartbeats of one that it does not watch itself.
+ *
  * Invariants:
  * - A frame reaches `received` only if its sender has proved the cluster's secret, or has a certificate of a
  *   trusted authority. With neither, only brokers on this machine are accepted.
  * - `connected` is called whenever frames that were sent to the broker before may have been lost.
  * - What `connected` sends first is the first frame that `received` gets from that connection.
  * - No frame of an older connection reaches `received` after one of a newer connection.
+ *
+ * This file is long because both connections with a broker decide together whether it is alive.
  */
 import { AssertionError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
@@ -56,6 +61,8 @@ export interface PeerLinksOptions {
   timeoutMs: number
   /** Returns whether all brokers know PINGs and fragments. */
   hasFlowControl: () => boolean
+  /** Returns whether this broker must notice within the timeout that another one is silent. */
+  isWatched: (nodeId: number) => boolean
   /** Called if an assertion fails while a frame is processed. This broker must not continue then. */
   onBroken: (error: AssertionError) => void
   /** Called if the build of this broker does not fit its cluster. This broker must not continue then. */
@@ -64,7 +71,8 @@ export interface PeerLinksOptions {
 
 export interface PeerEvents {
   connected(nodeId: number): void
-  lost(nodeId: number): void
+  /** `isGone` tells that its machine has refused a connection, so that no process listens there. */
+  lost(nodeId: number, isGone: boolean): void
   /**
    * Takes in a frame. `ref` is the reference to its memory, which ends after the call unless it is retained.
    */
@@ -81,6 +89,12 @@ interface Peer {
   /** Number of its newest connection, in the order in which this broker has accepted them. */
   incomingNumber: number
   heardAt: number
+  /** Since when its silence counts; Infinity while the link is not watched. */
+  watchedSince: number
+  /** Whether the link is watched until the next sign of life; see `check`. */
+  isChecked: boolean
+  /** Whether it has sent a PING since the last heartbeat was due. */
+  hasPinged: boolean
   isAlive: boolean
   receivedFrames: number
   receivedBytes: number
@@ -230,13 +244,13 @@ export class PeerLinks {
   }
 
   /**
-   * The longest round trip to a broker that can be reached, but at most the timeout. A caller that waits for
+   * The longest round trip on a watched link that works, but at most the timeout. A caller that waits for
    * other brokers adds it to its time limit, once for each round trip that it needs.
    */
   get roundTripMs(): number {
     let longestMs = 0
-    for (const { isAlive, link } of this.#peers.values())
-      if (isAlive) longestMs = Math.max(longestMs, link?.load?.roundTripMs ?? 0)
+    for (const { isAlive, watchedSince, link } of this.#peers.values())
+      if (isAlive && watchedSince < Infinity) longestMs = Math.max(longestMs, link?.load?.roundTripMs ?? 0)
     return Math.min(longestMs, this.#options.timeoutMs)
   }
 
@@ -246,9 +260,17 @@ export class PeerLinks {
    */
   send(nodeId: number, parts: readonly Buffer[], onSent?: () => void, stream?: string): boolean {
     const peer = this.#peers.get(nodeId)
+    // Somebody waits for the answer to a call or an append, even on a link that is silent otherwise.
+    if (peer && stream !== undefined) peer.isChecked = true
     if (peer?.isMet) return peer.link!.send(parts, onSent, stream)
     onSent?.()
     return false
+  }
+
+  /** Watches a link until the other broker shows that it is alive, or is lost. */
+  check(nodeId: number): void {
+    const peer = this.#peers.get(nodeId)
+    if (peer) peer.isChecked = true
   }
 
   /**
@@ -259,7 +281,7 @@ export class PeerLinks {
     const { clock, timeoutMs } = this.#options
     const limit = clock.mono() - timeoutMs
     for (const peer of this.#peers.values()) {
-      if (!peer.isAlive || peer.heardAt > limit) continue
+      if (!peer.isAlive || Math.max(peer.heardAt, peer.watchedSince) > limit) continue
       this.#lose(peer, `no message from it for ${timeoutMs} ms`)
       // A new connection works as soon as the network does. An old one would first wait for a retransmission.
       this.disconnect(peer.nodeId)
@@ -276,11 +298,25 @@ export class PeerLinks {
         // If this broker was busy, the heartbeats of the others may still wait to be read.
         const isLate = clock.mono() - dueAt > intervalMs && !wasLate
         if (!isLate) this.findSilent()
-        for (const link of this.#links) link.beat()
+        for (const link of this.#links) this.#beat(link)
         if (!this.#isClosed) this.#watch(isLate)
       },
       'peer-heartbeat',
     )
+  }
+
+  #beat(link: PeerLink): void {
+    const { clock, isWatched } = this.#options
+    const peer = this.#peers.get(link.nodeId!)
+    // The first PING also starts the flow control of a link.
+    if (!peer?.isAlive || peer.isChecked || !link.load?.hasFlowControl || isWatched(peer.nodeId)) {
+      if (peer?.watchedSince === Infinity) peer.watchedSince = clock.mono()
+      link.beat()
+      return
+    }
+    peer.watchedSince = Infinity
+    if (peer.hasPinged) link.answerBeat()
+    peer.hasPinged = false
   }
 
   #peerOf(nodeId: number): Peer {
@@ -293,6 +329,9 @@ export class PeerLinks {
       incoming: undefined,
       incomingNumber: 0,
       heardAt: 0,
+      watchedSince: 0,
+      isChecked: false,
+      hasPinged: false,
       isAlive: false,
       receivedFrames: 0,
       receivedBytes: 0,
@@ -330,7 +369,7 @@ export class PeerLinks {
     peer.isAlive = false
     peer.timesLost++
     this.#eventLog.lost(peer.nodeId, peer.link!.address, reason)
-    this.#events.lost(peer.nodeId)
+    this.#events.lost(peer.nodeId, reason === 'ECONNREFUSED')
   }
 
   // --- Connections of other brokers
@@ -368,6 +407,7 @@ export class PeerLinks {
         if (peer) {
           peer.receivedBytes += bytes.length
           peer.heardAt = clock.mono()
+          peer.isChecked = false
         }
         this.#receive(connection, assembler, bytes)
       },
@@ -422,7 +462,9 @@ export class PeerLinks {
       return
     }
     peer.receivedFrames++
-    if (frame.kind === FrameKind.PING) connection.send(PONG)
-    else if (frame.kind !== FrameKind.HEARTBEAT) this.#events.received(peer.nodeId, frame, ref)
+    if (frame.kind === FrameKind.PING) {
+      peer.hasPinged = true
+      connection.send(PONG)
+    } else if (frame.kind !== FrameKind.HEARTBEAT) this.#events.received(peer.nodeId, frame, ref)
   }
 }

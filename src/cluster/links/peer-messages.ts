@@ -14,6 +14,8 @@
  *                                   the leader has committed them
  *     DAMAGED                       groups whose replicas on the sender have damaged segments
  *     POSITIONS                     how far the sender's log directories are, in case they go back
+ *
+ * `gossip/gossip-messages` has the frames of gossip.
  */
 import {
   arrayOf,
@@ -29,11 +31,12 @@ import {
   message,
   string,
   struct,
+  uint32,
   uuid,
 } from '../../protocol/schema.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 
-function define<F extends Fields>(name: string, fields: F): Message<F> {
+export function define<F extends Fields>(name: string, fields: F): Message<F> {
   return message(name, { versions: [0, 0], flexibleSince: 0, fields })
 }
 
@@ -134,6 +137,9 @@ export const Leaders = define('Leaders', {
   isComplete: bool,
   /** `inSync` is empty if the sender no longer leads the group. */
   groups: arrayOf({ ...group, inSync: arrayOf(int32) }),
+  /** See `ClaimsVersion`. Earlier builds send neither. */
+  run: uint32.tagged(0),
+  number: int64.tagged(1),
 })
 
 export const Confirm = define('Confirm', {

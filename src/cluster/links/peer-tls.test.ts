@@ -68,6 +68,7 @@ async function listen(side: Side, received: () => void): Promise<{ links: PeerLi
       pool: new BufferPool(),
       timeoutMs: 5_000,
       hasFlowControl: () => true,
+      isWatched: () => true,
       onBroken: error => expect.unreachable(String(error)),
       onMisfit: reason => expect.unreachable(reason),
     },

@@ -19,6 +19,7 @@ import { newUuid } from '../../protocol/uuid.ts'
 import { ForeignFolderError } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
+import { Gossip } from '../gossip/gossip.ts'
 import type { ClusterId } from '../links/cluster-id.ts'
 import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
 import { decodeGroups, encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
@@ -91,6 +92,7 @@ export interface Introduced extends Member {
 
 export class Quorum {
   readonly replicas: Replicas
+  readonly gossip: Gossip
   readonly patchPeers: PatchPeers
   readonly events: QuorumEventLog
   readonly rollbacks: Rollbacks
@@ -144,10 +146,10 @@ export class Quorum {
     }
     const hasFlowControl = () => levels().clusterLevel >= FeatureLevel.FLOW_CONTROL
     this.#links = new PeerLinks(
-      { ...options, own, hasFlowControl },
+      { ...options, own, hasFlowControl, isWatched: other => this.#isWatched(other) },
       {
         connected: other => this.#connected(other),
-        lost: other => this.#lost(other),
+        lost: (other, isGone) => this.#lost(other, isGone),
         received: (other, frame, ref) => this.#received(other, frame, ref),
       },
     )
@@ -167,9 +169,21 @@ export class Quorum {
       group.topicId.equals(METADATA_TOPIC_ID)
         ? (this.#introduced.get(nodeOf(voter))?.replica ?? voter) !== voter
         : options.isLost(group, voter)
-    this.replicas = new Replicas({ ...options, links: this.#links, isLost })
+    this.replicas = new Replicas({
+      ...options,
+      links: this.#links,
+      isLost,
+      hasGossip: () => this.gossip.isOn,
+    })
+    this.gossip = this.#createGossip()
     const receivers = () => (levels().clusterLevel < FeatureLevel.SELF_REPAIR ? [] : this.#introduced.keys())
-    this.rollbacks = new Rollbacks({ ...options, processId: own.processId, receivers, send })
+    this.rollbacks = new Rollbacks({
+      ...options,
+      processId: own.processId,
+      receivers,
+      partners: this.replicas.partners,
+      send,
+    })
     this.replicas.onForgotten.subscribe(({ log }, leaderId) =>
       this.rollbacks.report(options.directories.find(({ root }) => root === log.root)!, leaderId),
     )
@@ -253,18 +267,21 @@ export class Quorum {
     this.#links.expectEnd()
     await this.replicas.transferLeadership()
     this.rollbacks.tell()
+    this.gossip.leave()
   }
 
   async close(): Promise<void> {
     this.events.end()
     this.#abstention?.cancel()
     this.replicas.close()
+    this.gossip.close()
     await this.#links.close()
     // Otherwise calls without an answer would wait for their timeouts, and keep the process alive.
     for (const { nodeId } of this.traffic) this.peers.lost(nodeId)
     await this.rollbacks.close()
   }
 
+  /** Returns whether this broker reaches another one. `gossip.isUp` tells whether anybody does. */
   isAlive(nodeId: number): boolean {
     return this.#links.isAlive(nodeId)
   }
@@ -323,15 +340,30 @@ export class Quorum {
     return firstLevelOf(this.#metadata!.voters)
   }
 
+  #createGossip(): Gossip {
+    const { leaders, onClaims } = this.replicas
+    const isAllowed = () => this.#options.levels().clusterLevel >= FeatureLevel.GOSSIP
+    const gossip = new Gossip({ ...this.#options, links: this.#links, leaders, isAllowed })
+    onClaims.subscribe((nodeId, version) => gossip.hints.heard(nodeId, version))
+    return gossip
+  }
+
+  /** Returns whether a link needs heartbeats: that of a partner, and that of a broker which gossip doubts. */
+  #isWatched(nodeId: number): boolean {
+    return this.replicas.partners.has(nodeId) || this.gossip.statusOf(nodeId) !== 'alive'
+  }
+
   #connected(nodeId: number): void {
     // What was sent on the last connection may be lost, even if the broker was never missed.
     this.peers.lost(nodeId)
     this.#introduceTo(nodeId)
     this.replicas.connected(nodeId)
     this.patchPeers.connected(nodeId)
+    this.gossip.connected(nodeId)
   }
 
-  #lost(nodeId: number): void {
+  #lost(nodeId: number, isGone: boolean): void {
+    this.gossip.lost(nodeId, isGone)
     this.#introduced.delete(nodeId)
     this.peers.lost(nodeId)
     const led = this.replicas.leaders.ledBy(nodeId).map(({ group }) => group)
@@ -341,7 +373,7 @@ export class Quorum {
   }
 
   #received(nodeId: number, frame: Frame, ref: BufferRef | null): void {
-    if (this.peers.receive(nodeId, frame)) return
+    if (this.peers.receive(nodeId, frame) || this.gossip.receive(nodeId, frame)) return
     if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
     else if (frame.kind === FrameKind.POSITIONS) this.rollbacks.receive(nodeId, frame)

@@ -13,6 +13,9 @@
  * An introduction is the first frame on a connection. So a broker learns what another one knows before it
  * takes part in any election with it.
  *
+ * Every broker gets the positions when it connects, but only partners get each change. Those are all the
+ * brokers with which a restored replica could elect a leader.
+ *
  * Invariant: a broker tells its positions only after it has stored what follows from the introduction of the
  * receiver. Otherwise the receiver would forget the proof.
  *
@@ -40,6 +43,7 @@ export interface RollbacksOptions {
   logger: Logger
   /** Returns the brokers that have introduced themselves, if the feature level lets them hear positions. */
   receivers: () => Iterable<number>
+  partners: { has(nodeId: number): boolean }
   send: (nodeId: number, parts: readonly Buffer[]) => void
 }
 
@@ -152,13 +156,14 @@ export class Rollbacks {
   /** Tells the other brokers how far the journals are, unless they know. */
   tell(): void {
     if (this.#unstored > 0) return
-    const { directories, processId, receivers, send } = this.#options
+    const { directories, processId, receivers, partners, send } = this.#options
     const positions = directories.map(({ directoryId, rollback, journal }) => {
       return { directoryId, generation: rollback.generation ?? 0, sequence: journal.durableSequence }
     })
     const text = positions.map(({ generation, sequence }) => `${generation} ${sequence}`).join()
     for (const nodeId of receivers()) {
-      if (this.#told.get(nodeId) === text) continue
+      const told = this.#told.get(nodeId)
+      if (told === text || (told !== undefined && !partners.has(nodeId))) continue
       this.#told.set(nodeId, text)
       send(nodeId, encodeMessage(FrameKind.POSITIONS, Positions, { processId, directories: positions }))
     }

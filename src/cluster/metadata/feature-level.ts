@@ -49,6 +49,8 @@ export const FeatureLevel = {
   NUMBERED_CALLS: 9,
   /** Three or five brokers vote on the metadata, the others observe, and a broker joins by one address. */
   OBSERVERS: 10,
+  /** Brokers gossip about who is alive and who leads, and only partners exchange heartbeats. */
+  GOSSIP: 10,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -62,7 +64,7 @@ export const levelNotes: Readonly<Record<number, string>> = {
   7: 'brokers notice a segment that is missing after a compacted one',
   8: 'transactions of the key-value store can read and delete any number of keys, in little memory',
   9: 'services can reach the partitions and internal topics on other brokers',
-  10: 'large clusters: few brokers vote on the metadata, and new ones join by one address',
+  10: 'large clusters: few brokers vote on the metadata, new ones join by one address, and all gossip',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */

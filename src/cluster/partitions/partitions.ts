@@ -144,6 +144,13 @@ export class Partitions {
     return traffic
   }
 
+  /** Number of bytes of records that clients have written and read since the start. */
+  get clientBytes(): number {
+    let bytes = this.strayTraffic.bytesIn + this.strayTraffic.bytesOut
+    for (const { bytesIn, bytesOut } of this.#traffic.values()) bytes += bytesIn + bytesOut
+    return bytes
+  }
+
   ofTopic(topic: string): readonly Partition[] {
     return this.#own.get(topic) ?? []
   }

@@ -16,7 +16,7 @@ import type { Random } from '../../base/random.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import { type Claim, encodeClaims, Leaders } from '../links/leaders.ts'
+import { type Claim, type ClaimsVersion, Leaders } from '../links/leaders.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import { type Attachment, decodeGroups, type Frame, FrameKind, groupKey } from '../links/peer-frame.ts'
 import {
@@ -35,6 +35,8 @@ import { FollowerReads } from './follower-reads.ts'
 import { GroupFrames } from './group-frames.ts'
 import { LeaderCounters } from './leader-counters.ts'
 import { LeadershipTransfers } from './leadership-transfers.ts'
+import { OwnClaims } from './own-claims.ts'
+import { Partners } from './partners.ts'
 import { ReadIndex } from './read-index.ts'
 import { ReadLeases } from './read-leases.ts'
 import type { CopyLimits } from './recent-records.ts'
@@ -58,6 +60,8 @@ export interface ReplicasOptions {
   random: Random
   /** A broker that is silent for this time counts as lost. */
   timeoutMs: number
+  /** Returns whether the cluster gossips. Until then, all brokers are partners. */
+  hasGossip: () => boolean
   /** Returns `replica.lag.time.max.ms`. */
   lagMs: () => number
   /** Limits how fast this broker fills new replicas. */
@@ -78,6 +82,7 @@ const EARLY_MAX = 20_000
 
 export class Replicas implements ReplicaNetwork {
   readonly leaders = new Leaders()
+  readonly partners: Partners
   readonly readIndex: ReadIndex
   readonly counters = new LeaderCounters(nodeId => this.isAlive(nodeId))
   readonly readLeases: ReadLeases
@@ -88,6 +93,7 @@ export class Replicas implements ReplicaNetwork {
   readonly #options: ReplicasOptions
   readonly #replicas = new Map<string, Replica>()
   readonly #frames: GroupFrames
+  readonly #claims: OwnClaims
   readonly #appended = new Set<Replica>()
   readonly #changed = new Set<Replica>()
   /** Leaders some of whose followers lack records, or do not know what is committed. */
@@ -106,11 +112,15 @@ export class Replicas implements ReplicaNetwork {
   readonly onForgotten = new Subscribers<[replica: Replica, leaderId: number]>()
   /** Called if a leader lacks records that a replica of this broker has as committed. */
   readonly onDiverged = new Subscribers<[replica: Replica]>()
+  /** Called when `leaders` has taken in claims of another broker. */
+  readonly onClaims = new Subscribers<[nodeId: number, version: ClaimsVersion]>()
 
   constructor(options: ReplicasOptions) {
     this.#options = options
     this.#lastWatch = options.clock.mono()
     this.#frames = new GroupFrames(options.links, replica => this.#noteChange(replica))
+    this.partners = new Partners(() => !options.hasGossip())
+    this.#claims = new OwnClaims({ ...options, leaders: this.leaders, partners: this.partners })
     this.readLeases = new ReadLeases(options.clock)
     this.readIndex = new ReadIndex({ ...options, leases: this.readLeases })
     this.campaigns = new Campaigns({
@@ -139,6 +149,7 @@ export class Replicas implements ReplicaNetwork {
     const key = groupKey(replica.identity)
     this.#replicas.set(key, replica)
     replica.isSuspended = false
+    this.partners.note(replica)
     this.campaigns.awaitLeader(replica)
     const early = this.#early.get(key)
     this.#early.delete(key)
@@ -206,6 +217,7 @@ export class Replicas implements ReplicaNetwork {
   close(): void {
     this.#isClosed = true
     this.campaigns.close()
+    this.#claims.close()
     this.#nudges?.cancel()
     this.#options.throttle.close()
     this.readIndex.close()
@@ -325,6 +337,7 @@ export class Replicas implements ReplicaNetwork {
     } else if (frame.kind === FrameKind.LEADERS) {
       const message = decodeFrom(reader, LeadersMessage, 0)
       const claims = this.leaders.receive(nodeId, message)
+      this.onClaims.notify(nodeId, message)
       if (message.isComplete)
         for (const replica of this.#replicas.values()) this.#findResigned(replica, nodeId)
       for (const { group, inSync } of message.isComplete ? [] : claims) {
@@ -363,6 +376,7 @@ export class Replicas implements ReplicaNetwork {
     if (replica.term > term && replica.leaderId === -1 && replica.votedFor !== -1)
       this.campaigns.awaitElection(replica)
     if (replica.leaderId === leaderId) return
+    this.partners.note(replica)
     if (replica.leaderId === -1) this.campaigns.awaitLeader(replica)
     else this.campaigns.forget(replica)
   }
@@ -383,8 +397,7 @@ export class Replicas implements ReplicaNetwork {
 
   /** Called when a broker can be reached, and has perhaps missed messages. */
   connected(nodeId: number): void {
-    const { nodeId: own, links } = this.#options
-    links.send(nodeId, encodeClaims(this.leaders.ledBy(own), true))
+    this.#claims.sendAll(nodeId)
     for (const replica of this.#replicas.values()) {
       if (replica.isLeader) {
         replica.followers?.reconnected(nodeId)
@@ -427,18 +440,17 @@ export class Replicas implements ReplicaNetwork {
   /** Tells the other brokers which groups this one leads now, and which it no longer leads. */
   #sendClaims(): void {
     if (this.#changed.size === 0) return
-    const { nodeId, links } = this.#options
+    const { nodeId } = this.#options
     const claims: Claim[] = []
     for (const replica of this.#changed) {
       const { identity: group, term } = replica
       const claim = { group, nodeId, term, inSync: replica.isServing ? replica.inSync : [] }
       this.counters.note(replica, claim, this.leaders.find(group))
+      this.partners.note(replica)
       claims.push(claim)
     }
     this.#changed.clear()
-    for (const claim of claims) this.leaders.claim(claim)
-    const frame = encodeClaims(claims, false)
-    for (const other of links.alive) links.send(other, frame)
+    this.#claims.change(claims)
   }
 
   // --- Followers
@@ -453,6 +465,7 @@ export class Replicas implements ReplicaNetwork {
       timeoutMs / 2,
       () => {
         this.#lastWatch = clock.mono()
+        this.partners.recount(this.#replicas.values())
         for (const replica of this.#replicas.values())
           if (replica.isLeader && !this.campaigns.mayLead(replica)) replica.resign()
         if (!this.#isClosed) this.#watch()

@@ -2,7 +2,21 @@
  * DescribeCluster: returns the id, the controller and the brokers of the cluster. From v1 on, the client can
  * ask for the controllers instead of the brokers. From v2 on, it can also ask for fenced brokers.
  */
-import { api, arrayOf, bool, int8, int16, int32, type ResponseOf, string } from '../schema.ts'
+import {
+  api,
+  arrayOf,
+  bool,
+  type DecodedResponseOf,
+  float64,
+  int8,
+  int16,
+  int32,
+  int64,
+  OWN_TAGS,
+  type ResponseOf,
+  string,
+  struct,
+} from '../schema.ts'
 
 export const DescribeCluster = api(60, 'DescribeCluster', {
   versions: [0, 2],
@@ -11,6 +25,8 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
     includeClusterAuthorizedOperations: bool,
     endpointType: int8.since(1).default(1),
     includeFencedBrokers: bool.since(2).default(false),
+    /** Only Loggerhead has this field, and `members`. */
+    includeMembers: bool.tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.default(0),
@@ -27,7 +43,23 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
       isFenced: bool.since(2).default(false),
     }),
     clusterAuthorizedOperations: int32.default(-2147483648),
+    /** All registered nodes, as the asked one sees them. */
+    members: arrayOf({
+      brokerId: int32,
+      /** `alive`, `suspect`, `dead` or `left`. Null if gossip has not named the node. */
+      status: string.nullable(),
+      /** `self`, `partner` (with heartbeats), `idle` (connected, without heartbeats) or `down`. */
+      link: string,
+      /** Null if it is not known, or if the client may not describe the cluster. */
+      load: struct({
+        freeBytes: int64,
+        totalBytes: int64,
+        bytesPerSecond: int64,
+        busyShare: float64,
+      }).nullable(),
+    }).tagged(OWN_TAGS),
   },
 })
 
+export type DescribeClusterMember = DecodedResponseOf<typeof DescribeCluster>['members'][number]
 export type DescribeClusterBroker = ResponseOf<typeof DescribeCluster>['brokers'][number]

@@ -1,0 +1,46 @@
+/** `loggerhead cluster members`: shows what one broker knows of all brokers through its links and gossip. */
+import type { Command } from 'commander'
+import { describeMembers, type Member } from '../../../client/cluster-members.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { parseWhole } from '../../numbers.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, type Cell, pairLines, tableLines } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+
+interface MembersOptions extends ClusterOptions {
+  seenBy?: string
+}
+
+export function registerMembers(cluster: Command, terminal: Terminal): void {
+  withClusterOptions(
+    cluster
+      .command('members')
+      .description('show which brokers are alive according to gossip, and how busy they are')
+      .option('--seen-by <id>', 'ask this broker instead of any'),
+  ).action(async (options: MembersOptions) => {
+    const asked = options.seenBy === undefined ? undefined : parseWhole(options.seenBy, '--seen-by')
+    const view = await withClient(options, terminal, client => describeMembers(client, asked))
+    await printResult(terminal, options, view, () => [
+      ...pairLines([['SEEN BY', view.seenBy]]),
+      '',
+      ...tableLines(['BROKER', 'STATUS', 'LINK', 'FREE DISK', 'TRAFFIC', 'BUSY'], view.members.map(rowOf)),
+    ])
+  })
+}
+
+function rowOf({ id, status, link, load }: Member): Cell[] {
+  return [
+    id,
+    status === 'alive' || status === null ? status : { alert: status },
+    link === 'down' ? { alert: link } : link,
+    load?.totalBytes
+      ? `${bytesText(load.freeBytes)} (${percentText(load.freeBytes / load.totalBytes)})`
+      : null,
+    load && `${bytesText(load.bytesPerSecond)}/s`,
+    load && percentText(load.busyShare),
+  ]
+}
+
+function percentText(share: number): string {
+  return `${Math.round(100 * share)} %`
+}

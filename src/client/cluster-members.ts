@@ -1,0 +1,40 @@
+/**
+ * Asks a broker what it knows of all brokers through its links and gossip. Apache Kafka does not tell that.
+ */
+import { KafkaError } from '../protocol/errors.ts'
+import { DescribeCluster, type DescribeClusterMember } from '../protocol/messages/describe-cluster.ts'
+import type { BrokerConnection } from './broker-connection.ts'
+import { requireSuccess } from './error-response.ts'
+import type { KafkaClient } from './kafka-client.ts'
+
+export interface Member extends Omit<DescribeClusterMember, 'brokerId'> {
+  readonly id: number
+}
+
+/**
+ * Returns the members as one broker sees them, sorted by id. Throws UNSUPPORTED_VERSION if that broker does
+ * not tell them.
+ *
+ * @example
+ * const { members } = await describeMembers(client, 2) // [{ id: 1, status: 'alive', link: 'partner', load },
+ * …]
+ */
+export async function describeMembers(
+  client: KafkaClient,
+  nodeId?: number,
+): Promise<{ readonly seenBy: number; readonly members: readonly Member[] }> {
+  const members = await readMembers(await (nodeId === undefined ? client.toAny() : client.toBroker(nodeId)))
+  const self = members.find(({ link }) => link === 'self')
+  if (self) return { seenBy: self.id, members }
+  const text = 'this broker has no gossip, because it is Apache Kafka or an older Loggerhead'
+  throw new KafkaError('UNSUPPORTED_VERSION', `${text}. Run: loggerhead cluster info`)
+}
+
+/** Returns the members that a broker knows, or none if it does not tell them. */
+export async function readMembers(connection: BrokerConnection): Promise<Member[]> {
+  if (!connection.supports(DescribeCluster)) return []
+  const request = { includeClusterAuthorizedOperations: false, includeMembers: true }
+  const { errorCode, errorMessage, members } = await connection.request(DescribeCluster, request)
+  requireSuccess(errorCode, errorMessage)
+  return members.map(({ brokerId: id, ...member }) => ({ id, ...member }))
+}

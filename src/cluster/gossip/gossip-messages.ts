@@ -1,0 +1,63 @@
+/**
+ * The frames of gossip. Brokers send them from the feature level `GOSSIP` on.
+ *
+ *     GOSSIP                            a message of SWIM (`message`)
+ *     CLAIMS_DIGEST ─► RELAYED_CLAIMS   how far the sender knows each broker's claims; the claims of a broker
+ *                                       that the sender of the digest cannot reach (`leader-hints`)
+ */
+import { decodeFrom } from '../../protocol/codec.ts'
+import { arrayOf, bool, float64, int8, int32, int64, struct, uint32 } from '../../protocol/schema.ts'
+import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
+import { define, Leaders } from '../links/peer-messages.ts'
+import { MESSAGE_TYPES, type Message, STATUSES } from './message.ts'
+
+const Gossip = define('Gossip', {
+  /** An index of `MESSAGE_TYPES`. */
+  type: int8,
+  probe: struct({ prober: int32, target: int32, sequence: uint32 }),
+  reports: arrayOf({
+    nodeId: int32,
+    incarnation: int64,
+    /** An index of `STATUSES`. */
+    status: int8,
+    accuser: int32,
+    load: struct({
+      sample: int64,
+      freeBytes: int64,
+      totalBytes: int64,
+      bytesPerSecond: int64,
+      busyShare: float64,
+    }).nullable(),
+  }),
+})
+
+/** `run` and `number` are those of the last LEADERS that a broker has sent. */
+const version = { nodeId: int32, run: uint32, number: int64 }
+
+export const ClaimsDigest = define('ClaimsDigest', {
+  /** `isWanted` asks for the claims of this broker, if the receiver has newer ones. */
+  brokers: arrayOf({ ...version, isWanted: bool }),
+})
+
+/** The list is always complete. */
+export const RelayedClaims = define('RelayedClaims', { ...version, groups: Leaders.fields.groups })
+
+export function encodeGossip({ type, probe, reports }: Message): Buffer[] {
+  return encodeMessage(FrameKind.GOSSIP, Gossip, {
+    type: MESSAGE_TYPES.indexOf(type),
+    probe,
+    reports: reports.map(report => ({ ...report, status: STATUSES.indexOf(report.status) })),
+  })
+}
+
+/** Throws if the frame has an unknown type or status. */
+export function decodeGossip({ reader }: Frame): Message {
+  const { type, probe, reports } = decodeFrom(reader, Gossip, 0)
+  const nameOf = <T>(names: readonly T[], index: number) =>
+    names[index] ?? reader.fail('gossip', 'unknown kind', 0)
+  return {
+    type: nameOf(MESSAGE_TYPES, type),
+    probe,
+    reports: reports.map(report => ({ ...report, status: nameOf(STATUSES, report.status) })),
+  }
+}
