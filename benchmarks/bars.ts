@@ -86,7 +86,7 @@ function drawRow({ x, width, rows, isRelative }: Panel, bars: readonly Bar[], to
   return bars.flatMap(({ series, value, label }, place) => {
     const y = top + place * BAR
     if (value === undefined) return [text(x, y + 9, '–', 'small')]
-    const length = Math.max(1, Math.round((value / longest) * (width - LABEL)))
+    const length = Math.max(1, Math.round((value / (longest || 1)) * (width - LABEL)))
     const bar = `<rect class="s${series}" x="${x}" y="${y + 1}" width="${length}" height="${BAR - 2}" rx="1.5"/>`
     return [bar, text(x + length + 5, y + 9, label, 'small')]
   })

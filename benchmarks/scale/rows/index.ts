@@ -2,6 +2,7 @@
 import type { Scenario } from '../scenario.ts'
 import { hang, kill } from './failover.ts'
 import { frames } from './frames.ts'
+import { cut, slow } from './gossip.ts'
 import { turns } from './turns.ts'
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -9,4 +10,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   frames,
   kill,
   hang,
+  cut,
+  slow,
 }
