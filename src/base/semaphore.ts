@@ -42,13 +42,13 @@ export class Semaphore {
     return this.#taken > 0
   }
 
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    const waiting = this.acquire()
+  async run<T>(work: () => Promise<T>, permits = 1): Promise<T> {
+    const waiting = this.acquire(permits)
     if (waiting) await waiting
     try {
       return await work()
     } finally {
-      this.release()
+      this.release(permits)
     }
   }
 

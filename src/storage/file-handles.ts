@@ -66,15 +66,7 @@ export class FileHandles {
   /** Reads from a file when it is this call's turn. Returns the number of bytes, as `File.read` does. */
   read(path: string, position: number, into: Uint8Array): Promise<number> {
     const permits = Math.max(into.length, READ_BYTES_MIN)
-    return this.use(path, 'read', async file => {
-      const waiting = this.#reads.acquire(permits)
-      if (waiting) await waiting
-      try {
-        return await file.read(position, into)
-      } finally {
-        this.#reads.release(permits)
-      }
-    })
+    return this.use(path, 'read', file => this.#reads.run(() => file.read(position, into), permits))
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Tests of checkpoints that are written while other work changes the same files. */
 import { expect, test } from 'vitest'
 import { append, FOLDER, type OneLog, openOneLog, readAll, rollWith } from '../../../test/support/one-log.ts'
+import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
 import type { FaultRule } from '../../base/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -82,4 +83,31 @@ test('a stop waits for a checkpoint that began meanwhile, and then refuses other
   await Promise.all([closed, checkpoint])
   await expect(one.directory.checkpoint()).rejects.toThrow('is closed')
   expect(await readAll((await openOneLog({}, { disk: one.disk.crash() })).log)).toHaveLength(1)
+})
+
+test('a checkpoint of 400 logs slows appends down, and does not let them fill the journal and wait', async () => {
+  const one = await openOneLog()
+  const { disk, clock, directory } = one
+  const logs = [one.log]
+  for (let partition = 1; partition < 400; partition++) {
+    const identity = { ...one.log.identity, partition }
+    logs.push(await directory.openLog(identity, 'events', one.log.settings))
+    await directory.beginTerm(logs[partition]!)
+  }
+  disk.fail({ on: 'sync', path: 'events-', times: Infinity, wait: () => pause(clock, 5) })
+  disk.fail({ on: 'write', path: 'journal', times: Infinity, wait: () => pause(clock, 1) })
+  const waitsMs: number[] = []
+  const produce = async () => {
+    // These appends fill the journal of 1 MiB twice.
+    for (let i = 0; i < 2_000; i++) {
+      const log = logs[i % logs.length]!
+      const beganMs = clock.mono()
+      await log.append(buildBatch([{ value: 'x'.repeat(1_000) }]), log.term).flight.committed
+      waitsMs.push(clock.mono() - beganMs)
+    }
+  }
+  const producing = produce()
+  while (waitsMs.length < 2_000) await clock.advance(100)
+  await producing
+  expect(Math.max(...waitsMs)).toBeLessThan(50)
 })

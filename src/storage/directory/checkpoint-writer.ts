@@ -32,6 +32,8 @@ const LOGS_AT_ONCE = 4
  * With only 4 logs at the same time, a checkpoint of 100 logs took longer than writing the data itself.
  */
 const LOGS_AT_ONCE_URGENT = 32
+/** A checkpoint of fewer logs is too short, and has too few steps, to set the pace of appends. */
+const PACED_LOGS_MIN = 256
 /**
  * A checkpoint is due after this many bytes were written directly to segments, without the journal. After a
  * crash, the next start must read all such bytes that no checkpoint covers. The limit keeps this start short.
@@ -119,8 +121,7 @@ export class CheckpointWriter {
    * closed cleanly.
    */
   async finish(): Promise<void> {
-    while (this.#running ?? this.#next) await (this.#running ?? this.#next)!.catch(() => {})
-    await this.#run({ isClean: true })
+    await this.#whenIdle(() => this.#run({ isClean: true }))
   }
 
   /**
@@ -128,16 +129,26 @@ export class CheckpointWriter {
    * A checkpoint skips closed logs, so it would free frames of the journal whose records are in no segment.
    */
   async close(): Promise<void> {
-    while (this.#running ?? this.#next) await (this.#running ?? this.#next)!.catch(() => {})
-    this.#isClosed = true
+    await this.#whenIdle(async () => {
+      this.#isClosed = true
+    })
   }
 
   /**
    * Writes all acknowledged batches of one log to its own files, and syncs these files. Returns the log's
    * entry for the next checkpoint, but does not write a checkpoint.
    */
-  async complete(log: PartitionLog): Promise<ReplicaCheckpoint> {
+  complete(log: PartitionLog): Promise<ReplicaCheckpoint> {
+    return this.#whenIdle(() => this.#complete(log))
+  }
+
+  /** Calls `work` when no checkpoint runs or is requested, before another one can begin. */
+  async #whenIdle<T>(work: () => Promise<T>): Promise<T> {
     while (this.#running ?? this.#next) await (this.#running ?? this.#next)!.catch(() => {})
+    return work()
+  }
+
+  async #complete(log: PartitionLog): Promise<ReplicaCheckpoint> {
     const before = this.#catalogue.find(log.identity)
     if (!before) throw new Error(`${log.folder} is not in ${this.#root}`)
     // The old producer snapshot is not deleted, because the catalogue still refers to it.
@@ -152,6 +163,7 @@ export class CheckpointWriter {
 
   #run(options: { isClean: boolean }): Promise<void> {
     const running = this.#write(options).finally(() => {
+      this.#journal.reserve(0)
       this.#running = undefined
     })
     this.#running = running
@@ -166,9 +178,12 @@ export class CheckpointWriter {
     const failures: Error[] = []
     // Waits for all logs even if one fails. Otherwise, the other logs could still change their catalogue
     // entries while the next checkpoint is written.
-    await forEachConcurrently(isUrgent ? LOGS_AT_ONCE_URGENT : LOGS_AT_ONCE, [...this.#logs()], log =>
-      this.#checkpointLog(log, obsolete).catch(error => void failures.push(error)),
-    )
+    const logs = [...this.#logs()].filter(log => log.isDirty)
+    const noteLogDone = this.#paceAppends(logs.length)
+    await forEachConcurrently(isUrgent ? LOGS_AT_ONCE_URGENT : LOGS_AT_ONCE, logs, async log => {
+      await this.#checkpointLog(log, obsolete).catch(error => void failures.push(error))
+      noteLogDone()
+    })
     if (failures[0]) throw failures[0]
     await writeCheckpoint(this.#disk, this.#root, {
       sequence,
@@ -184,6 +199,25 @@ export class CheckpointWriter {
       await this.#disk.remove(`${log.path}/${segmentName(offset, '.snapshot')}`).catch(() => {})
     }
     await this.#writeKafkaCheckpoints()
+  }
+
+  /**
+   * Lets appends fill the journal only as fast as this checkpoint advances. Otherwise they would fill it
+   * early, and then wait for seconds. Returns a function that the checkpoint calls after each log.
+   */
+  #paceAppends(logCount: number): () => void {
+    if (logCount < PACED_LOGS_MIN) return () => {}
+    const { freeBytes, capacityBytes } = this.#journal
+    // This checkpoint frees only older frames. The other half is for the appends during the next one.
+    const budget = Math.min(freeBytes, capacityBytes / 2)
+    let done = 0
+    const advance = () => {
+      // An eighth is free for a burst, and another one remains while the checkpoint file is written.
+      const share = 1 / 8 + (3 / 4) * (done++ / logCount)
+      this.#journal.reserve(done > logCount ? 0 : freeBytes - budget * share)
+    }
+    advance()
+    return advance
   }
 
   /**

@@ -692,11 +692,11 @@ export class LogDirectory {
     const now = this.#options.clock.mono()
     this.#environment.readAhead.sweep()
     this.#environment.pool.trim(now)
-    await this.#files.requirePresent().catch(error => this.#environment.isClosing || this.journal.fail(error))
     this.#background.add(this.#sweep.writeOut())
     await this.#sweep.syncDue(now, this.journal)
     // The journal requests a checkpoint when half of its files are full. If that checkpoint has failed, it is
     // repeated here.
     if (this.#files.isUnderPressure) await this.#checkpoints.request()
+    await this.#files.requirePresent().catch(error => this.#environment.isClosing || this.journal.fail(error))
   }
 }

@@ -151,6 +151,17 @@ export class JournalFiles {
     return this.#full.length * 2 >= this.#filesMax
   }
 
+  /** Size of the journal when all its files exist. */
+  get capacityBytes(): number {
+    return this.#filesMax * this.#fileBytes
+  }
+
+  /** About how many bytes can be written before all files are full. */
+  get freeBytes(): number {
+    const used = this.#full.length * this.#fileBytes + (this.#current ? this.#position : 0)
+    return Math.max(0, this.capacityBytes - used)
+  }
+
   get bytes(): number {
     let bytes = this.#current?.sizeBytes ?? 0
     for (const file of [...this.#free, ...this.#full]) bytes += file.sizeBytes

@@ -23,7 +23,7 @@
  */
 
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -62,6 +62,8 @@ const WRITE_NOW_SOURCES_MAX = 8
  * would take longer.
  */
 const WRITE_NOW_BYTES = 64 << 10
+/** Longest time for which `reserve` holds a round back. Votes wait with it, so it is below every timeout. */
+const PAUSE_MS_MAX = 200
 const NO_BYTES: Buffer = Buffer.alloc(0)
 
 export interface JournalOptions {
@@ -95,6 +97,9 @@ export class Journal {
   #isRunning = false
   /** The round (the contents of one write) that waits until a file has room for it. */
   #waitingRound: Round | undefined
+  #reservedBytes = 0
+  /** Set while the next round waits, because it would use reserved bytes. */
+  #pause: Timer | undefined
   #isClosed = false
   #failure: Error | undefined
   #nextSequence: number
@@ -155,6 +160,14 @@ export class Journal {
   /** Total size of the journal's files in bytes. */
   get bytes(): number {
     return this.#files.bytes
+  }
+
+  get capacityBytes(): number {
+    return this.#files.capacityBytes
+  }
+
+  get freeBytes(): number {
+    return this.#files.freeBytes
   }
 
   /**
@@ -226,6 +239,18 @@ export class Journal {
     this.#files.release(sequence)
   }
 
+  /**
+   * Holds rounds back while fewer than `bytes` are free. A checkpoint lowers this number as it advances. No
+   * round waits longer than `PAUSE_MS_MAX`, so the checkpoint itself may wait for one.
+   */
+  reserve(bytes: number): void {
+    this.#reservedBytes = bytes
+    if (!this.#pause || this.#files.freeBytes < bytes) return
+    this.#pause.cancel()
+    this.#pause = undefined
+    this.#options.clock.soon(this.#startScheduled)
+  }
+
   /** Resolves when no append is waiting or being written. */
   async drain(): Promise<void> {
     while (!this.#failure && (this.#isRunning || this.#isScheduled || this.#sources.length > 0)) {
@@ -242,11 +267,16 @@ export class Journal {
   #schedule(): void {
     if (this.#isScheduled || this.#isRunning || this.#failure || this.#isClosed) return
     this.#isScheduled = true
-    this.#options.clock.soon(() => {
-      if (!this.#failure && !this.#isClosed) this.onRound()
-      this.#isScheduled = false
-      this.#startRound()
-    })
+    const { clock } = this.#options
+    if (this.#files.freeBytes >= this.#reservedBytes) clock.soon(this.#startScheduled)
+    else this.#pause = clock.after(PAUSE_MS_MAX, this.#startScheduled, 'journal-pause')
+  }
+
+  readonly #startScheduled = (): void => {
+    this.#pause = undefined
+    if (!this.#failure && !this.#isClosed) this.onRound()
+    this.#isScheduled = false
+    this.#startRound()
   }
 
   #startRound(): void {
