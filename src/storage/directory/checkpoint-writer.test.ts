@@ -1,6 +1,14 @@
 /** Tests of checkpoints that are written while other work changes the same files. */
 import { expect, test } from 'vitest'
-import { append, FOLDER, type OneLog, openOneLog, readAll, rollWith } from '../../../test/support/one-log.ts'
+import {
+  append,
+  FOLDER,
+  linesOf,
+  type OneLog,
+  openOneLog,
+  readAll,
+  rollWith,
+} from '../../../test/support/one-log.ts'
 import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
 import type { FaultRule } from '../../base/memory-disk.ts'
@@ -84,6 +92,25 @@ test('a stop waits for a checkpoint that began meanwhile, and then refuses other
   await expect(one.directory.checkpoint()).rejects.toThrow('is closed')
   expect(await readAll((await openOneLog({}, { disk: one.disk.crash() })).log)).toHaveLength(1)
 })
+
+test.each(['crash', 'stop'])(
+  'a checkpoint does not write the indexes for a few bytes, and all records are found after a %s',
+  async end => {
+    const one = await openOneLog({ indexIntervalBytes: 1 })
+    await append(one, [{ key: 'a', value: '1', timestamp: 1_000 }])
+    await one.directory.checkpoint()
+    const readIndex = () => readWhole(one.disk, one.log.active!.file('.timeindex'))
+    const before = await readIndex()
+    for (const timestamp of [3_000, 2_000]) await append(one, [{ key: 'b', value: '2', timestamp }])
+    await one.directory.checkpoint()
+    expect(await readIndex()).toEqual(before)
+    if (end === 'stop') await one.close()
+    expect((await readIndex()).equals(before)).toBe(end === 'crash')
+    const { log } = await openOneLog({}, { disk: one.disk.crash() })
+    expect(await log.active!.largestTimestamp()).toEqual({ timestamp: 3_000, offset: 1 })
+    expect(linesOf(await readAll(log, 2))).toEqual(['2 b=2'])
+  },
+)
 
 test('a checkpoint of 400 logs slows appends down, and does not let them fill the journal and wait', async () => {
   const one = await openOneLog()

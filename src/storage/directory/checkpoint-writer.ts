@@ -26,14 +26,21 @@ import { type DirectoryCheckpoint, writeCheckpoint } from './checkpoint.ts'
 const LOGS_AT_ONCE = 4
 /**
  * Number of logs that an urgent checkpoint processes at the same time. A checkpoint is urgent if the
- * directory is being closed, or if `DIRECT_BYTES_BETWEEN` bytes were written directly to segments.
+ * directory is being closed, if `DIRECT_BYTES_BETWEEN` bytes were written directly to segments, or if it has
+ * `URGENT_LOGS_MIN` logs.
  *
  * Each log takes about a dozen small steps, and each step waits for the large writes that are in progress.
  * With only 4 logs at the same time, a checkpoint of 100 logs took longer than writing the data itself.
  */
 const LOGS_AT_ONCE_URGENT = 32
+const URGENT_LOGS_MIN = 1_000
 /** A checkpoint of fewer logs is too short, and has too few steps, to set the pace of appends. */
-const PACED_LOGS_MIN = 256
+const PACED_LOGS_MIN = 64
+/**
+ * The indexes of a segment that has grown by fewer bytes are not written again, because that would take two of a
+ * log's three syncs. After a crash, the start reads these bytes instead. A clean stop writes all indexes.
+ */
+const UNINDEXED_BYTES_MAX = 64 << 10
 /**
  * A checkpoint is due after this many bytes were written directly to segments, without the journal. After a
  * crash, the next start must read all such bytes that no checkpoint covers. The limit keeps this start short.
@@ -74,6 +81,8 @@ export class CheckpointWriter {
   #isClosed = false
   #directBytes = 0
   readonly #turns = new WeakMap<PartitionLog, Promise<void>>()
+  /** The logs of which a checkpoint has left the indexes as they were. */
+  readonly #behind = new WeakSet<PartitionLog>()
   /** The content that was last written to each of Kafka's checkpoint files, by file name. */
   readonly #kafkaFiles = new Map<string, Buffer>()
 
@@ -152,7 +161,7 @@ export class CheckpointWriter {
     const before = this.#catalogue.find(log.identity)
     if (!before) throw new Error(`${log.folder} is not in ${this.#root}`)
     // The old producer snapshot is not deleted, because the catalogue still refers to it.
-    const completing = log.usingFiles(this.#completeLog(log, before.snapshotOffset, []))
+    const completing = log.usingFiles(this.#completeLog(log, before.snapshotOffset, [], true))
     const done = () => {
       this.#running = undefined
     }
@@ -172,16 +181,17 @@ export class CheckpointWriter {
 
   async #write({ isClean }: { isClean: boolean }): Promise<void> {
     const sequence = this.#journal.writtenSequence
-    const isUrgent = isClean || this.#directBytes >= DIRECT_BYTES_BETWEEN
+    const isDue = (log: PartitionLog) => log.isDirty || (isClean && this.#behind.has(log))
+    const logs = [...this.#logs()].filter(isDue)
+    const isUrgent = isClean || this.#directBytes >= DIRECT_BYTES_BETWEEN || logs.length >= URGENT_LOGS_MIN
     this.#directBytes = 0
     const obsolete: Snapshot[] = []
     const failures: Error[] = []
     // Waits for all logs even if one fails. Otherwise, the other logs could still change their catalogue
     // entries while the next checkpoint is written.
-    const logs = [...this.#logs()].filter(log => log.isDirty)
     const noteLogDone = this.#paceAppends(logs.length)
     await forEachConcurrently(isUrgent ? LOGS_AT_ONCE_URGENT : LOGS_AT_ONCE, logs, async log => {
-      await this.#checkpointLog(log, obsolete).catch(error => void failures.push(error))
+      await this.#checkpointLog(log, obsolete, isClean).catch(error => void failures.push(error))
       noteLogDone()
     })
     if (failures[0]) throw failures[0]
@@ -269,12 +279,12 @@ export class CheckpointWriter {
     if (!log.isClosed) await replaceFile(this.#disk, snapshotPath, snapshot)
   }
 
-  async #checkpointLog(log: PartitionLog, obsolete: Snapshot[]): Promise<void> {
+  async #checkpointLog(log: PartitionLog, obsolete: Snapshot[], isFinal: boolean): Promise<void> {
     const before = this.#catalogue.find(log.identity)
-    if (log.damage || log.isClosed || !log.isDirty || !before) return
+    if (log.damage || log.isClosed || !before) return
     log.markClean()
     try {
-      const after = await log.usingFiles(this.#completeLog(log, before.snapshotOffset, obsolete))
+      const after = await log.usingFiles(this.#completeLog(log, before.snapshotOffset, obsolete, isFinal))
       // The replica may have voted in the meantime. Only the description of its files is replaced.
       const now = this.#catalogue.find(log.identity)
       if (now) this.#catalogue.set({ ...now, ...after })
@@ -288,7 +298,12 @@ export class CheckpointWriter {
    * Writes all batches that have landed to the log's own files, and syncs these files. Returns the part of
    * the log's catalogue entry that describes its files.
    */
-  async #completeLog(log: PartitionLog, lastSnapshot: number, obsolete: Snapshot[]): Promise<LogFiles> {
+  async #completeLog(
+    log: PartitionLog,
+    lastSnapshot: number,
+    obsolete: Snapshot[],
+    isFinal: boolean,
+  ): Promise<LogFiles> {
     const { committedPlace: place, durablePlace, startOffset, active, cleanedTo, restart } = log
     // The log is beginning again. It has no records yet, and its old files are being removed.
     if (restart) return { ...beginningAt(startOffset), hasFolder: log.hasFolder, restart }
@@ -298,7 +313,9 @@ export class CheckpointWriter {
     // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
     const producers = log.hasFolder ? snapshot : undefined
     await this.#inTurn(log, async () => {
-      if (log.hasFolder && !active?.isDeleted) await active?.writeIndexes({ final: true, sync: true })
+      const mayWait = !isFinal && active !== undefined && active.unindexedBytes < UNINDEXED_BYTES_MAX
+      if (mayWait) this.#behind.add(log)
+      else if (log.hasFolder && !active?.isDeleted) await active?.writeIndexes({ final: true, sync: true })
       await log.aborted.write()
     })
     if (log.hasFolder) await log.epochsFile.write()

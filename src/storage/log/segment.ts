@@ -91,6 +91,9 @@ export class Segment {
   /** The damage that has kept the indexes from being built. */
   #indexDamage: CorruptionError | undefined
   #bytesSinceEntry = 0
+  /** Size of the segment when this process last synced its indexes. -Infinity if the files may not fit it. */
+  #indexedBytes = -Infinity
+  #truncations = 0
   #guard: Promise<Guard | undefined> | undefined
   /**
    * True if `maxTimestamp` covers all batches, because they were all appended or read since the broker
@@ -379,8 +382,17 @@ export class Segment {
     if (!this.#offsets || !this.#times) return
     if (final && this.maxTimestamp >= 0) this.#times.maybeAppend(this.maxTimestamp, this.maxTimestampOffset)
     const [offsets, times] = [this.#offsets.bytes(), this.#times.bytes()]
+    const { sizeBytes } = this
+    const truncations = this.#truncations
+    this.#indexedBytes = -Infinity
     await writeIndexFile(this.#environment.disk, this.file('.index') + stage, offsets, sync)
     await writeIndexFile(this.#environment.disk, this.file('.timeindex') + stage, times, sync)
+    if (sync && stage === '' && truncations === this.#truncations) this.#indexedBytes = sizeBytes
+  }
+
+  /** Number of bytes that the index files do not cover. Infinity unless the files certainly fit the rest. */
+  get unindexedBytes(): number {
+    return this.#indexDamage ? Infinity : this.sizeBytes - this.#indexedBytes
   }
 
   /** Removes index files that would otherwise seem to cover all batches at the next start. */
@@ -404,6 +416,8 @@ export class Segment {
    * with `offset`.
    */
   truncate(offset: number, sizeBytes: number, times: SegmentTimes): void {
+    this.#truncations++
+    this.#indexedBytes = -Infinity
     this.#offsets?.truncateTo(offset)
     this.#times?.truncateTo(offset)
     this.#next.clear()
