@@ -1,6 +1,15 @@
 /** Tests of checkpoints that are written while other work changes the same files. */
 import { expect, test } from 'vitest'
-import { append, FOLDER, type OneLog, openOneLog, readAll, rollWith } from '../../../test/support/one-log.ts'
+import {
+  append,
+  FOLDER,
+  linesOf,
+  type OneLog,
+  openOneLog,
+  readAll,
+  rollWith,
+} from '../../../test/support/one-log.ts'
+import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
 import type { FaultRule } from '../../base/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -82,4 +91,50 @@ test('a stop waits for a checkpoint that began meanwhile, and then refuses other
   await Promise.all([closed, checkpoint])
   await expect(one.directory.checkpoint()).rejects.toThrow('is closed')
   expect(await readAll((await openOneLog({}, { disk: one.disk.crash() })).log)).toHaveLength(1)
+})
+
+test.each(['crash', 'stop'])(
+  'a checkpoint does not write the indexes for a few bytes, and all records are found after a %s',
+  async end => {
+    const one = await openOneLog({ indexIntervalBytes: 1 })
+    await append(one, [{ key: 'a', value: '1', timestamp: 1_000 }])
+    await one.directory.checkpoint()
+    const readIndex = () => readWhole(one.disk, one.log.active!.file('.timeindex'))
+    const before = await readIndex()
+    for (const timestamp of [3_000, 2_000]) await append(one, [{ key: 'b', value: '2', timestamp }])
+    await one.directory.checkpoint()
+    expect(await readIndex()).toEqual(before)
+    if (end === 'stop') await one.close()
+    expect((await readIndex()).equals(before)).toBe(end === 'crash')
+    const { log } = await openOneLog({}, { disk: one.disk.crash() })
+    expect(await log.active!.largestTimestamp()).toEqual({ timestamp: 3_000, offset: 1 })
+    expect(linesOf(await readAll(log, 2))).toEqual(['2 b=2'])
+  },
+)
+
+test('a checkpoint of 400 logs slows appends down, and does not let them fill the journal and wait', async () => {
+  const one = await openOneLog()
+  const { disk, clock, directory } = one
+  const logs = [one.log]
+  for (let partition = 1; partition < 400; partition++) {
+    const identity = { ...one.log.identity, partition }
+    logs.push(await directory.openLog(identity, 'events', one.log.settings))
+    await directory.beginTerm(logs[partition]!)
+  }
+  disk.fail({ on: 'sync', path: 'events-', times: Infinity, wait: () => pause(clock, 5) })
+  disk.fail({ on: 'write', path: 'journal', times: Infinity, wait: () => pause(clock, 1) })
+  const waitsMs: number[] = []
+  const produce = async () => {
+    // These appends fill the journal of 1 MiB twice.
+    for (let i = 0; i < 2_000; i++) {
+      const log = logs[i % logs.length]!
+      const beganMs = clock.mono()
+      await log.append(buildBatch([{ value: 'x'.repeat(1_000) }]), log.term).flight.committed
+      waitsMs.push(clock.mono() - beganMs)
+    }
+  }
+  const producing = produce()
+  while (waitsMs.length < 2_000) await clock.advance(100)
+  await producing
+  expect(Math.max(...waitsMs)).toBeLessThan(50)
 })
