@@ -27,6 +27,7 @@ function failover(fault: string, msMax: number, cause: (host: SimulatedHost) => 
         .filter(id => id !== victim)
         .map(id => cluster.brokers.get(id)!.context.cluster)
       const { clock } = cluster.client
+      globalThis.gc!() // otherwise one broker might pay for the garbage of all starts
       cluster.chargeCpuTime()
       const began = clock.mono()
       cause(cluster.hosts.get(victim)!)

@@ -5,6 +5,7 @@
  */
 
 const PAGE_BYTES = 16_384
+const ZEROS = Buffer.alloc(PAGE_BYTES)
 
 export class SparseBytes {
   #size = 0
@@ -41,8 +42,11 @@ export class SparseBytes {
     for (let done = 0; done < bytes.length; ) {
       const inPage = (position + done) % PAGE_BYTES
       const count = Math.min(PAGE_BYTES - inPage, bytes.length - done)
-      const page = this.#writablePage((position + done - inPage) / PAGE_BYTES)
-      page.set(count === bytes.length ? bytes : bytes.subarray(done, done + count), inPage)
+      const number = (position + done - inPage) / PAGE_BYTES
+      const part = count === bytes.length ? bytes : bytes.subarray(done, done + count)
+      // The journal fills its files with zeros. They need no page.
+      const staysEmpty = count === PAGE_BYTES && !this.#pages.has(number) && ZEROS.equals(part)
+      if (!staysEmpty) this.#writablePage(number).set(part, inPage)
       done += count
     }
     this.grow(position + bytes.length)
