@@ -25,6 +25,8 @@ export const turns: Scenario = async size => {
   const rows: Row[] = []
   const settings = (nodeId: number) => ({
     ...QUIET,
+    // A simulated disk copies in the broker's turn. For the compacted metadata log, that takes very long.
+    'log.cleaner.enable': false,
     'loggerhead.topics.max': size.partitions,
     'loggerhead.partitions.max': size.partitions,
     'loggerhead.http.host': `broker-${nodeId}`,
