@@ -138,6 +138,7 @@ const testsByFolder = {
     'test/storage-crash.test.ts',
   ],
   'src/cluster/raft/': ['src/cluster/raft'],
+  'src/cluster/gossip/': ['src/cluster/gossip'],
   'src/cluster/partitions/partition-replicated-log.ts': ['src/broker/kv'],
   'src/cluster/replica/read-leases.ts': ['src/broker/kv'],
   'src/cluster/replica/': ['src/cluster/replica', 'src/cluster/partitions/partition.test.ts'],

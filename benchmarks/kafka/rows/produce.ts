@@ -134,8 +134,8 @@ const spread = (partitions: number): Row => ({
     const sides = { ...(await bench.sharedPair()), limit: await bareWriter(bench, shape) }
     for (const broker of [sides.ours, sides.kafka]) await bench.createTopic(broker, shape.topic, count)
     const run = producing(bench, shape)
-    // Loggerhead creates the files of a partition with its first checkpoint, and Kafka with the topic. The speed
-    // is low and steady meanwhile, so the warm-up would take it for the final one.
+    // Loggerhead creates the files of a partition with its first checkpoint, and Kafka with the topic. The
+    // speed is low and steady meanwhile, so the warm-up would take it for the final one.
     if (count > 1_000)
       for (const broker of [sides.kafka, sides.ours]) await run(broker, bench.options.warmUpSecondsMax)
     const samples = await compare(bench, sides, run, { roundsFactor: 2 / 3 })

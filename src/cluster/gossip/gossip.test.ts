@@ -31,6 +31,14 @@ async function toldBy(cluster: SimulatedCluster, id: number) {
   }
 }
 
+/** Asks the controller to remove a broker, and expects that no registration changes. */
+async function expectNoRemoval(cluster: SimulatedCluster, controller: number, brokerId: number) {
+  const { metadata } = nodeOf(cluster, controller)
+  const before = metadata.brokersRevision
+  const { errorCode } = await cluster.ask(controller, UnregisterBroker, { brokerId })
+  expect([errorCode, metadata.brokersRevision]).toEqual([ErrorCode.INVALID_REQUEST, before])
+}
+
 test('two brokers that are cut from each other tell their clients all brokers and leaders, also new ones', () =>
   SimulatedCluster.play(async cluster => {
     const [controller, one, other] = rolesOf(cluster)
@@ -102,8 +110,7 @@ test('gossip that calls a running broker dead does not let the controller remove
     spoilGossip(nodeOf(cluster, controller), 'dropped', cluster.simulation.random)
     await cluster.pause(3_000)
     expect(gossipOf(cluster, controller).statusOf(victim)).toBe('left')
-    const { errorCode } = await cluster.ask(controller, UnregisterBroker, { brokerId: victim })
-    expect(errorCode).not.toBe(ErrorCode.NONE)
+    await expectNoRemoval(cluster, controller, victim)
   }))
 
 test('the controller does not remove a broker that only others reach', () =>
@@ -111,8 +118,7 @@ test('the controller does not remove a broker that only others reach', () =>
     const [controller, victim] = rolesOf(cluster)
     cut(cluster, controller, victim)
     await cluster.pause(3_000)
-    const { errorCode } = await cluster.ask(controller, UnregisterBroker, { brokerId: victim })
-    expect(errorCode).not.toBe(ErrorCode.NONE)
+    await expectNoRemoval(cluster, controller, victim)
   }))
 
 test('below the feature level for gossip, brokers believe only their own links', () =>

@@ -37,8 +37,9 @@ const URGENT_LOGS_MIN = 1_000
 /** A checkpoint of fewer logs is too short, and has too few steps, to set the pace of appends. */
 const PACED_LOGS_MIN = 64
 /**
- * The indexes of a segment that has grown by fewer bytes are not written again, because that would take two of a
- * log's three syncs. After a crash, the start reads these bytes instead. A clean stop writes all indexes.
+ * The indexes of a segment that has grown by fewer bytes are not written again, because that would take two
+ * of a log's three syncs. After a crash, the start reads these bytes instead. A clean stop writes all
+ * indexes.
  */
 const UNINDEXED_BYTES_MAX = 64 << 10
 /**
