@@ -23,7 +23,9 @@ export const frames: Scenario = async ({ brokers }) => {
     await cluster.pause(IDLE_MS)
     const voters = controllerOf(cluster).metadataReplicas.filter(({ isVoter }) => isVoter)
     const others = cluster.nodes.filter(id => !voters.some(({ nodeId }) => nodeId === id))
-    const busiest = Math.max(...(others.length > 0 ? others : cluster.nodes).map(id => sentBy(id) - before.get(id)!))
+    const busiest = Math.max(
+      ...(others.length > 0 ? others : cluster.nodes).map(id => sentBy(id) - before.get(id)!),
+    )
     const what = `idle frames of a broker that does not vote on the metadata, of ${brokers} brokers`
     rows.push({ what, value: (busiest * 1_000) / IDLE_MS, unit: 'a second', max: 110 })
 
