@@ -70,7 +70,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['metadata'],
       ['controller'],
       ['membership', 'partitions'],
-      ['repair', 'backup'],
+      ['repair', 'backup', 'balance'],
       ['leadership'],
       ['kafka-import', '.'],
     ],

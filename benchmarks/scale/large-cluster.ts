@@ -5,7 +5,7 @@ import { type MetadataChange, newPartition } from '../../src/cluster/metadata/me
 import type { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
 
 /** Settings with which nothing moves unless a scenario causes it. */
-export const QUIET = { 'auto.leader.rebalance.enable': false }
+export const QUIET = { 'loggerhead.balance': 'off' } as const
 
 const TOPICS_PER_CHANGE = 50
 

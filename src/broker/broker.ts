@@ -44,6 +44,7 @@ import { openAuthorizer } from './access-rules.ts'
 import { BackupRequests } from './backup-requests.ts'
 import { Certificates } from './certificates.ts'
 import {
+  balanceOf,
   controllerOf,
   quorumOf,
   readinessOf,
@@ -306,6 +307,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     quorum: quorumOf(start, pool),
     onFailure: error => reportBroken(start, error),
     controller: controllerOf(config),
+    balance: () => balanceOf(settings, metadata),
     registration: registrationOf(start),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
     isEverywhere: topic => topicTable.get(topic)?.placement === 'every broker',

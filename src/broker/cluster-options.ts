@@ -6,8 +6,10 @@ import type { Clock } from '../base/clock.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
+import type { BalanceSettings } from '../cluster/balance/goal.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterOptions } from '../cluster/cluster-options.ts'
+import type { Metadata } from '../cluster/metadata/metadata.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import type { Certificates } from './certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
@@ -43,9 +45,6 @@ export function quorumOf(start: QuorumParts, pool: BufferPool): ClusterOptions['
     pool,
     timeoutMs: config.value('controller.quorum.election.timeout.ms'),
     lagMs: () => config.value('replica.lag.time.max.ms'),
-    returnsMs: config.value('auto.leader.rebalance.enable')
-      ? config.value('leader.imbalance.check.interval.seconds') * 1_000
-      : null,
   }
 }
 
@@ -57,6 +56,22 @@ export function controllerOf(config: Config): ClusterOptions['controller'] {
     defaultReplicationFactor: config.value('default.replication.factor'),
     topicsMax: config.value('loggerhead.topics.max'),
     partitionsMax: config.value('loggerhead.partitions.max'),
+  }
+}
+
+/** Returns the present settings of the balancer. */
+export function balanceOf(settings: SettingsInForce, metadata: Metadata): BalanceSettings {
+  const mode = settings.value('loggerhead.balance') ?? (metadata.predatesBalancer ? 'leaders' : 'all')
+  const delayMs = settings.value('loggerhead.balance.delay.ms')
+  const returns = mode !== 'off' && settings.value('auto.leader.rebalance.enable')
+  return {
+    mode,
+    delayMs,
+    rebuildMs: settings.value('loggerhead.balance.rebuild.ms'),
+    bytesPerSecond: settings.value('loggerhead.balance.bytes.per.second'),
+    returnMs: returns
+      ? Math.min(delayMs, settings.value('leader.imbalance.check.interval.seconds') * 1_000)
+      : null,
   }
 }
 

@@ -4,6 +4,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { LogSettings } from '../storage/log/log-settings.ts'
+import type { BalanceSettings } from './balance/goal.ts'
 import type { ControllerSettings, ReplicaPlace } from './controller/controller.ts'
 import type { ClusterId } from './links/cluster-id.ts'
 import type { QuorumOptions } from './membership/quorum.ts'
@@ -24,6 +25,8 @@ export interface ClusterOptions {
   random: Random
   logger: Logger
   controller: ControllerSettings
+  /** Returns the present settings of the balancer. */
+  balance: () => BalanceSettings
   metadataLog: LogSettings
   /** How this broker registers itself. */
   registration: OwnRegistration

@@ -31,7 +31,7 @@ import { followUuid, uuidChanges } from './membership/cluster-uuid.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
 import { type OwnRegistration, Registration } from './membership/registration.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
-import { ConfigResource, type Metadata, type TopicImage } from './metadata/metadata.ts'
+import { ConfigResource, drainedOf, type Metadata, type TopicImage } from './metadata/metadata.ts'
 import type { MetadataLog } from './metadata/metadata-log.ts'
 import type { BrokerImage, MetadataChange } from './metadata/metadata-records.ts'
 import { MoveRecorder } from './partitions/move-recorder.ts'
@@ -94,9 +94,9 @@ export class Cluster {
     this.#quorum = quorum
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
     this.leaderCounts = quorum && new LeaderCounts(metadata, quorum.gossip.hints)
-    this.#preferredLeaders = replicas && new PreferredLeaders({ nodeId, metadata, replicas, clock })
-    const returnsMs = options.quorum?.returnsMs ?? null
-    if (returnsMs !== null) this.#preferredLeaders?.start(returnsMs)
+    const returnMs = () => options.balance().returnMs
+    this.#preferredLeaders = replicas && new PreferredLeaders({ nodeId, metadata, replicas, clock, returnMs })
+    this.#preferredLeaders?.start()
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()
     const ignoresCase = () => directories.some(directory => directory.ignoresCase)
@@ -374,9 +374,10 @@ export class Cluster {
     const others = Array.from(quorum ? this.metadata.brokers : [], ([nodeId, { host, rack }]) => {
       return { nodeId, host, rack, isAlive: quorum!.isAlive(nodeId) }
     }).filter(({ nodeId }) => nodeId !== this.nodeId)
+    const drained = drainedOf(this.metadata)
     const elsewhere = directoriesOf(this.metadata)
     return {
-      brokers: [own, ...others],
+      brokers: [own, ...others].map(one => ({ ...one, isDrained: drained.includes(one.nodeId) })),
       directoryOn: nodeId =>
         nodeId === this.nodeId ? this.partitions.place(this.isCordoned) : elsewhere(nodeId),
     }
@@ -392,7 +393,7 @@ export class Cluster {
   }
 
   #createQuorum(peerMetadata: PeerMetadata): Quorum | undefined {
-    const { quorum, clusterId, directories, clock, random, logger, onFailure } = this.#options
+    const { quorum, clusterId, directories, clock, random, logger, onFailure, balance } = this.#options
     if (!quorum) return undefined
     const { nodeId, metadata } = this
     return new Quorum({
@@ -406,7 +407,7 @@ export class Cluster {
       peerMetadata,
       isLost: isLostIn(metadata),
       levels: () => peerLevelsOf(this.levels, metadata),
-      throttle: new CopyThrottle({ nodeId, metadata, clock }),
+      throttle: new CopyThrottle({ nodeId, metadata, clock, balancerRate: () => balance().bytesPerSecond }),
       onBroken: error => onFailure?.(error),
       onMisfit: reason => onFailure?.(new DataFolderError(`this broker cannot join: ${reason}`)),
     })
@@ -432,7 +433,7 @@ export class Cluster {
   }
 
   #createAssignments(): Assignments {
-    const { isEverywhere, clock, logger } = this.#options
+    const { isEverywhere, balance, clock, logger } = this.#options
     const { nodeId, metadata, partitions, quorum } = this
     return new Assignments({
       nodeId,
@@ -440,6 +441,7 @@ export class Cluster {
       partitions,
       quorum,
       isEverywhere,
+      balance,
       clock,
       logger,
       firstLeaders: this.#firstLeaders,

@@ -100,6 +100,8 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     ...(ports.store !== undefined && { 'loggerhead.kv.listeners': `http://localhost:${ports.store}` }),
     // The brokers have names in their own network, but clients find all of them on this machine.
     ...Object.fromEntries(advertised.map(name => [name, 'http://localhost:0'])),
+    // Tests expect a partition to stay on the brokers where they have seen it.
+    'loggerhead.balance': 'leaders',
     'loggerhead.host': peerHostOf(nodeId),
     'default.replication.factor': replicas,
     // A record is then acknowledged when a majority has it, so it survives the end of any one broker.

@@ -10,6 +10,7 @@ import { findOffsets, Place, requireOffsets } from '../../src/client/offsets.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../src/client/topics.ts'
+import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
 import { addressOf, nameOf } from './cluster-nodes.ts'
 import { NODES } from './fault-plan.ts'
 import { contentOf, type History, keyOfValue, textOf } from './history.ts'
@@ -109,13 +110,13 @@ export class ClusterClients {
   }
 
   /** Returns the connections of a new client, on a machine of its own. */
-  async connect(name: string): Promise<KafkaClient> {
+  async connect(name: string, clientId = 'loggerhead'): Promise<KafkaClient> {
     const host = new SimulatedHost(this.#simulation, `client ${name} ${++this.#clients}`)
     const world = host.boot()
     const first = this.#random.below(NODES.length)
     const bootstrap = NODES.map((_, index) => addressOf(NODES[(first + index) % NODES.length]!))
     for (;;) {
-      const client = new KafkaClient({ bootstrap, world, timeoutMs: PATIENCE_MS })
+      const client = new KafkaClient({ bootstrap, world, clientId, timeoutMs: PATIENCE_MS })
       try {
         await client.refresh([])
         this.#hosts.set(client, host)
@@ -318,7 +319,9 @@ export class ClusterClients {
     )
     const note = (text: string) => this.#simulation.note(text)
     const options = { random: this.#forMoves, partitions, note }
-    await movePartitions(await this.connect('mover'), () => this.#isStopped, options)
+    // The balancer moves the partitions further, unless they count as placed by a person.
+    const clientId = this.#forMoves.below(4) === 0 ? undefined : PLANNER_CLIENT_ID
+    await movePartitions(await this.connect('mover', clientId), () => this.#isStopped, options)
   }
 
   /** Deletes old records now and then. */

@@ -81,6 +81,7 @@ export async function openOneNode(
       topicsMax: 100,
       partitionsMax: 1_000,
     },
+    balance: () => ({ mode: 'off', delayMs: 1, rebuildMs: 1, bytesPerSecond: 1, returnMs: null }),
     registration,
     levels,
     metadataLog: DEFAULT_LOG_SETTINGS,

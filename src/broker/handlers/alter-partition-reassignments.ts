@@ -2,6 +2,7 @@
  * AlterPartitionReassignments: begins to move partitions to other brokers, or cancels that. The answer comes
  * when the move is recorded, and ListPartitionReassignments shows its progress.
  */
+import { PLANNER_CLIENT_ID } from '../../cluster/balance/plan.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -9,11 +10,16 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const alterPartitionReassignments = handler(AlterPartitionReassignments, {
   versions: [0, 1],
   isForController: true,
-  async handle({ topics, allowReplicationFactorChange }, { broker }) {
+  notes: `The balancer leaves the partitions where they are from then on, unless the client id is ${PLANNER_CLIENT_ID}.`,
+  async handle({ topics, allowReplicationFactorChange }, { broker, clientId }) {
     const moves = topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, replicas: nodes }) => ({ topic: name, partitionIndex, nodes })),
     )
-    const errors = await broker.cluster.assignments.reassign(moves, allowReplicationFactorChange)
+    const rules = {
+      allowsOtherFactor: allowReplicationFactorChange,
+      isByPerson: clientId !== PLANNER_CLIENT_ID,
+    }
+    const errors = await broker.cluster.assignments.reassign(moves, rules)
     let next = 0
     const responses = topics.map(({ name, partitions }) => ({
       name,

@@ -24,8 +24,24 @@ export function speaksForCluster({ isController, controllerId }: Cluster): boole
 
 export function registerClusterMetrics(metrics: Metrics, parts: ClusterParts): void {
   registerController(metrics, parts)
+  registerBalancer(metrics, parts)
   registerRaft(metrics, parts)
   registerRaftChannel(metrics, parts)
+}
+
+function registerBalancer(metrics: Metrics, { cluster }: ClusterParts): void {
+  const { balancer } = cluster.assignments
+  if (!balancer) return
+  metrics.counter(
+    'loggerhead_balancer_moves_total',
+    'Moves of partitions that this broker has begun by itself, as the controller.',
+    () => balancer.counters.moves,
+  )
+  metrics.gauge(
+    'loggerhead_balancer_waiting_moves',
+    'Moves that the balancer has planned, but not begun yet. 0 unless this broker is the controller.',
+    () => balancer.waitingCount,
+  )
 }
 
 function registerController(metrics: Metrics, { cluster, isOffline }: ClusterParts): void {

@@ -44,7 +44,10 @@ const changes: Record<string, (cluster: SimulatedCluster) => unknown> = {
   },
   'a partition moves': cluster => {
     const { assignments } = contextOf(cluster, contextOf(cluster, 1).cluster.controllerId).cluster
-    void assignments.reassign([{ topic: 't', partitionIndex: 0, nodes: [1, 2, 4] }], false)
+    void assignments.reassign([{ topic: 't', partitionIndex: 0, nodes: [1, 2, 4] }], {
+      allowsOtherFactor: false,
+      isByPerson: true,
+    })
   },
 }
 

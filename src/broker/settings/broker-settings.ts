@@ -124,7 +124,7 @@ export const kafkaSettings = {
   }),
   'leader.imbalance.check.interval.seconds': long(300, {
     min: 1,
-    doc: 'Time between two checks of auto.leader.rebalance.enable.',
+    doc: 'Time for which a preferred leader must be in sync before it leads again, if loggerhead.balance.delay.ms is longer.',
   }),
   'listener.security.protocol.map': string(
     'SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT',

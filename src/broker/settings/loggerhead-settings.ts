@@ -11,6 +11,30 @@ export const loggerheadSettings = {
     },
     doc: 'Host announced to clients when advertised.listeners is not set. The port is that of the listener.',
   }),
+  'loggerhead.balance': string(null, {
+    oneOf: ['off', 'leaders', 'all'],
+    dynamic: true,
+    doc:
+      'What a cluster does by itself: nothing, return partitions to their preferred leaders, or also move replicas. ' +
+      'Unset: all, but leaders in a cluster that began below feature level 10.',
+  }),
+  'loggerhead.balance.bytes.per.second': long(52_428_800, {
+    min: 1024,
+    dynamic: true,
+    doc: 'Maximum speed at which each broker sends older records for the moves of the balancer.',
+  }),
+  'loggerhead.balance.delay.ms': long(30_000, {
+    min: 100,
+    dynamic: true,
+    doc:
+      'Time for which the brokers must be unchanged before the balancer evens them out, ' +
+      'and for which a preferred leader must be in sync before it leads again.',
+  }),
+  'loggerhead.balance.rebuild.ms': long(900_000, {
+    min: 1000,
+    dynamic: true,
+    doc: 'Time after which the balancer rebuilds the replicas of a dead broker on other brokers.',
+  }),
   'loggerhead.cluster.id': string(null, {
     pattern: { test: /^[\w.:+/=-]{1,200}$/, allowed: '1 to 200 letters, digits, or any of -_.:+/=' },
     doc:
@@ -76,6 +100,13 @@ export const loggerheadSettings = {
     doc:
       'Free share of a disk below which produce requests are refused. ' +
       'The smaller of this and loggerhead.disk.reserve.bytes applies.',
+  }),
+  'loggerhead.drained.brokers': list('', {
+    pattern: { test: /^\d{1,10}$/, allowed: 'a list of ids of brokers' },
+    dynamic: true,
+    doc:
+      'Brokers that shall have no replicas. loggerhead cluster drain and remove keep this list. ' +
+      'It counts only if it is set for all brokers of a running cluster.',
   }),
   'loggerhead.group.straggler.delay.ms': int(0, {
     min: 0,

@@ -10,14 +10,9 @@ import { findMoving, reassignPartitions } from '../../client/admin/reassignments
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { isTemporary } from '../../client/retry.ts'
 import { keyOf, type TopicPartition } from '../../client/topic-partition.ts'
+import { copiesOf, type Move } from '../../cluster/balance/plan.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { Leaderless } from './leaderless.ts'
-
-export interface Move extends TopicPartition {
-  readonly from: readonly number[]
-  /** The brokers that shall have the partition, the preferred leader first. */
-  readonly to: readonly number[]
-}
 
 export interface Watcher {
   /** Receives how many partitions still have to move. */
@@ -43,11 +38,6 @@ const COPIED_MAX = 10
 /** Number of partitions in one request. */
 const REQUEST_MAX = 1_000
 const INTERVAL_MS = 100
-
-/** Returns the brokers to which a move copies the partition. */
-export function copiesOf({ from, to }: Move): number[] {
-  return to.filter(id => !from.includes(id))
-}
 
 export async function carryOut(
   client: KafkaClient,

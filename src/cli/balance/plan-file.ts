@@ -5,8 +5,8 @@
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { keyOf } from '../../client/topic-partition.ts'
+import type { PlacedPartition } from '../../cluster/balance/layout.ts'
 import { InputError } from '../failure.ts'
-import type { PlacedPartition } from './placement.ts'
 
 const EXAMPLE = '{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}'
 

@@ -1,8 +1,8 @@
 /** Tells the user what a plan changes: how much is copied, and what each broker has before and after. */
 import { keyOf } from '../../client/topic-partition.ts'
+import type { PlacedPartition } from '../../cluster/balance/layout.ts'
+import { copiesOf, type Move } from '../../cluster/balance/plan.ts'
 import { bytesText, pairLines, tableLines } from '../output/table.ts'
-import { copiesOf, type Move } from './carry-out.ts'
-import type { PlacedPartition } from './placement.ts'
 
 /** The changes of a plan, in numbers. */
 export interface Summary {

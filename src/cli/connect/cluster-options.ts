@@ -24,6 +24,8 @@ import { tlsFrom } from './client-tls.ts'
 export interface ClusterOptions extends ConnectOptions {
   timeout?: string
   json?: boolean
+  /** The name with which the command introduces itself. No option sets it. */
+  clientId?: string
 }
 
 /** The part of a terminal that a connection needs. */
@@ -81,6 +83,7 @@ export async function clientLender(
     bootstrap: addressesIn(settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' }),
     world: { clock, network: new NodeNetwork(), random: new NodeRandom() },
     ...patience,
+    ...(options.clientId !== undefined && { clientId: options.clientId }),
     tls: await tlsFrom(settings, terminal),
     login: await loginFrom(settings, clock, terminal),
   }

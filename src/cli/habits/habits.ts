@@ -96,8 +96,8 @@ const commands: readonly Habit[] = [
   { in: /^cluster$/, typed: ['quotas'], runs: 'quota' },
   {
     in: /^cluster$/,
-    typed: ['remove', 'decommission', 'brokers decommission'],
-    hint: 'use loggerhead cluster drain ID, stop the broker, and use loggerhead cluster unregister ID',
+    typed: ['decommission', 'brokers decommission'],
+    hint: 'use loggerhead cluster remove ID',
   },
   { in: /^cluster$/, typed: ['partitions move'], hint: 'use loggerhead cluster reassign start' },
   {

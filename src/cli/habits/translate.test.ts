@@ -76,7 +76,7 @@ test.each([
   ['kv get a --profile prod', '--profile: name the key-value store with --endpoints'],
   ['-P -t t -K:', '-K: describe the input with a format'],
   ['topic alter t --partitions 6', 'the number to add, not the total'],
-  ['cluster remove 4', 'loggerhead cluster drain ID'],
+  ['cluster decommission 4', 'loggerhead cluster remove ID'],
   ['reassign --verify', 'reassign wait'],
   ['stop cluster', 'name the data folder with --data'],
   ['status cluster', 'name the data folder with --data'],

@@ -12,7 +12,7 @@ import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { requireRoomForReplicas, requireRoomForTopic, requireSmallTopic } from './limits.ts'
-import { type PlaceableBroker, placeReplicas, requireKnownNodes } from './placement.ts'
+import { type PlaceableBroker, placeReplicas, placerOf, requireKnownNodes } from './placement.ts'
 
 /** Maximum number of resources with settings, for each type of resource except topics. */
 const CONFIG_RESOURCES_MAX = 10_000
@@ -100,14 +100,17 @@ export class Controller {
     const { name } = topic
     this.#requireFreeName(name)
     const configs = topic.configs()
-    const assignments = this.#assign(topic, place)
+    const given = [...topic.assignments]
+    const assignments =
+      given.length > 0 ? this.#checkAssignments(topic, given, place) : this.#assign(topic, place)
+    const placedBy = placerOf(this.#metadata, given.length > 0)
     requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
     requireSmallTopic(assignments.length, this.#settings.partitionsMax)
     requireRoomForReplicas(assignments, this.#settings.partitionsMax, this.#metadata)
     const topicId = newUuid(this.#random)
     const changes: MetadataChange[] = [
       { type: 'topic', topicId, value: { name } },
-      ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place)),
+      ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place, placedBy)),
     ]
     if (configs.size > 0) {
       changes.push({
@@ -160,7 +163,8 @@ export class Controller {
       requireSameFactor(replicas, factor)
     }
     requireRoomForReplicas(nodes, this.#settings.partitionsMax, this.#metadata)
-    return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place))
+    const placedBy = placerOf(this.#metadata, assignments !== null)
+    return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place, placedBy))
   }
 
   /**
@@ -254,8 +258,6 @@ export class Controller {
 
   #assign(topic: NewTopic, place: Placement): (readonly number[])[] {
     const { defaultPartitions, defaultReplicationFactor } = this.#settings
-    const assignments = [...topic.assignments]
-    if (assignments.length > 0) return this.#checkAssignments(topic, assignments, place)
     const count = topic.partitions === -1 ? defaultPartitions : topic.partitions
     if (count < 1)
       throw new KafkaError(
@@ -275,7 +277,10 @@ export class Controller {
   }
 
   #placeAutomatically(count: number, factor: number, { brokers }: Placement): (readonly number[])[] {
-    if (factor <= brokers.length) return placeReplicas(brokers, count, factor, this.#random)
+    const staying = brokers.filter(({ isDrained }) => !isDrained)
+    const areEnough = factor <= staying.length && staying.some(({ isAlive }) => isAlive)
+    if (factor <= brokers.length)
+      return placeReplicas(areEnough ? staying : brokers, count, factor, this.#random)
     throw new KafkaError(
       'INVALID_REPLICATION_FACTOR',
       `Unable to replicate the partition ${factor} time(s): The target replication factor of ${factor} cannot be reached because only ${brokers.length} broker(s) are registered.`,
@@ -346,7 +351,8 @@ function addPartition(
   index: number,
   nodes: readonly number[],
   place: Placement,
+  placedBy: number,
 ): MetadataChange {
   const replicas = nodes.map(nodeId => ({ nodeId, directoryId: place.directoryOn(nodeId) }))
-  return { type: 'partition', topicId, index, value: newPartition(replicas) }
+  return { type: 'partition', topicId, index, value: newPartition(replicas, placedBy) }
 }

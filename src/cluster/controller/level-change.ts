@@ -4,7 +4,13 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { findLevelFault, type PeerLevels } from '../links/peer-levels.ts'
-import { LEVEL_FEATURE, type LevelRange, levelsOf } from '../metadata/feature-level.ts'
+import {
+  FeatureLevel,
+  LEVEL_FEATURE,
+  type LevelRange,
+  levelsOf,
+  UPGRADED_FEATURE,
+} from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 
@@ -30,7 +36,11 @@ export function raiseLevel(
     )
   }
   const tooOld = [...metadata.brokers].filter(([, broker]) => levelsOf(broker).newest < level)
-  if (tooOld.length === 0) return [{ type: 'featureLevel', name: LEVEL_FEATURE, level }]
+  if (tooOld.length === 0) {
+    const raised = { type: 'featureLevel', name: LEVEL_FEATURE, level } as const
+    const getsBalancer = featureLevel < FeatureLevel.BALANCER && level >= FeatureLevel.BALANCER
+    return getsBalancer ? [{ ...raised, name: UPGRADED_FEATURE, level: featureLevel }, raised] : [raised]
+  }
   const names = tooOld.map(([nodeId, broker]) => `broker ${nodeId} (up to ${levelsOf(broker).newest})`)
   throw refusal(
     `Some registered brokers do not support level ${level} yet: ${names.join(', ')}. Start a newer version of Loggerhead there first.`,

@@ -14,7 +14,9 @@
  */
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
+import { PlacedBy } from '../metadata/metadata-records.ts'
 
 /** The place of a broker. An empty host, or no rack, is shared with no other broker. */
 export interface Location {
@@ -27,10 +29,14 @@ export interface PlaceableBroker extends Location {
   readonly nodeId: number
   /** Whether the broker can be reached. */
   readonly isAlive: boolean
+  /** Whether the broker shall have no replicas. */
+  readonly isDrained?: boolean
 }
 
 /** Number of brokers among which the first followers of one leader are spread. */
 const SUCCESSORS = 8
+/** Number of partners that a broker has if partitions have three replicas. */
+export const PARTNERS = 2 * (SUCCESSORS + 1)
 /** A multiple of every number up to `SUCCESSORS`, so that all successors are equally likely. */
 const SHIFTS = 840
 /** The weights of what speaks against a broker. Each outweighs any number of the next. */
@@ -134,6 +140,11 @@ export function directoriesOf(metadata: Metadata): (nodeId: number) => string {
     placed.set(fewest, countOf(fewest) + 1)
     return fewest
   }
+}
+
+/** Returns how a partition records who has chosen its brokers. Earlier feature levels do not record it. */
+export function placerOf({ featureLevel }: Metadata, isByPerson: boolean): number {
+  return isByPerson && featureLevel >= FeatureLevel.BALANCER ? PlacedBy.PERSON : PlacedBy.CLUSTER
 }
 
 /** Throws the error for the client if a list of replicas is empty, or names a broker twice or a stranger. */

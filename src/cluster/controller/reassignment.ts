@@ -20,7 +20,13 @@
  * - A replica that no longer votes keeps its copy until the voters have everything.
  */
 import { isReassigning, nodesOf } from '../metadata/metadata.ts'
-import { NO_IDS, NOBODY, type PartitionImage, type ReplicaImage } from '../metadata/metadata-records.ts'
+import {
+  NO_IDS,
+  NOBODY,
+  type PartitionImage,
+  PlacedBy,
+  type ReplicaImage,
+} from '../metadata/metadata-records.ts'
 import { FORCED_STEP } from '../raft/voters.ts'
 
 /** The facts on which the next step depends. */
@@ -149,6 +155,7 @@ function end(image: PartitionImage): PartitionImage {
     leaving: NOBODY,
     wanted: NO_IDS,
     previous: NO_IDS,
+    placedBy: image.placedBy === PlacedBy.BALANCER ? PlacedBy.CLUSTER : image.placedBy,
   }
 }
 

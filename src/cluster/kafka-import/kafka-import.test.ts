@@ -118,6 +118,7 @@ async function serve<Result>(disk: MemoryDisk, use: (cluster: Cluster) => Promis
         topicsMax: 100,
         partitionsMax: 100,
       },
+      balance: () => ({ mode: 'off', delayMs: 1, rebuildMs: 1, bytesPerSecond: 1, returnMs: null }),
       registration: { listeners: [], rack: null, host: '' },
       metadataLog: DEFAULT_LOG_SETTINGS,
       settingsOf: () => ({ log: DEFAULT_LOG_SETTINGS, rules: PLAIN_RULES }),

@@ -1,12 +1,14 @@
 /**
  * Changes which brokers have which partitions, and which of them vote on the metadata.
  *
- * The `ReplicaController` decides, `Reassignments` and `MetadataVoters` carry out what takes time, and
- * `follow` adapts the replicas of this broker. A broker without others has nothing to change.
+ * The `ReplicaController` and the `Balancer` decide, `Reassignments` and `MetadataVoters` carry out what
+ * takes time, and `follow` adapts the replicas of this broker. A broker without others has nothing to change.
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { Balancer } from '../balance/balancer.ts'
+import type { BalanceSettings } from '../balance/goal.ts'
 import type { Placement } from '../controller/controller.ts'
 import { MetadataVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
@@ -18,7 +20,7 @@ import { findBestCopy } from '../repair/best-copy.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { FirstLeaders } from './first-leaders.ts'
 import { Reassignments } from './reassignments.ts'
-import { type Move, ReplicaController } from './replica-controller.ts'
+import { type Move, type MoveRules, ReplicaController } from './replica-controller.ts'
 
 /** Appends the changes that `decide` returns to the metadata log. */
 export type ChangeMetadata = <T>(
@@ -34,6 +36,7 @@ export interface AssignmentsOptions {
   firstLeaders: FirstLeaders
   /** Returns whether all brokers need the partitions of a topic. */
   isEverywhere?: ((topic: string) => boolean) | undefined
+  balance: () => BalanceSettings
   clock: Clock
   logger: Logger
   /** Returns the brokers that can get replicas. */
@@ -47,6 +50,8 @@ export interface AssignmentsOptions {
 const PARTITIONS_PER_TURN = 1_000
 
 export class Assignments {
+  /** Undefined if this broker is alone. */
+  readonly balancer: Balancer | undefined
   readonly #options: AssignmentsOptions
   readonly #controller: ReplicaController
   readonly #reassignments: Reassignments | undefined
@@ -66,6 +71,21 @@ export class Assignments {
         advance: (leaderId, ready) =>
           this.#changeInBackground(() => this.#controller.advance(leaderId, ready, placement())),
       })
+    this.balancer =
+      quorum &&
+      new Balancer({
+        ...options,
+        isEverywhere,
+        settings: options.balance,
+        isController: () => quorum.controllerId === options.nodeId,
+        isUp: nodeId => quorum.gossip.isUp(nodeId),
+        diskShareOf: nodeId => {
+          const load = quorum.gossip.loadOf(nodeId)
+          return load?.totalBytes ? 1 - load.freeBytes / load.totalBytes : undefined
+        },
+        inSyncOf: (topic, index) => quorum.replicas.leaders.of(topic.topicId, index)?.inSync ?? [],
+        change: decide => this.#changeInBackground(decide),
+      })
     quorum?.onVotersReady.subscribe((nodeId, frame) => this.#reassignments!.receive(nodeId, frame))
   }
 
@@ -77,6 +97,7 @@ export class Assignments {
   /** Continues the moves that were in progress when this broker started. */
   start(): void {
     this.#reassignments?.watch()
+    this.balancer?.start()
   }
 
   /** Begins to keep the voters on the metadata up to date. `replica` is this broker's own one. */
@@ -89,6 +110,7 @@ export class Assignments {
   }
 
   close(): void {
+    this.balancer?.close()
     this.#reassignments?.close()
     this.#voters?.close()
   }
@@ -97,9 +119,10 @@ export class Assignments {
    * Begins to move partitions to other brokers, and returns the error for each one that cannot move. Resolves
    * when the moves are recorded. They go on in the background.
    */
-  reassign(moves: readonly Move[], allowsOtherFactor: boolean): Promise<unknown[]> {
+  reassign(moves: readonly Move[], rules: MoveRules): Promise<unknown[]> {
     return this.#options.change(() => {
-      const place = { ...this.#options.placement(), allowsOtherFactor }
+      this.balancer?.postpone()
+      const place = { ...this.#options.placement(), ...rules }
       const changes: MetadataChange[] = []
       const result = moves.map(move => {
         try {
@@ -180,7 +203,7 @@ export class Assignments {
     await this.#voters.remove(nodeId, directoryId)
   }
 
-  /** Forgets a broker that is gone for good. It must have no replicas any more. */
+  /** Forgets a broker that is drained, or gone for good. It must have no replicas any more. */
   async unregister(nodeId: number): Promise<void> {
     const { change, quorum } = this.#options
     await change(() => {

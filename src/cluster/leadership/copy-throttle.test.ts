@@ -17,7 +17,7 @@ async function fill(
     const values = new Map([...metadata.configsOf(resourceType, resourceName), [setting, value]])
     metadata.replay({ type: 'config', resourceType, resourceName, value: values })
   }
-  const throttle = new CopyThrottle({ nodeId: 1, metadata, clock })
+  const throttle = new CopyThrottle({ nodeId: 1, metadata, clock, balancerRate: () => 1 })
   let reads = 0
   const readOn = async () => {
     while (reads < 1_000) await throttle.read(log, 2, async () => ({ ...slice, nextOffset: ++reads }))

@@ -6,6 +6,8 @@
  * to its own rate and to that of the other broker. If several leaders fill the same broker, each of them may
  * use its whole rate.
  *
+ * The moves of the balancer have a rate of their own, which each leader keeps to.
+ *
  * Only older records for replicas that do not vote yet are limited. Producers may wait for all others.
  */
 import { type Clock, pause } from '../../base/clock.ts'
@@ -14,12 +16,15 @@ import { TokenBucket } from '../../base/token-bucket.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
+import { PlacedBy } from '../metadata/metadata-records.ts'
 import type { CopyLimits } from '../replica/recent-records.ts'
 
 export interface CopyThrottleOptions {
   nodeId: number
-  metadata: Pick<Metadata, 'configsOf'>
+  metadata: Pick<Metadata, 'configsOf' | 'findTopic'>
   clock: Clock
+  /** Returns the number of bytes a second for the moves of the balancer. */
+  balancerRate: () => number
 }
 
 /** The topic and the identity of a partition's log. */
@@ -68,7 +73,10 @@ export class CopyThrottle implements CopyLimits {
 
   /** Returns the number of bytes a second that a replica on another broker may get. */
   #rateOf(log: Copied, nodeId: number): number {
+    const { metadata, balancerRate } = this.#options
+    const image = metadata.findTopic(log.topic)?.partitions[log.identity.partition]
     return Math.min(
+      image?.placedBy === PlacedBy.BALANCER ? balancerRate() : Infinity,
       this.#limitOf('leader', this.#options.nodeId, log),
       this.#limitOf('follower', nodeId, log),
     )

@@ -3,24 +3,43 @@ import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 
-test('partitions return to their preferred leaders at regular intervals', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const assignments = Array.from({ length: 9 }, (_, index) => [0, 1, 2].map(i => 1 + ((index + i) % 3)))
-      const preferred = assignments.map(([first]) => first)
-      await cluster.createTopic('t', assignments)
-      await cluster.until(() => cluster.leadersOf('t', 1).every((id, i) => id === preferred[i]), 70_000)
+const ASSIGNMENTS = Array.from({ length: 9 }, (_, index) => [0, 1, 2].map(i => 1 + ((index + i) % 3)))
+const PREFERRED = ASSIGNMENTS.map(([first]) => first)
 
-      cluster.hosts.get(3)!.kill()
-      await cluster.until(() => !cluster.leadersOf('t', 1).some(id => id === 3 || id === -1))
-      await cluster.start(3)
-      await cluster.pause(50_000)
+/** Restarts broker 3, which leads a third of the partitions, and tells a story about their leaders. */
+function afterRestart(settings: object, story: (cluster: SimulatedCluster) => Promise<void>) {
+  return SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', ASSIGNMENTS)
+    await cluster.until(() => cluster.leadersOf('t', 1).every((id, i) => id === PREFERRED[i]), 40_000)
+    await restart(cluster)
+    await story(cluster)
+  }, settings)
+}
+
+async function restart(cluster: SimulatedCluster): Promise<void> {
+  cluster.hosts.get(3)!.kill()
+  await cluster.pause(6_000)
+  await cluster.start(3)
+}
+
+test('partitions return to their preferred leader when it has been in sync for 30 s without a break', () =>
+  afterRestart({}, async cluster => {
+    await cluster.pause(20_000)
+    await restart(cluster)
+    await cluster.pause(29_000)
+    expect(cluster.leadersOf('t', 1)).not.toContain(3)
+    await cluster.pause(8_000)
+    for (const nodeId of [1, 2, 3]) expect(cluster.leadersOf('t', nodeId)).toEqual(PREFERRED)
+  }))
+
+test.each([{ 'auto.leader.rebalance.enable': false }, { 'loggerhead.balance': 'off' as const }])(
+  'partitions do not return with %o',
+  settings =>
+    afterRestart({ ...settings, 'loggerhead.balance.delay.ms': 500 }, async cluster => {
+      await cluster.pause(11_000)
       expect(cluster.leadersOf('t', 1)).not.toContain(3)
-      await cluster.pause(25_000)
-      for (const nodeId of [1, 2, 3]) expect(cluster.leadersOf('t', nodeId)).toEqual(preferred)
-    },
-    { 'leader.imbalance.check.interval.seconds': 60 },
-  ))
+    }),
+)
 
 test('a leader serves clients again if its successor does not take over', () =>
   SimulatedCluster.play(async cluster => {

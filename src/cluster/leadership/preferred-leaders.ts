@@ -2,10 +2,12 @@
  * Lets partitions return to their preferred leader, which is the broker of their first replica.
  *
  * While a broker is away, others lead its partitions. Without a return, they would keep this load after the
- * broker is back. Partitions return when a client asks for it, and at regular intervals.
+ * broker is back. Partitions return when a client asks for it, and when their preferred leader has been in
+ * sync for some time. A broker that keeps failing thus gets none.
  */
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import type { Claim } from '../links/leaders.ts'
+import { groupKey } from '../links/peer-frame.ts'
 import { type Metadata, nodesOf } from '../metadata/metadata.ts'
 import type { Replicas } from '../replica/replicas.ts'
 
@@ -14,6 +16,8 @@ export interface PreferredLeadersOptions {
   metadata: Metadata
   replicas: Replicas
   clock: Clock
+  /** Returns how long a preferred leader must be in sync, or null if only clients ask for returns. */
+  returnMs: () => number | null
 }
 
 /** Number of partitions that return at the same time. Clients have to find the new leader of each. */
@@ -21,9 +25,14 @@ const BATCH = 100
 /** Maximum time to wait until the partitions of a batch have returned, plus four round trips. */
 const BATCH_MS = 2_000
 const STEP_MS = 5
+/** The longest and the shortest time between two looks at the partitions that this broker leads. */
+const CHECK_MS_MAX = 5_000
+const CHECK_MS_MIN = 250
 
 export class PreferredLeaders {
   readonly #options: PreferredLeadersOptions
+  /** Since when the preferred leader of each partition that this broker leads for it has been in sync. */
+  #inSyncSince = new Map<string, number>()
   #timer: Timer | undefined
   #isClosed = false
 
@@ -31,13 +40,14 @@ export class PreferredLeaders {
     this.#options = options
   }
 
-  /** Returns what this broker leads in place of others at regular intervals. */
-  start(intervalMs: number): void {
-    const { clock, replicas, nodeId } = this.#options
+  /** Begins to return the partitions that this broker leads in place of others. */
+  start(): void {
+    const { clock, returnMs } = this.#options
     const check = async () => {
-      await this.restore(replicas.leaders.ledBy(nodeId))
-      if (!this.#isClosed) this.start(intervalMs)
+      await this.restore(this.#findDue())
+      if (!this.#isClosed) this.start()
     }
+    const intervalMs = Math.min(CHECK_MS_MAX, Math.max(CHECK_MS_MIN, returnMs() ?? Infinity))
     this.#timer = clock.after(intervalMs, () => void check(), 'preferred-leaders')
   }
 
@@ -51,9 +61,7 @@ export class PreferredLeaders {
    * them lead, or after some time.
    */
   async restore(claims: readonly Claim[]): Promise<void> {
-    const due = claims
-      .map(claim => ({ claim, preferred: this.#preferredOf(claim) }))
-      .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
+    const due = this.#findDisplaced(claims)
     for (let at = 0; at < due.length && !this.#isClosed; at += BATCH) {
       const batch = due.slice(at, at + BATCH)
       for (const [preferred, some] of Map.groupBy(batch, one => one.preferred)) {
@@ -62,6 +70,28 @@ export class PreferredLeaders {
       }
       await this.#whenLed(batch)
     }
+  }
+
+  /** Returns the partitions of this broker whose preferred leaders have been in sync for long enough. */
+  #findDue(): Claim[] {
+    const { clock, replicas, nodeId } = this.#options
+    const [now, returnMs] = [clock.mono(), this.#options.returnMs()]
+    const before = this.#inSyncSince
+    this.#inSyncSince = new Map()
+    if (returnMs === null) return []
+    return this.#findDisplaced(replicas.leaders.ledBy(nodeId)).flatMap(({ claim, preferred }) => {
+      const key = `${groupKey(claim.group)} ${preferred}`
+      const since = before.get(key) ?? now
+      this.#inSyncSince.set(key, since)
+      return now - since >= returnMs ? claim : []
+    })
+  }
+
+  /** Returns the partitions whose preferred leader is in sync, but does not lead. */
+  #findDisplaced(claims: readonly Claim[]): { claim: Claim; preferred: number }[] {
+    return claims
+      .map(claim => ({ claim, preferred: this.#preferredOf(claim) }))
+      .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
   }
 
   async #whenLed(batch: readonly { claim: Claim; preferred: number }[]): Promise<void> {

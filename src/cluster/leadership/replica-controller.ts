@@ -6,10 +6,19 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Placement } from '../controller/controller.ts'
-import { requireKnownNodes } from '../controller/placement.ts'
+import { placerOf, requireKnownNodes } from '../controller/placement.ts'
 import { abandonLost, nextStep, reassign, replaceLost } from '../controller/reassignment.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
-import { goalOf, isReassigning, type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
+import {
+  ConfigResource,
+  DRAINED_BROKERS,
+  drainedOf,
+  goalOf,
+  isReassigning,
+  type Metadata,
+  nodesOf,
+  type TopicImage,
+} from '../metadata/metadata.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
 import { FORCED_STEP } from '../raft/voters.ts'
 import type { ReadyPartition } from './reassignments.ts'
@@ -19,6 +28,13 @@ export interface Move {
   readonly topic: string
   readonly partitionIndex: number
   readonly nodes: readonly number[] | null
+}
+
+/** The rules of a request to move partitions. */
+export interface MoveRules {
+  readonly allowsOtherFactor: boolean
+  /** Whether a person has chosen the brokers. Otherwise, the balancer may move the partitions again. */
+  readonly isByPerson: boolean
 }
 
 type IsAlive = (nodeId: number) => boolean
@@ -47,7 +63,7 @@ export class ReplicaController {
    */
   reassign(
     { topic: name, partitionIndex, nodes }: Move,
-    { allowsOtherFactor, ...place }: Placement & { readonly allowsOtherFactor: boolean },
+    { allowsOtherFactor, isByPerson, ...place }: Placement & MoveRules,
   ): MetadataChange[] {
     const topic = this.#metadata.findTopic(name)
     if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `Unable to find a topic named ${name}.`)
@@ -69,9 +85,10 @@ export class ReplicaController {
         `The replication factor is changed from ${factor} to ${wanted.length}`,
       )
     const isPresent = wanted.join() === goalOf(image).join()
-    if (isPresent) return []
+    const placed = { ...image, placedBy: placerOf(this.#metadata, isByPerson) }
+    if (isPresent && placed.placedBy === image.placedBy) return []
     this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
-    const value = reassign(image, wanted, nodeId => place.directoryOn(nodeId))
+    const value = isPresent ? placed : reassign(placed, wanted, nodeId => place.directoryOn(nodeId))
     return [{ type: 'partition', topicId: topic.topicId, index: partitionIndex, value }]
   }
 
@@ -169,16 +186,17 @@ export class ReplicaController {
     ]
   }
 
-  /** Returns the change that forgets a broker. Throws if it is still running, or has replicas. */
+  /** Returns the changes that forget a broker. Throws if it has replicas, or runs and is not drained. */
   unregister(nodeId: number, isAlive: (nodeId: number) => boolean): MetadataChange[] {
-    if (!this.#metadata.findBroker(nodeId))
+    const broker = this.#metadata.findBroker(nodeId)
+    if (!broker)
       throw new KafkaError('BROKER_ID_NOT_REGISTERED', `Broker ID ${nodeId} is not currently registered`)
-    if (isAlive(nodeId))
+    if (isAlive(nodeId) && !broker.isDrained)
       throw new KafkaError('INVALID_REQUEST', `broker ${nodeId} is running, and would register again`)
     let count = this.#metadata.counts.byBroker.get(nodeId) ?? 0
     for (const { partitions } of this.#topicsEverywhere())
       count -= partitions.filter(image => nodesOf(image).includes(nodeId)).length
-    if (count === 0) return [{ type: 'broker', nodeId, value: null }]
+    if (count === 0) return [{ type: 'broker', nodeId, value: null }, ...this.#forgetDrained(nodeId)]
     const text = `broker ${nodeId} still has replicas of ${count} partitions. Move them to other brokers first.`
     throw new KafkaError('INVALID_REQUEST', text)
   }
@@ -191,5 +209,16 @@ export class ReplicaController {
       if (this.#isEverywhere(name)) topics.push(this.#metadata.findTopic(name)!)
     }
     return topics
+  }
+
+  /** Returns the change after which a new broker with this id gets replicas, if one is needed. */
+  #forgetDrained(nodeId: number): MetadataChange[] {
+    const drained = drainedOf(this.#metadata)
+    if (!drained.includes(nodeId)) return []
+    const value = new Map(this.#metadata.configsOf(ConfigResource.BROKER, ''))
+    const rest = drained.filter(id => id !== nodeId)
+    if (rest.length > 0) value.set(DRAINED_BROKERS, rest.join())
+    else value.delete(DRAINED_BROKERS)
+    return [{ type: 'config', resourceType: ConfigResource.BROKER, resourceName: '', value }]
   }
 }

@@ -16,10 +16,10 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { raiseLevel } from '../controller/level-change.ts'
-import { nextStep } from '../controller/reassignment.ts'
+import { mustTransferLeadership, nextStep } from '../controller/reassignment.ts'
 import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
 import { isReassigning, type Metadata, nodesOf } from '../metadata/metadata.ts'
-import { METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
+import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import {
   type MetadataChange,
   newPartition,
@@ -63,8 +63,8 @@ export class MetadataVoters {
   }
 
   /**
-   * Begins to remove a broker that does not run any more. `directoryId` names the log directory with which it
-   * votes; if it is undefined, any will do.
+   * Begins to remove a broker that is stopped or unregistered. `directoryId` names the log directory with
+   * which it votes; if it is undefined, any will do.
    */
   async remove(nodeId: number, directoryId?: string): Promise<void> {
     const { metadata, change } = this.#options
@@ -75,7 +75,7 @@ export class MetadataVoters {
         one.nodeId === nodeId && (directoryId ?? one.directoryId) === one.directoryId
       if (!image.voters.some(isNamed))
         throw new KafkaError('VOTER_NOT_FOUND', `broker ${nodeId} does not vote on the metadata`)
-      if (this.#nameOf(nodeId) !== undefined)
+      if (this.#nameOf(nodeId) !== undefined && metadata.findBroker(nodeId))
         throw new KafkaError(
           'INVALID_REQUEST',
           `broker ${nodeId} is running, and every running broker votes. Stop it first.`,
@@ -97,12 +97,23 @@ export class MetadataVoters {
     const again = () => {
       this.#timer = clock.after(INTERVAL_MS, () => this.#check(), 'metadata-voters')
     }
+    if (replica.isServing) this.#handOver()
     if (!replica.isServing || this.#changes().length === 0) {
       again()
       return
     }
     // If this broker is no longer the controller, the next one continues.
     change(() => this.#changes()).then(again, again)
+  }
+
+  /** Lets another voter lead if the controller is the last one that has to leave. */
+  #handOver(): void {
+    const { nodeId, metadata, replica, quorum } = this.#options
+    const image = metadata.quorum
+    if (!image || !isReassigning(image) || !mustTransferLeadership(image, nodeId)) return
+    const successor = image.wanted.find(id => replica.inSync.includes(id))
+    const claim = quorum.replicas.leaders.find(METADATA_LOG)
+    if (successor !== undefined && claim) quorum.replicas.transfers.ask([claim], successor)
   }
 
   /** Returns the next change of the metadata, if there is one at the moment. */
@@ -155,7 +166,10 @@ export class MetadataVoters {
   #begin(image: PartitionImage): PartitionImage | null {
     if (isReassigning(image)) return image
     const present = nodesOf(image)
-    const added = [...this.#options.quorum.introduced.keys()].filter(id => !present.includes(id))
+    const { introduced } = this.#options.quorum
+    const added = [...introduced.keys()].filter(
+      id => !present.includes(id) && !introduced.get(id)!.registration.isDrained,
+    )
     if (added.length === 0 && !image.voters.some(one => this.#isLost(one))) return null
     return { ...image, wanted: [...present, ...added], previous: present }
   }

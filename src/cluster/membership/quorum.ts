@@ -65,8 +65,6 @@ export interface QuorumOptions
   lagMs: () => number
   /** Limits how fast this broker fills new replicas. */
   throttle: CopyLimits
-  /** Time between two returns of partitions to their preferred leaders. Null if only clients ask for it. */
-  returnsMs: number | null
 }
 
 /** A broker that replicates the metadata, as far as the controller knows it. */

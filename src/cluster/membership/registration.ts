@@ -11,14 +11,14 @@ import { newUuid } from '../../protocol/uuid.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Location } from '../controller/placement.ts'
 import { LEVEL_FEATURE, type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import { drainedOf, type Metadata } from '../metadata/metadata.ts'
 import type { BrokerImage, MetadataChange } from '../metadata/metadata-records.ts'
 import type { Quorum } from './quorum.ts'
 
 /** The part of a registration that follows from the settings and the listeners. */
 export type OwnRegistration = Omit<
   BrokerImage,
-  'directories' | 'features' | 'incarnationId' | 'presentDirectories' | 'lostReplicas'
+  'directories' | 'features' | 'incarnationId' | 'presentDirectories' | 'lostReplicas' | 'isDrained'
 >
 
 export interface RegistrationOptions {
@@ -47,6 +47,7 @@ export class Registration {
   #incarnationId: string
   #registered = Promise.withResolvers<void>()
   #isAwaited = true
+  #wasRegistered = false
 
   constructor(options: RegistrationOptions) {
     this.#options = options
@@ -86,7 +87,14 @@ export class Registration {
       incarnationId: this.#incarnationId,
       presentDirectories: online.length === directories.length ? ids(directories) : [],
       lostReplicas: this.#options.lostReplicas(),
+      isDrained: this.#isDrained,
     }
+  }
+
+  /** Whether this process was registered, and is drained now or has been removed. */
+  get #isDrained(): boolean {
+    const { metadata, nodeId } = this.#options
+    return this.#wasRegistered && (drainedOf(metadata).includes(nodeId) || !metadata.findBroker(nodeId))
   }
 
   /** Called when the metadata has a new registration of some broker. */
@@ -94,6 +102,8 @@ export class Registration {
     if (value?.incarnationId !== this.#incarnationId) return
     this.#registered.resolve()
     this.#isAwaited = false
+    this.#wasRegistered = true
+    if (value.isDrained !== this.#isDrained) this.announce()
   }
 
   /** Registers this broker in another way, for example because its ports are known now. */
@@ -157,7 +167,8 @@ function registerBrokers(
     const isKnown = known !== undefined && bytesOf(known).equals(bytesOf(value))
     // A broker that is too old for the cluster notices that itself, and stops.
     const fits = levelsOf(value).newest >= metadata.featureLevel
-    if (!isKnown && fits) changes.push({ type: 'broker', nodeId, value })
+    const wasRemoved = known === undefined && value.isDrained
+    if (!isKnown && fits && !wasRemoved) changes.push({ type: 'broker', nodeId, value })
   }
   return changes
 }

@@ -17,6 +17,9 @@
 /** The name of the level in the metadata, and for clients of Kafka. */
 export const LEVEL_FEATURE = 'loggerhead.version'
 
+/** The name of the record that an older cluster gets when it reaches `BALANCER`. It has the level before. */
+export const UPGRADED_FEATURE = 'loggerhead.upgraded.from'
+
 /** The levels, with a line on what each one brings. */
 export const FeatureLevel = {
   /** Everything before levels existed. A cluster without a record of its level has this one. */
@@ -51,6 +54,8 @@ export const FeatureLevel = {
   OBSERVERS: 10,
   /** Brokers gossip about who is alive and who leads, and only partners exchange heartbeats. */
   GOSSIP: 10,
+  /** The controller moves replicas by itself, and partitions record who has placed them. */
+  BALANCER: 10,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -64,7 +69,7 @@ export const levelNotes: Readonly<Record<number, string>> = {
   7: 'brokers notice a segment that is missing after a compacted one',
   8: 'transactions of the key-value store can read and delete any number of keys, in little memory',
   9: 'services can reach the partitions and internal topics on other brokers',
-  10: 'large clusters: few brokers vote on the metadata, new ones join by one address, and all gossip',
+  10: 'large clusters: few brokers vote on the metadata, new ones join by one address, all gossip, and the cluster can balance itself',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */

@@ -60,7 +60,18 @@ export interface PartitionImage {
   readonly wanted: readonly number[]
   /** Ids of the brokers that had it before. */
   readonly previous: readonly number[]
+  /** One of `PlacedBy`. */
+  readonly placedBy: number
 }
+
+/** The ways in which a partition has got its brokers. */
+export const PlacedBy = {
+  CLUSTER: 0,
+  /** The balancer leaves such a partition where it is. */
+  PERSON: 1,
+  /** The balancer is moving the partition. When the move ends, this becomes `CLUSTER`. */
+  BALANCER: 2,
+} as const
 
 /** Shared by all partitions, because there can be very many of them. */
 export const NOBODY: readonly ReplicaImage[] = []
@@ -70,9 +81,10 @@ const STABLE = { learners: NOBODY, leaving: NOBODY, wanted: NO_IDS, previous: NO
 /** Returns a partition whose replicas have all joined in the first version of its voters. */
 export function newPartition(
   replicas: readonly { readonly nodeId: number; readonly directoryId: string }[],
+  placedBy: number = PlacedBy.CLUSTER,
 ): PartitionImage {
   const voters = replicas.map(replica => ({ ...replica, joinedVersion: 0 }))
-  return { incarnation: 0, votersVersion: 0, voters, ...STABLE }
+  return { incarnation: 0, votersVersion: 0, voters, ...STABLE, placedBy }
 }
 
 /** A broker of the cluster, as it has registered itself. */

@@ -17,7 +17,7 @@ import { StoreAccess } from '../../security/store-access.ts'
 import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { AccessChange } from './access-records.ts'
 import { ClientQuotas } from './client-quotas.ts'
-import { FeatureLevel, LEVEL_FEATURE } from './feature-level.ts'
+import { FeatureLevel, LEVEL_FEATURE, UPGRADED_FEATURE } from './feature-level.ts'
 import { METADATA_TOPIC_ID } from './metadata-log.ts'
 import type { BrokerImage, MetadataChange, PartitionImage, ReplicaImage } from './metadata-records.ts'
 import { partitionInterner } from './partition-image.ts'
@@ -40,6 +40,15 @@ export const ConfigResource = {
   CLIENT_METRICS: 16,
   GROUP: 32,
 } as const
+
+/** The setting of all brokers that lists those which shall have no replicas. */
+export const DRAINED_BROKERS = 'loggerhead.drained.brokers'
+
+/** Returns the ids of the brokers that shall have no replicas. */
+export function drainedOf(metadata: Metadata): number[] {
+  const list = metadata.configsOf(ConfigResource.BROKER, '').get(DRAINED_BROKERS) ?? ''
+  return metadata.featureLevel < FeatureLevel.BALANCER ? [] : (list.match(/\d+/g) ?? []).map(Number)
+}
 
 const QUORUM_ID = METADATA_TOPIC_ID.toString('base64url')
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
@@ -76,6 +85,7 @@ export class Metadata {
   clusterUuid: string | undefined
   /** Grows with each change of a registration. */
   brokersRevision = 0
+  #wasUpgraded = false
   #nextProducerId = 0
   #featureLevel: number = FeatureLevel.FIRST
 
@@ -104,6 +114,11 @@ export class Metadata {
   /** The level that decides which records and messages the cluster uses; see `feature-level`. */
   get featureLevel(): number {
     return this.#featureLevel
+  }
+
+  /** Whether the cluster has run without a balancer. Its partitions do not say which ones a person placed. */
+  get predatesBalancer(): boolean {
+    return this.#wasUpgraded || this.#featureLevel < FeatureLevel.BALANCER
   }
 
   /** Throws the error for the client if the cluster's level is too low for what the client wants. */
@@ -223,6 +238,7 @@ export class Metadata {
         return
       case 'featureLevel':
         if (change.name === LEVEL_FEATURE) this.#featureLevel = change.level
+        if (change.name === UPGRADED_FEATURE) this.#wasUpgraded = true
         return
       case 'clusterUuid':
         this.clusterUuid = change.uuid

@@ -94,6 +94,8 @@ export const PartitionMetadataValue = message('PartitionMetadataValue', {
     wanted: arrayOf(int32).since(1).default([]),
     /** Ids of the brokers that had the partition before. */
     previous: arrayOf(int32).since(1).default([]),
+    /** The chooser of the brokers: 0 for the cluster, 1 for a person, 2 while the balancer moves it. */
+    placedBy: int8.default(0).tagged(0),
   },
 })
 
@@ -129,6 +131,8 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
       .tagged(2),
     /** The machine on which the broker runs. Empty if it is not known. */
     host: string.default('').tagged(3),
+    /** Whether the process knows that it is drained. Once it is unregistered, it is not registered again. */
+    isDrained: bool.default(false).tagged(6),
   },
 })
 

@@ -75,6 +75,20 @@ test('cluster balance names partitions without a leader, and moves the others', 
   expect((await places('orders')).map(({ length }) => length)).toEqual([3, 3, 3])
 })
 
+test('cluster balance --topic hands a topic back to the balancer', { tags: 'system' }, async () => {
+  const config = { 'loggerhead.balance': 'all', 'loggerhead.balance.delay.ms': 200 } as const
+  const { cli, places } = await start({ config })
+  await cli('topic create placed -p 3 -r 1')
+  await cli('topic create free -p 3 -r 1')
+  const before = await places('placed')
+  for (const [index, [id]] of before.entries())
+    await cli(`cluster reassign start placed -p ${index} --to ${id}`)
+  await cli('cluster balance --topic placed --yes')
+  // Broker 1 now has too many, and only the partition of `placed` can make room.
+  await cli('cluster reassign start free --to 1')
+  await expect.poll(async () => (await places('placed')).flat(), { timeout: 20_000 }).not.toContain(1)
+})
+
 test('cluster balance refuses what the brokers cannot do, and says what to do instead', async () => {
   const { cluster, cli } = await start({ topics: ['orders'] })
   const notes = async (args: string) => (await cli(`cluster balance --yes ${args}`)).notes

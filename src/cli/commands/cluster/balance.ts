@@ -10,10 +10,11 @@ import { findMoving } from '../../../client/admin/reassignments.ts'
 import type { TopicView } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import type { Broker, PlacedPartition } from '../../../cluster/balance/layout.ts'
+import { copiesOf, type Move, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
-import { carryOut, copiesOf, type Move, type Moved } from '../../balance/carry-out.ts'
-import type { Broker, PlacedPartition } from '../../balance/placement.ts'
-import { planBalance } from '../../balance/plan.ts'
+import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
+import { carryOut, type Moved } from '../../balance/carry-out.ts'
 import { linesOf, summaryOf } from '../../balance/summary.ts'
 import { seeNodes } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
@@ -61,7 +62,9 @@ export function registerBalance(cluster: Command, terminal: Terminal): void {
   )
     .addHelpText('after', examples)
     .action((options: BalanceOptions) =>
-      withClient(options, terminal, client => balance(client, terminal, options)),
+      withClient({ ...options, clientId: PLANNER_CLIENT_ID }, terminal, client =>
+        balance(client, terminal, options),
+      ),
     )
 }
 
@@ -71,27 +74,55 @@ async function balance(client: KafkaClient, terminal: Terminal, options: Balance
   const topics =
     options.topic.length > 0 ? await requireTopics(client, options.topic) : await findTopics(client)
   const partitions = await readPlaces(client, topics)
-  const brokers = await findBrokers(client, topics, without)
+  const drained = (await readDrained(client)) ?? []
+  const brokers = await findBrokers(client, topics, without, drained)
+  if (drained.length > 0 && !options.json)
+    terminal.note(
+      `drained brokers get no partitions, until you run loggerhead cluster drain --cancel ${drained}`,
+    )
   requireEnough(partitions, brokers, factor)
-  await followPlan(client, terminal, options, partitions, planBalance(partitions, { brokers, factor }))
+  const wanted = partitions.map(one => ({ ...one, factor }))
+  const moves = planAtOnce(wanted, { brokers })
+  const isWhole = options.topic.length === 0
+  const isDone = await followPlan(client, terminal, options, {
+    partitions,
+    moves,
+    drained: isWhole ? without : [],
+  })
+  if (isDone && !isWhole)
+    await handBack(client, await readPlaces(client, await requireTopics(client, options.topic)))
+}
+
+/** Tells the cluster that its balancer may move these partitions, even if a person has placed them. */
+async function handBack(client: KafkaClient, partitions: readonly PlacedPartition[]): Promise<void> {
+  const unchanged = partitions.map(({ topic, partition, replicas }) => ({
+    topic,
+    partition,
+    from: replicas,
+    to: replicas,
+  }))
+  await carryOut(client, unchanged, { isStopped: false, progress() {} })
+}
+
+interface Plan {
+  /** The partitions before the moves. */
+  readonly partitions: readonly PlacedPartition[]
+  readonly moves: readonly Move[]
+  /** The brokers that shall have no partitions from now on. */
+  readonly drained: readonly number[]
 }
 
 /**
- * Shows a plan, asks, and moves the partitions. `planned` has the new brokers of each partition. Returns
- * whether all partitions are there now, and the `drained` brokers have none.
+ * Shows a plan, asks, and moves the partitions. Returns whether all partitions are there now, and the drained
+ * brokers have none.
  */
 export async function followPlan(
   client: KafkaClient,
   terminal: Terminal,
   options: PlanOptions,
-  partitions: readonly PlacedPartition[],
-  planned: readonly (readonly number[])[],
-  drained: readonly number[] = [],
+  { partitions, moves: planned, drained }: Plan,
 ): Promise<boolean> {
-  const moves = planned.flatMap((to, index): Move[] => {
-    const { topic, partition, replicas: from } = partitions[index]!
-    return to.join() === from.join() ? [] : [{ topic, partition, from, to }]
-  })
+  const moves = inOrder(planned)
   const copied = moves.filter(one => copiesOf(one).length > 0)
   const copiedTopics = [...new Set(copied.map(one => one.topic))]
   const { sizes } = await topicContents(client, copiedTopics, { countsKeys: false })
@@ -104,8 +135,10 @@ export async function followPlan(
     return false
   }
   if (moves.length > 0 && !(await isConfirmed(terminal, options, linesOf(plan), 'Move them?'))) return false
+  // Otherwise, the cluster's balancer would fill these brokers again.
+  await changeDrained(client, 'append', drained)
   const { left, blocked, failures } = await move(client, terminal, moves)
-  // The preferred leaders would take over by themselves, but some minutes later.
+  // The preferred leaders would take over by themselves, but half a minute later.
   if (left === blocked.length) await electLeaders(client, ElectionType.PREFERRED, null)
   if (left > 0 || failures.length > 0) return false
   await requireInPlace(client, moves, drained)
@@ -165,18 +198,22 @@ async function findBrokers(
   client: KafkaClient,
   topics: readonly TopicView[],
   without: readonly number[],
+  drained: readonly number[],
 ): Promise<Broker[]> {
   const nodes = await seeNodes(client, topics)
   const unknown = without.find(id => !nodes.some(({ nodeId }) => nodeId === id))
   if (unknown !== undefined) throw new UsageError(`--without ${unknown}: there is no such broker`)
-  const wanted = nodes.filter(({ nodeId }) => !without.includes(nodeId))
+  const wanted = nodes.filter(({ nodeId }) => ![...without, ...drained].includes(nodeId))
   const used = new Set(topics.flatMap(({ partitions }) => partitions.flatMap(({ replicas }) => replicas)))
   const lost = wanted.find(({ nodeId, isReached }) => !isReached && used.has(nodeId))
   if (lost)
     throw new InputError(
       `broker ${lost.nodeId} cannot be reached: start it again, or give its partitions to others with --without ${lost.nodeId}`,
     )
-  return wanted.filter(({ isReached }) => isReached).map(({ nodeId: id, rack }) => ({ id, rack }))
+  return locate(
+    client,
+    wanted.filter(({ isReached }) => isReached),
+  )
 }
 
 function requireEnough(
@@ -226,7 +263,7 @@ export async function move(client: KafkaClient, terminal: Terminal, moves: reado
   return { left, blocked, failures }
 }
 
-function noteBlocked(terminal: Terminal, blocked: readonly TopicPartition[]): void {
+export function noteBlocked(terminal: Terminal, blocked: readonly TopicPartition[]): void {
   // A partition is there twice if an earlier call began to move it elsewhere.
   const names = [...new Set(inOrder(blocked).map(({ topic, partition }) => `${topic}-${partition}`))]
   terminal.note(`${partitionsText(names.length)} cannot move without a leader: ${namesText(names)}`)

@@ -110,6 +110,36 @@ test('a broker is unregistered only after it is drained and stopped', { tags: 's
   await expect.poll(async () => (await cli('cluster health')).code, { timeout: 20_000 }).toBe(0)
 })
 
+test('remove empties brokers, running or dead, and the cluster forgets them', {
+  tags: 'system',
+}, async () => {
+  const { cluster, cli, json, places, place } = await startCluster({ nodes: 5 })
+  await place('orders', [5, 4, 1])
+  await cluster.produce('orders', [{ value: 'kept' }])
+  expect((await cli('cluster remove 3,4,5 --yes')).notes.join()).toMatch(
+    /could keep only 2: add a broker first/,
+  )
+  await cluster.kill(5)
+  expect((await cli('cluster remove 4 --yes')).notes.join()).toMatch(/remove it too with .* remove 4,5$/)
+  expect(await cli('cluster remove 4,5', 'y\n')).toMatchObject({ code: 0 })
+  await expect
+    .poll(async () => (await json('cluster info')).brokers.map(({ id }: { id: number }) => id))
+    .toEqual([1, 2, 3])
+  expect((await places('orders'))[0]!.toSorted()).toEqual([1, 2, 3])
+  expect((await cli('consume orders --exit')).lines).toEqual(['kept'])
+})
+
+test('a drained broker gets no partitions until that is cancelled', { tags: 'system' }, async () => {
+  const { cli, places } = await startCluster({})
+  await cli('cluster drain 3 --yes')
+  await cli('topic create orders -p 6 -r 1')
+  expect((await cli('cluster balance --yes')).notes.join()).toMatch(/cluster drain --cancel 3$/)
+  expect((await places('orders')).flat()).not.toContain(3)
+  expect(await cli('cluster drain --cancel 3')).toMatchObject({ code: 0 })
+  await cli('cluster balance --yes')
+  expect((await places('orders')).flat().sort()).toEqual([1, 1, 2, 2, 3, 3])
+})
+
 test('drain fails if a move is cancelled, or the broker gets a new topic', { tags: 'system' }, async () => {
   const { cluster, cli, json, place } = await startCluster({})
   await place('orders', [3])

@@ -4,7 +4,7 @@ import { findMoving, reassignPartitions } from '../../../client/admin/reassignme
 import { removeThrottle, setThrottle } from '../../../client/admin/throttle.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf } from '../../../client/topic-partition.ts'
-import { copiesOf, type Move } from '../../balance/carry-out.ts'
+import { copiesOf, type Move } from '../../../cluster/balance/plan.ts'
 import { readPlanFile } from '../../balance/plan-file.ts'
 import {
   type ClusterOptions,

@@ -1,27 +1,48 @@
 /**
- * `loggerhead cluster drain` and `cluster unregister`: the two steps that remove a broker. The operator stops
- * the broker between them.
+ * `loggerhead cluster remove`: lets the cluster empty a broker and forget it. `cluster drain` and `cluster
+ * unregister` are these two steps one by one. They use only Kafka's protocol, and the operator stops the
+ * broker between them.
  *
  * Apache Kafka unregisters any broker, even one with the last copy of a partition. So the command itself
  * checks that nothing is lost.
  */
 import type { Command } from 'commander'
+import { pause } from '../../../base/clock.ts'
 import { unregisterNode } from '../../../client/cluster-nodes.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { planDrain } from '../../balance/plan.ts'
+import { isTemporary } from '../../../client/retry.ts'
+import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
+import { Leaderless } from '../../balance/leaderless.ts'
 import { seeNodes } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterOptions, clusterAction } from '../../connect/cluster-options.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../../connect/cluster-options.ts'
 import { InputError } from '../../failure.ts'
 import { parseList, parseWhole } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
+import { Progress } from '../../output/progress.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { partitionsOf } from '../../topic-names.ts'
-import { findTopics, followPlan, type PlanOptions, readPlaces } from './balance.ts'
+import { findTopics, followPlan, noteBlocked, type PlanOptions, readPlaces } from './balance.ts'
+
+interface DrainOptions extends PlanOptions {
+  fewerReplicas?: boolean
+  cancel?: boolean
+}
+
+const LOOK_EVERY_MS = 1_000
 
 const examples = `
-To remove broker 4:
+To remove broker 4, whether it runs or not:
+  loggerhead cluster remove 4
+
+The same in steps:
   loggerhead cluster drain 4
   (stop the broker)
   loggerhead cluster unregister 4`
@@ -30,14 +51,27 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
   clusterAction(
     terminal,
     cluster
+      .command('remove')
+      .description('move all partitions away from brokers, and let the cluster forget these brokers')
+      .argument('<ids>', 'the ids of the brokers, separated by commas')
+      .option('--yes', 'do not ask')
+      .addHelpText('after', examples),
+    remove,
+  )
+  withClusterOptions(
+    cluster
       .command('drain')
       .description('move all partitions away from brokers, so that they can be removed')
       .argument('<ids>', 'the ids of the brokers, separated by commas')
       .option('--fewer-replicas', 'let partitions have fewer replicas if too few brokers are left')
+      .option('--cancel', 'let these brokers have partitions again')
       .option('--dry', 'show what would move without moving it')
       .option('--yes', 'do not ask')
       .addHelpText('after', examples),
-    drain,
+  ).action((list: string, options: DrainOptions) =>
+    withClient({ ...options, clientId: PLANNER_CLIENT_ID }, terminal, client =>
+      (options.cancel ? cancelDrain : drain)(client, terminal, parseList(list, 'broker'), options),
+    ),
   )
   clusterAction(
     terminal,
@@ -51,36 +85,121 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
   )
 }
 
-async function drain(
+async function remove(
   client: KafkaClient,
   terminal: Terminal,
   list: string,
-  options: PlanOptions & { fewerReplicas?: boolean },
+  options: PlanOptions,
 ): Promise<void> {
   const ids = parseList(list, 'broker')
+  const { partitions, brokers } = await readRest(client, ids, 'remove')
+  if (!(await readDrained(client)))
+    throw new InputError(
+      `this cluster cannot remove brokers by itself: run loggerhead cluster upgrade first, or use loggerhead cluster drain ${ids}`,
+    )
+  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
+  if (large)
+    throw new InputError(
+      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
+    )
+  const held = partitions.filter(({ replicas }) => replicas.some(id => ids.includes(id))).length
+  const notes = [`${partitionsText(held)} will be copied to other brokers.`]
+  if (!(await isConfirmed(terminal, options, notes, `Remove broker ${ids.join(' and ')}?`))) return
+  await changeDrained(client, 'append', ids)
+  if (!(await whenEmpty(client, terminal, ids, held))) return terminal.exit(1)
+  const outcomes = []
+  for (const id of ids) outcomes.push({ name: id, error: await unregisterDrained(client, id) })
+  await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
+  if (!options.json && outcomes.some(({ error }) => !error))
+    terminal.note('Stop a removed broker if it still runs. If it starts again, it joins as a new one.')
+}
+
+/** Waits until the controller has emptied some brokers. Returns false after Ctrl-C, or if it cannot. */
+async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly number[], total: number) {
+  const progress = new Progress(terminal, client.clock)
+  const leaderless = new Leaderless(client)
+  let isStopped = false
+  const stopListening = terminal.onInterrupt(() => {
+    isStopped = true
+  })
+  const watch = async () => {
+    for (;;) {
+      const all = partitionsOf(await client.retry(() => findTopics(client)))
+      const left = all.filter(({ replicas }) => replicas.some(id => ids.includes(id)))
+      await client.retry(() => leaderless.update())
+      if (isStopped || left.every(one => leaderless.isBlocked(one))) return left
+      const done = Math.max(0, total - left.length)
+      progress.show(() => ({ name: 'moving', done, total, amountText: partitionsText }))
+      await pause(client.clock, LOOK_EVERY_MS)
+    }
+  }
+  const left = await watch().finally(() => {
+    stopListening()
+    progress.end()
+  })
+  if (left.length === 0) return true
+  if (!isStopped) noteBlocked(terminal, left)
+  terminal.note(
+    `${partitionsText(left.length)} left. The cluster goes on moving them, and the same command ends the removal. To keep the broker: loggerhead cluster drain --cancel ${ids}`,
+  )
+  return false
+}
+
+/** Unregisters a broker that is empty. One that runs may need a moment to learn that it is drained. */
+async function unregisterDrained(client: KafkaClient, id: number) {
+  const pauses = client.pauses()
+  for (;;) {
+    const error = await client.retry(() => client.refresh([]).then(() => unregisterNode(client, id)))
+    // An earlier attempt may have succeeded without an answer.
+    if (!error || error.error === 'BROKER_ID_NOT_REGISTERED') return undefined
+    const mayPass = isTemporary(error) || error.error === 'INVALID_REQUEST'
+    if (!mayPass || !(await pauses.next())) return error
+  }
+}
+
+async function drain(
+  client: KafkaClient,
+  terminal: Terminal,
+  ids: number[],
+  options: DrainOptions,
+): Promise<void> {
+  const { partitions, brokers } = await readRest(client, ids, 'drain')
+  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
+  if (large && !options.fewerReplicas)
+    throw new InputError(
+      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,
+    )
+  const moves = planAtOnce(partitions, { brokers, onlyRepairs: true })
+  const isDone = await followPlan(client, terminal, options, { partitions, moves, drained: ids })
+  for (const id of isDone && !options.json ? ids : [])
+    terminal.note(`to remove broker ${id}, stop it, and run loggerhead cluster unregister ${id}`)
+}
+
+async function cancelDrain(client: KafkaClient, terminal: Terminal, ids: number[], options: DrainOptions) {
+  if (!options.dry) await changeDrained(client, 'subtract', ids)
+  const outcomes = ids.map(name => ({ name, error: undefined }))
+  await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
+}
+
+/** Returns all partitions, and the brokers that can take those of some others. Throws if there are none. */
+async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drain' | 'remove') {
   const topics = await findTopics(client)
   const partitions = await readPlaces(client, topics)
   const nodes = await seeNodes(client, topics)
   const unknown = ids.find(id => !nodes.some(({ nodeId }) => nodeId === id))
   if (unknown !== undefined)
     throw new InputError(`there is no broker ${unknown}: see loggerhead cluster info`)
-  const others = nodes.filter(({ nodeId }) => !ids.includes(nodeId))
+  const gone = [...ids, ...((await readDrained(client)) ?? [])]
+  const others = nodes.filter(({ nodeId }) => !gone.includes(nodeId))
   const used = new Set(partitions.flatMap(({ replicas }) => replicas))
   const lost = others.find(({ nodeId, isReached }) => !isReached && used.has(nodeId))
   if (lost)
     throw new InputError(
-      `broker ${lost.nodeId} cannot be reached: start it again, or drain it too with loggerhead cluster drain ${list},${lost.nodeId}`,
+      `broker ${lost.nodeId} cannot be reached: start it again, or ${verb} it too with loggerhead cluster ${verb} ${ids},${lost.nodeId}`,
     )
-  const brokers = others.filter(({ isReached }) => isReached).map(({ nodeId: id, rack }) => ({ id, rack }))
-  if (brokers.length === 0) throw new InputError('no other broker is running that could take the partitions')
-  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
-  if (large && !options.fewerReplicas)
-    throw new InputError(
-      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,
-    )
-  const isDone = await followPlan(client, terminal, options, partitions, planDrain(partitions, brokers), ids)
-  for (const id of isDone && !options.json ? ids : [])
-    terminal.note(`to remove broker ${id}, stop it, and run loggerhead cluster unregister ${id}`)
+  const reached = others.filter(({ isReached }) => isReached)
+  if (reached.length === 0) throw new InputError('no other broker is running that could take the partitions')
+  return { partitions, brokers: await locate(client, reached) }
 }
 
 async function unregister(

@@ -1,0 +1,54 @@
+/**
+ * Reads and changes what a plan must know of brokers beyond Kafka's metadata: their hosts, and which of them
+ * are drained. Both are settings. Apache Kafka has neither, so its brokers count as separate hosts.
+ */
+import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
+import { readFeature } from '../../client/admin/features.ts'
+import type { ClusterNode } from '../../client/cluster-nodes.ts'
+import type { KafkaClient } from '../../client/kafka-client.ts'
+import type { Broker } from '../../cluster/balance/layout.ts'
+import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
+import { DRAINED_BROKERS } from '../../cluster/metadata/metadata.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+
+const ALL_BROKERS = { type: 'broker', name: '' } as const
+
+/** Returns running brokers with their hosts and racks. A host is known only if `loggerhead.host` is set. */
+export function locate(client: KafkaClient, nodes: readonly ClusterNode[]): Promise<Broker[]> {
+  const locateOne = async ({ nodeId: id, rack }: ClusterNode) => {
+    return { id, rack, host: await readSetting(client, String(id), 'loggerhead.host') }
+  }
+  return Promise.all(nodes.map(locateOne))
+}
+
+/** Returns the brokers that shall have no replicas. Returns undefined if the cluster has no balancer. */
+export async function readDrained(client: KafkaClient): Promise<number[] | undefined> {
+  const { level } = await client.retry(() => readFeature(client, LEVEL_FEATURE))
+  if (level < FeatureLevel.BALANCER) return undefined
+  const list = await readSetting(client, ALL_BROKERS.name, DRAINED_BROKERS)
+  return (list.match(/\d+/g) ?? []).map(Number)
+}
+
+/** Adds brokers to those that shall have no replicas, or subtracts them. Needs no balancer. */
+export async function changeDrained(
+  client: KafkaClient,
+  operation: 'append' | 'subtract',
+  ids: readonly number[],
+): Promise<void> {
+  if (ids.length === 0 || !(await readDrained(client))) return
+  const error = await alterConfigs(client, ALL_BROKERS, [
+    { operation, name: DRAINED_BROKERS, value: ids.join() },
+  ])
+  if (error) throw error
+}
+
+/** Returns a setting of a broker. It is empty if it is not set, or if this user may not read it. */
+async function readSetting(client: KafkaClient, broker: string, name: string): Promise<string> {
+  try {
+    const [config] = await describeConfigs(client, { type: 'broker', name: broker }, [name])
+    return config?.value ?? ''
+  } catch (error) {
+    if (error instanceof KafkaError && error.error === 'CLUSTER_AUTHORIZATION_FAILED') return ''
+    throw error
+  }
+}

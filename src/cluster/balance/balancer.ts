@@ -1,0 +1,268 @@
+/**
+ * Moves replicas between brokers without an operator. It works only while this broker is the controller.
+ *
+ *     look at the brokers ─► make a plan, in small steps ─► begin its moves, a few at a time ─► rest
+ *
+ * A move is an ordinary reassignment, so an old replica goes only after the new one is in sync. What the
+ * balancer believes about other brokers can therefore cost copies, but no records.
+ *
+ * Invariants:
+ * - All lasting state is in the metadata. The next controller makes a plan of its own, and begins again to
+ *   count how long brokers are away.
+ * - A move never lowers the number of replicas.
+ * - A plan is dropped when the brokers change, and when somebody else moves partitions.
+ * - While the metadata and the brokers stay as they are, the balancer looks at no partition.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Placement } from '../controller/controller.ts'
+import { differenceOf, reassign } from '../controller/reassignment.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
+import { type BalanceSettings, goalFor, placesOf, type SeenBroker } from './goal.ts'
+import type { Steps } from './layout.ts'
+import { copiesOf, DISK_FULL, type Goal, type Move, plan } from './plan.ts'
+
+export interface BalancerOptions {
+  metadata: Metadata
+  clock: Clock
+  logger: Logger
+  settings: () => BalanceSettings
+  isController: () => boolean
+  /** Returns whether a topic follows the brokers by itself. */
+  isEverywhere: (topic: string) => boolean
+  placement: () => Placement
+  /** Returns whether any broker reaches another one. `placement` says whether this one does. */
+  isUp: (nodeId: number) => boolean
+  /** Returns the used share of a broker's fullest disk, or undefined if it is not known. */
+  diskShareOf: (nodeId: number) => number | undefined
+  /** Returns the brokers whose replicas of a partition are in sync. There are none without a leader. */
+  inSyncOf: (topic: TopicImage, index: number) => readonly number[]
+  /** Appends changes to the metadata log. Rejects if this broker is not the controller. */
+  change: (decide: () => readonly MetadataChange[]) => Promise<void>
+}
+
+/** Number of moves that go to or from each broker. */
+type Traffic = Map<number, number>
+
+const MOVES_PER_BROKER = 2
+/** Times between two looks: without work, while moves wait for their turn, and while a plan is made. */
+const IDLE_MS = 1_000
+const MOVING_MS = 100
+const PLANNING_MS = 1
+/** Numbers of waiting moves that one look examines, and begins, at most. */
+const EXAMINED_MAX = 1_000
+const BEGUN_MAX = 100
+/** Age at which a plan is made again, because topics and disks have changed meanwhile. */
+const PLAN_MS_MAX = 300_000
+/** The rest after a plan is at least this multiple of the time that it took to make. */
+const REST_FACTOR = 20
+
+export class Balancer {
+  readonly #options: BalancerOptions
+  /** When each broker was first missed. */
+  #awaySince = new Map<number, number>()
+  /** The brokers of the last look, as text. */
+  #brokers = ''
+  /** Since when the brokers are unchanged, and nobody else has moved a partition. */
+  #quietSince = 0
+  #planning: { readonly steps: Steps<Move[]>; readonly begunAt: number } | undefined
+  /** The moves that have not begun yet, the most important first. */
+  #waiting = new Set<Move>()
+  #plannedAt = -Infinity
+  #restsUntil = -Infinity
+  /** The state for which the last plan was made, unless that plan has found something to do. */
+  #settled: string | undefined
+  #timer: Timer | undefined
+  #isClosed = false
+  /** Totals since the start, for metrics. */
+  readonly counters = { plans: 0, moves: 0 }
+
+  constructor(options: BalancerOptions) {
+    this.#options = options
+  }
+
+  /** Number of planned moves that have not begun yet. */
+  get waitingCount(): number {
+    return this.#waiting.size
+  }
+
+  start(): void {
+    this.#continueIn(IDLE_MS)
+  }
+
+  /** Drops the plan, and lets the delay begin again. */
+  postpone(): void {
+    this.#quietSince = this.#options.clock.mono()
+    this.#planning = undefined
+    this.#waiting.clear()
+    this.#settled = undefined
+    this.#restsUntil = -Infinity
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #continueIn(ms: number): void {
+    if (this.#isClosed) return
+    const next = () => void this.#work().then(pauseMs => this.#continueIn(pauseMs))
+    this.#timer = this.#options.clock.after(ms, next, 'balancer')
+  }
+
+  /** Does a bounded amount of work, and returns the time until the next. */
+  async #work(): Promise<number> {
+    const { metadata, clock, isController, settings, change } = this.#options
+    if (!isController() || metadata.featureLevel < FeatureLevel.BALANCER) {
+      this.#awaySince.clear()
+      this.#brokers = ''
+      this.postpone()
+      return IDLE_MS
+    }
+    if (this.#planning) return this.#continuePlan(this.#planning)
+    const seen = this.#seeBrokers()
+    const goal = goalFor(seen, settings())
+    const brokers = JSON.stringify([goal.onlyRepairs, goal.brokers.map(one => ({ ...one, diskShare: 0 }))])
+    const traffic = this.#findTraffic(seen)
+    if (brokers !== this.#brokers || !traffic) this.postpone()
+    this.#brokers = brokers
+    if (clock.mono() - this.#plannedAt > PLAN_MS_MAX) this.#waiting.clear()
+    if (this.#waiting.size > 0) {
+      // If this broker is no longer the controller, the next one continues.
+      await change(() => this.#beginMoves(goal, traffic!)).catch(() => this.postpone())
+      return MOVING_MS
+    }
+    if (traffic) this.#considerPlan(goal, seen.length > goal.brokers.length)
+    return this.#planning ? PLANNING_MS : Math.max(MOVING_MS, Math.min(IDLE_MS, settings().delayMs))
+  }
+
+  #seeBrokers(): SeenBroker[] {
+    const { metadata, clock, placement, isUp, diskShareOf } = this.#options
+    const now = clock.mono()
+    const { brokers } = placement()
+    const away = brokers.filter(({ nodeId, isAlive }) => !isAlive && !isUp(nodeId))
+    this.#awaySince = new Map(away.map(({ nodeId }) => [nodeId, this.#awaySince.get(nodeId) ?? now]))
+    return brokers.map(one => ({
+      ...one,
+      awayMs: now - (this.#awaySince.get(one.nodeId) ?? now),
+      isCordoned: !metadata.findBroker(one.nodeId)?.directories.length,
+      diskShare: diskShareOf(one.nodeId),
+    }))
+  }
+
+  /**
+   * Counts the balancer's moves that are in progress. Returns undefined if there are others, which come
+   * first. A move that cannot go on counts for nothing, so that it holds nothing up.
+   */
+  #findTraffic(seen: readonly SeenBroker[]): Traffic | undefined {
+    const { isEverywhere, inSyncOf } = this.#options
+    const traffic: Traffic = new Map(seen.flatMap(({ nodeId, isAlive }) => (isAlive ? [[nodeId, 0]] : [])))
+    for (const [topic, index] of movingIn(this.#options.metadata)) {
+      const image = topic.partitions[index]!
+      const isStuck = image.learners.some(({ nodeId }) => !traffic.has(nodeId))
+      if (isEverywhere(topic.name) || isStuck || inSyncOf(topic, index).length === 0) continue
+      if (image.placedBy !== PlacedBy.BALANCER) return undefined
+      count(traffic, image)
+    }
+    return traffic
+  }
+
+  /** Begins a plan if one is due. `isUrgent` says that there are brokers to empty. */
+  #considerPlan(goal: Goal, isUrgent: boolean): void {
+    const { metadata, clock, settings } = this.#options
+    const { mode, delayMs } = settings()
+    const now = clock.mono()
+    const isQuiet = now - this.#quietSince >= delayMs
+    const isDue = isUrgent ? now - this.#quietSince >= Math.min(IDLE_MS, delayMs) : isQuiet && mode === 'all'
+    // A disk fills without any change of the metadata.
+    const full = goal.brokers.filter(({ diskShare = 0 }) => diskShare > DISK_FULL)
+    const state = `${metadata.place?.offset} ${isQuiet} ${full.map(({ id }) => id)}`
+    if (!isDue || now < this.#restsUntil || state === this.#settled) return
+    this.#settled = state
+    const places = placesOf(this.#topics(), isQuiet && mode === 'all')
+    const steps = plan(places, { ...goal, onlyRepairs: goal.onlyRepairs || !isQuiet })
+    this.#planning = { steps, begunAt: now }
+    this.counters.plans++
+  }
+
+  *#topics(): Generator<TopicImage> {
+    const { metadata, isEverywhere } = this.#options
+    for (const topic of metadata.topics) if (!isEverywhere(topic.name)) yield topic
+  }
+
+  #continuePlan({ steps, begunAt }: { steps: Steps<Move[]>; begunAt: number }): number {
+    const { clock, settings, metadata } = this.#options
+    const step = steps.next()
+    if (!step.done) return PLANNING_MS
+    const now = clock.mono()
+    this.#planning = undefined
+    this.#plannedAt = now
+    this.#waiting = new Set(step.value)
+    if (step.value.length > 0) this.#settled = undefined
+    const restMs = drainedOf(metadata).length > 0 ? IDLE_MS : settings().delayMs
+    this.#restsUntil = now + Math.max(restMs, REST_FACTOR * (now - begunAt))
+    return PLANNING_MS
+  }
+
+  /** Returns the changes that begin the next moves. One that cannot begin is left to the next plan. */
+  #beginMoves(goal: Goal, traffic: Traffic): MetadataChange[] {
+    const { metadata, placement } = this.#options
+    const { directoryOn } = placement()
+    const kept = new Set(goal.brokers.map(({ id }) => id))
+    const changes: MetadataChange[] = []
+    let examined = 0
+    for (const move of this.#waiting) {
+      if (++examined > EXAMINED_MAX || changes.length === BEGUN_MAX) break
+      const { from, to, partition: index } = move
+      const involved = [...copiesOf(move), ...copiesOf({ from: to, to: from })]
+      if (involved.some(id => (traffic.get(id) ?? 0) >= MOVES_PER_BROKER)) continue
+      this.#waiting.delete(move)
+      const topic = metadata.findTopic(move.topic)
+      if (!topic || !this.#mayBegin(move, topic, kept)) continue
+      const value = reassign({ ...topic.partitions[index]!, placedBy: PlacedBy.BALANCER }, to, directoryOn)
+      count(traffic, value)
+      changes.push({ type: 'partition', topicId: topic.topicId, index, value })
+      this.#report(move)
+    }
+    return changes
+  }
+
+  /** Returns whether a move is still right. `kept` has the brokers that may keep their replicas. */
+  #mayBegin({ partition, from, to }: Move, topic: TopicImage, kept: ReadonlySet<number>): boolean {
+    const { metadata, inSyncOf } = this.#options
+    const image = topic.partitions[partition]
+    if (!image || goalOf(image).join() !== from.join() || to.length < from.length) return false
+    if (image.placedBy === PlacedBy.PERSON && !drainedOf(metadata).some(id => from.includes(id))) return false
+    const inSync = inSyncOf(topic, partition)
+    // A repair is needed most when replicas are missing. Other moves wait until the partition is well.
+    if (from.some(id => !kept.has(id))) return inSync.length > 0
+    return !isReassigning(image) && from.every(id => inSync.includes(id))
+  }
+
+  #report({ topic, partition, from, to }: Move): void {
+    this.counters.moves++
+    const text = `the balancer moves ${topic}-${partition} from brokers ${from} to ${to}`
+    this.#options.logger.limited(
+      'balancer',
+      { event: 'balancer-move', topic, partition, from, to },
+      text,
+      'info',
+    )
+  }
+}
+
+/** Returns the partitions whose replicas are being replaced. */
+export function* movingIn(metadata: Metadata): Generator<[TopicImage, number]> {
+  for (const [topicId, indexes] of metadata.counts.moving) {
+    const topic = metadata.findTopicById(topicId)
+    if (topic) for (const index of indexes) yield [topic, index]
+  }
+}
+
+/** Adds a move to the traffic of the live brokers that get or lose a replica. */
+function count(traffic: Traffic, image: PartitionImage): void {
+  const { adding, removing } = differenceOf(image)
+  for (const id of [...adding, ...removing]) if (traffic.has(id)) traffic.set(id, traffic.get(id)! + 1)
+}

@@ -1,0 +1,86 @@
+/**
+ * Turns the state of a cluster into the input of a plan: what the balancer may do now, and with which
+ * partitions. Pure.
+ *
+ *     a broker is             its replicas                        meanwhile, the others
+ *     up                      may move, and it may get more
+ *     away                    stay                                are only repaired
+ *     away for a long time    are rebuilt on other brokers
+ *     drained                 move to other brokers, in any mode
+ *
+ * If several brokers are away, and they are over a fifth of the cluster, none counts as away for a long time.
+ * They probably share a cause that somebody can mend, and their replicas could fill the remaining disks.
+ */
+import type { PlaceableBroker } from '../controller/placement.ts'
+import { goalOf, isReassigning, type TopicImage } from '../metadata/metadata.ts'
+import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
+import type { PlacedPartition } from './layout.ts'
+import type { Goal } from './plan.ts'
+
+/** The settings `loggerhead.balance` and `loggerhead.balance.*`. */
+export interface BalanceSettings {
+  readonly mode: 'off' | 'leaders' | 'all'
+  /** Time for which the brokers must be unchanged before replicas move only to even them out. */
+  readonly delayMs: number
+  /** Time after which the replicas of a broker that is away are rebuilt. */
+  readonly rebuildMs: number
+  readonly bytesPerSecond: number
+  /** Time for which a preferred leader must be in sync before it leads again. Null if it never does. */
+  readonly returnMs: number | null
+}
+
+/** A broker as the controller sees it. */
+export interface SeenBroker extends PlaceableBroker {
+  /** Time since it was last alive. */
+  readonly awayMs: number
+  /** Whether all its log directories are cordoned. */
+  readonly isCordoned: boolean
+  readonly diskShare: number | undefined
+}
+
+/** Share of the average by which the numbers of replicas, or of leaders, may differ between brokers. */
+const TOLERANCE = 0.1
+const AWAY_SHARE_MAX = 1 / 5
+
+/** Returns the goal of the next plan. */
+export function goalFor(
+  seen: readonly SeenBroker[],
+  { mode, rebuildMs }: Pick<BalanceSettings, 'mode' | 'rebuildMs'>,
+): Goal {
+  const members = seen.filter(({ isDrained }) => !isDrained)
+  const away = members.filter(({ isAlive }) => !isAlive).length
+  const mayRebuild = mode === 'all' && (away < 2 || away <= members.length * AWAY_SHARE_MAX)
+  const kept = members.filter(({ isAlive, awayMs }) => isAlive || !mayRebuild || awayMs < rebuildMs)
+  return {
+    brokers: kept.map(({ nodeId: id, host, rack, isAlive, isCordoned, diskShare }) => {
+      return { id, host, rack, isClosed: !isAlive || isCordoned, diskShare }
+    }),
+    onlyRepairs: mode !== 'all' || kept.some(({ isAlive }) => !isAlive),
+    tolerance: TOLERANCE,
+  }
+}
+
+/**
+ * Lists partitions where they will be when their present moves have ended. With `repairsFactor`, one that has
+ * fewer replicas than most of its topic shall get as many. A forced recovery leaves such partitions.
+ */
+export function* placesOf(topics: Iterable<TopicImage>, repairsFactor: boolean): Generator<PlacedPartition> {
+  for (const { name: topic, partitions } of topics) {
+    const usual = repairsFactor ? usualFactorOf(partitions) : 0
+    for (const [partition, image] of partitions.entries()) {
+      const replicas = goalOf(image)
+      const isPinned = image.placedBy === PlacedBy.PERSON
+      yield { topic, partition, replicas, isPinned, factor: Math.max(isPinned ? 0 : usual, replicas.length) }
+    }
+  }
+}
+
+/** Returns the most common number of replicas. Of equally common ones, it is the highest. */
+function usualFactorOf(partitions: readonly PartitionImage[]): number {
+  const counts: number[] = []
+  for (const image of partitions) {
+    const { length } = isReassigning(image) ? image.wanted : image.voters
+    if (image.placedBy !== PlacedBy.PERSON) counts[length] = (counts[length] ?? 0) + 1
+  }
+  return counts.reduce((usual, count, factor) => (count >= (counts[usual] ?? 0) ? factor : usual), 0)
+}
