@@ -34,6 +34,12 @@ export function responseTo(error: unknown): HttpResponse {
   return error instanceof HttpError ? error.response : refusalOf(500)
 }
 
+/** The body of a request that is not read, so that its client needs no memory. */
+export const NO_BODY: HttpBody = {
+  read: async () => Buffer.alloc(0),
+  async *[Symbol.asyncIterator]() {},
+}
+
 /** Returns a text or bytes as a buffer. Bytes are not copied. */
 export function bufferOf(part: string | Uint8Array): Buffer {
   return typeof part === 'string' ? Buffer.from(part) : Buffer.from(part.buffer, part.byteOffset, part.length)

@@ -20,6 +20,7 @@ import { ConnectionError } from '../client/connection-error.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { locate } from './balance/brokers.ts'
 import { replicaWarnings } from './replica-warnings.ts'
 
 /** The result of a health check. Partitions have the form `orders-0`. */
@@ -96,7 +97,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     healthy: controller >= 0 && problems === 0,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
-    warnings: replicaWarnings(topics, nodes.length),
+    warnings: replicaWarnings(topics, await readHosts(client, nodes)),
     unreachable,
     brokenLinks,
     leaderless: leaderless.map(({ name }) => name),
@@ -107,6 +108,17 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     lagging,
     damaged,
   }
+}
+
+/** Returns the host of each node, or an empty text if it does not tell. */
+async function readHosts(client: KafkaClient, nodes: readonly SeenNode[]): Promise<Map<number, string>> {
+  const reached = nodes.filter(({ isReached }) => isReached)
+  const located = await locate(client, reached).catch(error => {
+    if (error instanceof KafkaError || error instanceof ConnectionError) return []
+    throw error
+  })
+  const hosts = new Map(located.map(({ id, host }) => [id, host]))
+  return new Map(nodes.map(({ nodeId }) => [nodeId, hosts.get(nodeId) ?? '']))
 }
 
 /**

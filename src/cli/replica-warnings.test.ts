@@ -4,10 +4,12 @@ import { runCommand } from '../../test/support/command-line.ts'
 import { temporaryFolder } from '../../test/support/live-broker.ts'
 import { TransactionalClient } from '../../test/support/transactional-client.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
+import type { TopicView } from '../client/cluster-view.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
 import { KafkaClient } from '../client/kafka-client.ts'
 import { nodeConfigOf } from '../embedded/cluster-options.ts'
 import { type ClusterOptions, createCluster } from '../index.ts'
+import { replicaWarnings } from './replica-warnings.ts'
 
 const commandIn = (warning: string) => /`loggerhead (.*)`/.exec(warning)?.[1]
 
@@ -82,4 +84,17 @@ test('after the remedy for internal topics with one replica, a lost disk loses n
     await transact(name)
   }
   expect(await cli('cluster health -e --timeout 30')).toMatchObject({ code: 0, notes: [] })
+})
+
+test('hosts count for the warnings, and not brokers', () => {
+  const warn = (name: string, replicas: number[], hosts: string) =>
+    replicaWarnings(
+      [{ name, partitions: [{ replicas }] } as unknown as TopicView],
+      new Map([...hosts].map((host, at) => [at + 1, host])),
+    ).join()
+  expect(warn('__consumer_offsets', [1], 'aaaa')).toBe('')
+  expect(warn('__consumer_offsets', [1], 'aabb')).toMatch(/has one replica/)
+  expect(warn('orders', [1, 2, 3], 'aabb')).toBe('')
+  expect(warn('orders', [1, 3, 4], 'aabc')).toBe('')
+  expect(warn('orders', [1, 2, 3], 'aabc')).toMatch(/^orders has most replicas of a partition on the host a/)
 })

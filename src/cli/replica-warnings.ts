@@ -4,8 +4,12 @@
  * - Two replicas. A partition needs a majority of its replicas, and the majority of two is two. Apache Kafka
  *   goes on with one of them, and its guides often recommend two.
  * - One replica of an internal topic. Nobody creates these topics by hand, so nobody notices.
+ * - A majority of the replicas on one host, although there are enough others.
+ *
+ * Hosts count, not brokers: the workers of one machine fail together.
  */
 import type { TopicView } from '../client/cluster-view.ts'
+import { isOnEveryBroker } from '../services/catalogue.ts'
 import { withOwnCommand } from './own-command.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -17,15 +21,24 @@ const STORED = new Map([
   ['__transaction_state', 'transactional ids'],
 ])
 
-/** Returns a warning for each such topic. `brokers` is the number of brokers in the cluster. */
-export function replicaWarnings(topics: readonly TopicView[], brokers: number): string[] {
+/** Returns a warning for each such topic. `hosts` has the host of each broker, and is empty if unknown. */
+export function replicaWarnings(topics: readonly TopicView[], hosts: ReadonlyMap<number, string>): string[] {
+  const hostOf = (id: number) => hosts.get(id) || id
+  const hostCount = new Set(Array.from(hosts.keys(), hostOf)).size
+  const mainHostOf = (replicas: readonly number[]) =>
+    [...Map.groupBy(replicas, hostOf)].find(
+      ([, { length }]) => length > 1 && length * 2 > replicas.length,
+    )?.[0]
   return topics.flatMap(({ name, partitions }) => {
     const has = (count: number) => partitions.some(({ replicas }) => replicas.length === count)
-    if (brokers > 1 && STORED.has(name) && has(1)) {
+    if (hostCount > 1 && STORED.has(name) && has(1)) {
       const risk = `a lost disk takes some ${STORED.get(name)} with it`
       return `${name} has one replica, so ${risk}: ${remedyFor(name)}`
     }
-    return has(2) ? twoReplicasWarning(name) : []
+    if (has(2)) return isOnEveryBroker(name) && hostCount === 1 ? [] : twoReplicasWarning(name)
+    const [host] = hostCount < 3 ? [] : partitions.flatMap(({ replicas }) => mainHostOf(replicas) ?? [])
+    if (host === undefined || isOnEveryBroker(name)) return []
+    return `${name} has most replicas of a partition on the host ${host}, and fails with it: spread them with \`loggerhead cluster balance --topic ${name}\``
   })
 }
 

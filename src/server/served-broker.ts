@@ -7,7 +7,8 @@
  * Their clients wait until the broker has started.
  */
 
-import type { HttpBody, HttpRequest, HttpResponse } from '../base/http.ts'
+import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
+import { NO_BODY } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
 import type { Services } from '../services/catalogue.ts'
@@ -34,6 +35,8 @@ export interface ServedBroker {
   readonly http: readonly Address[]
   /** The addresses of the services, by the name of their port. They are empty if it is not served. */
   readonly ports: Readonly<Record<string, readonly Address[]>>
+  /** Answers a request as the port for health and metrics does, even if that is disabled. */
+  readonly monitor: HttpHandler
   /** Lets the services forget what they have in memory. */
   resetServices(): Promise<void>
   close(): Promise<void>
@@ -46,13 +49,13 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   started.promise.catch(() => {}) // there may be no service that waits
   const services = definitions.map(definition => new HostedService(definition, start, started.promise))
   const phase = new Phase(services)
+  const metrics = healthRoutes(phase)
   let healthPort: OpenPort | undefined
   const extensions: Extensions = {
     topics: services.flatMap(({ topics }) => topics),
     limits: definitions.flatMap(({ limits = [] }) => limits),
     async onLocked(limiter) {
       onLocked?.()
-      const metrics = healthRoutes(phase)
       const hostNames = hostNamesOf(
         start.config,
         services.flatMap(({ port }) => port ?? []),
@@ -78,6 +81,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
       ports: Object.fromEntries(
         services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])),
       ),
+      monitor: metrics,
       async resetServices() {
         await Promise.all(services.map(service => service.reset()))
       },
@@ -144,10 +148,4 @@ class Phase implements Sources {
     if (this.#broker === undefined) return 'starting'
     return isReady ? 'ready' : 'not ready'
   }
-}
-
-/** The health port reads no bodies, so that its clients need no memory. */
-const NO_BODY: HttpBody = {
-  read: async () => Buffer.alloc(0),
-  async *[Symbol.asyncIterator]() {},
 }

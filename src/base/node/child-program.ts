@@ -28,6 +28,8 @@ export interface ProgramEvents {
 export interface ChildProgram {
   /** Resolves when the program has ended and all its lines have been received. */
   readonly ended: Promise<ProgramEnd>
+  /** Sends a message over the channel. It is dropped if the channel has closed. */
+  send(message: object): void
   /** Asks the program to stop. */
   stop(): void
   /** Ends the program immediately. */
@@ -61,6 +63,9 @@ export function startOwnCommand(
   const lines = [readLines(child.stdout!, events.output), readLines(child.stderr!, events.error)]
   return {
     ended: Promise.all(lines).then(() => exit),
+    send(message) {
+      if (child.connected) child.send(message, () => {})
+    },
     stop() {
       if (child.connected) child.disconnect()
     },

@@ -7,6 +7,7 @@ import { type Command, Option } from 'commander'
 import { hasCode, LockedError } from '../../base/disk.ts'
 import { UnsyncedDisk } from '../../base/disks/unsynced-disk.ts'
 import { skipsSyncsLocally } from '../../broker/settings/load.ts'
+import { areAllLocal } from '../../broker/settings/quorum.ts'
 import {
   type ConfigOptions,
   collectSetting,
@@ -17,6 +18,7 @@ import {
 import { UsageError } from '../failure.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
 import { untilStopped } from '../lifecycle/until-stopped.ts'
+import { answerSupervisor } from '../local-cluster/worker-channel.ts'
 import {
   type LogOptions,
   logNotices,
@@ -29,6 +31,7 @@ import type { Terminal } from '../terminal.ts'
 
 interface StartOptions extends ConfigOptions, LogOptions {
   nodes?: string
+  workers?: string
   tls?: boolean
   detach?: boolean
   logFile?: string
@@ -37,7 +40,7 @@ interface StartOptions extends ConfigOptions, LogOptions {
    * The log file, if `loggerhead start --detach` has started this process and wants to hear when it is ready.
    */
   detached?: string
-  /** Whether `loggerhead start --nodes` has started this process, and wants to hear when it is ready. */
+  /** Whether `--nodes` or `--workers` has started this process, and wants to hear when it is ready. */
   supervised?: boolean
   /** Settings that this process has chosen, and not the user. */
   default: ConfigOptions['set']
@@ -60,6 +63,7 @@ Examples:
   loggerhead start
   loggerhead start --port 19092 --data /var/lib/loggerhead
   loggerhead start --nodes 3 --data cluster
+  loggerhead start --workers 8 --config server.properties
   loggerhead start --detach && npm test; loggerhead stop
   loggerhead start --tls
   loggerhead start --host 0.0.0.0 --set advertised.listeners=PLAINTEXT://kafka.example:9092
@@ -72,6 +76,7 @@ export function register(program: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   withConfigOptions(command)
     .option('--nodes <count>', 'run a cluster of this many brokers: ports count up, folders are below --data')
+    .option('--workers <count>', 'use this many cores: one broker for each, with ids and ports that count up')
     .option('--tls', "encrypt the connections of Kafka's clients, with a certificate from the data folder")
     .option('--detach', 'run in the background, and return when clients can connect')
     .option(
@@ -85,14 +90,18 @@ export function register(program: Command, terminal: Terminal): void {
     .addOption(new Option('--supervised').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
     .action(async (options: StartOptions) => {
-      const { nodes, detach, detached, logFile, timeout } = options
+      const { nodes, workers, detach, detached, logFile, timeout } = options
+      if (nodes !== undefined && workers !== undefined)
+        throw new UsageError(
+          '--nodes tries out a cluster, and --workers uses the cores of a machine: choose one',
+        )
       if (!detach && (logFile ?? timeout) !== undefined)
         throw new UsageError(`${logFile === undefined ? '--timeout' : '--log-file'} needs --detach`)
       if (detach && detached === undefined)
         return (await import('../lifecycle/detach.ts')).startDetached(options, terminal)
-      if (nodes === undefined) return start(options, terminal.command)
+      if ((nodes ?? workers) === undefined) return start(options, terminal.command)
       const { startCluster } = await import('../local-cluster/start-cluster.ts')
-      return startCluster({ ...options, nodes }, terminal)
+      return startCluster(options, terminal)
     })
 }
 
@@ -120,7 +129,8 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   if (isSupervised) held.release()
   else logNotices(config, logger)
   await localTls?.keepCertificates(config, world.clock, logger)
-  const disk = isSupervised && skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
+  const isLocal = isSupervised && (!config.quorum || areAllLocal(config.quorum))
+  const disk = isLocal && skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
   const onLocked = () => lifecycle.serve(world, folder)
   const served = await startServedBroker({ config, logger, ...world, disk, onLocked })
     .catch(error => {
@@ -129,6 +139,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     })
     .finally(() => held.release())
   const { broker, http, ports } = served
+  if (isSupervised) answerSupervisor(served.monitor)
   const places: ReadyPlaces = { listeners: broker.listeners, http, ports, data: config.logDirs }
   // On a terminal, the text says all of this.
   const fields = isPretty ? {} : { ...readyFields(places), state: kafkaState(config.nodeId) }

@@ -32,8 +32,10 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
   )
   const state = user ? (record?.state ?? 'in use') : 'stopped'
   // A node that was started again may have other ports.
-  const addresses = (kind: 'brokers' | 'http', own: ProcessRecord['listeners'] = []) =>
-    nodes.length > 0 ? nodes.flatMap(node => node[kind][0] ?? []) : own.map(formatAddress)
+  const addresses = (kind: 'brokers' | 'http', own: ProcessRecord['listeners'] = []) => {
+    const ofNodes = nodes.flatMap(node => node[kind][0] ?? [])
+    return ofNodes.length > 0 ? ofNodes : own.map(formatAddress)
+  }
   return {
     state: state === 'ready' && nodes.some(node => node.state !== 'ready') ? 'degraded' : state,
     data: folder,

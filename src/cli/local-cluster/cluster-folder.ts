@@ -1,5 +1,6 @@
 /**
- * The folder of a cluster on one machine. Each node has its data in a subfolder, which is named after its id.
+ * The folder of a cluster on one machine. Each node has its data in a subfolder, which is named after its
+ * number.
  *
  * The file `cluster.properties` has what the nodes share: their number, the cluster id, and the secret with
  * which they recognize each other. It is written before the first node starts. So it also tells whether a
@@ -21,8 +22,20 @@ import { InputError } from '../failure.ts'
 const CLUSTER_FILE = 'cluster.properties'
 const SECRET_BYTES = 32
 
+/** The brokers that shall run in a folder. */
+export interface Crew {
+  /** The name of the option that starts them. */
+  readonly kind: 'nodes' | 'workers'
+  readonly count: number
+  /** The `node.id` of the first one. */
+  readonly firstId: number
+  /** Whether they are the whole cluster. Otherwise, it has brokers on other machines. */
+  readonly isWhole: boolean
+}
+
 /** The properties that the nodes of a cluster share. */
 export interface ClusterIdentity {
+  readonly kind: Crew['kind']
   readonly nodes: number
   readonly clusterId: string
   readonly secret: string
@@ -40,30 +53,32 @@ export interface ClusterIdentity {
 export async function openClusterFolder(
   { disk, random }: { disk: Disk; random: Random },
   folder: string,
-  nodes: number,
+  { kind, count: nodes, firstId, isWhole }: Crew,
   clusterId: string | null,
   logDirs: readonly string[] = [folder],
 ): Promise<ClusterIdentity> {
   const found = await findCluster(disk, folder)
+  if (found && found.kind !== kind) throw new InputError(otherCluster(folder, found))
   if (found?.nodes === nodes) return found
   if (found) {
     // Without a majority, the nodes could not even forget the others.
-    if (nodes * 2 <= found.nodes)
+    if (isWhole && nodes * 2 <= found.nodes)
       throw new InputError(
-        `${otherCluster(folder, found)}. To leave out half of the nodes or more, take several steps`,
+        `${otherCluster(folder, found)}. To leave out half of the ${kind} or more, take several steps`,
       )
     const superfluous = Array.from({ length: found.nodes }, (_, index) => index + 1).slice(nodes)
     for (const root of logDirs.flatMap(one => superfluous.map(id => `${one}/${id}`))) {
       if (!(await mayHavePartitions(disk, root))) continue
-      const remedy = `To leave out nodes, first run loggerhead cluster drain ${superfluous}`
+      const remedy = `To leave out ${kind}, first run loggerhead cluster remove ${superfluous.map(number => firstId + number - 1)}`
       throw new InputError(`${otherCluster(folder, found)}. ${remedy}`)
     }
     const changed = { ...found, nodes }
     await writePrivateFile(`${folder}/${CLUSTER_FILE}`, textOf(changed))
     return changed
   }
-  await requireNoSingleBroker(disk, folder)
+  await requireNoSingleBroker(disk, folder, kind)
   const identity = {
+    kind,
     nodes,
     clusterId: (await findClusterId(disk, folder, nodes)) ?? clusterId ?? newUuid(random),
     secret: random.bytes(SECRET_BYTES).toString('base64url'),
@@ -74,10 +89,10 @@ export async function openClusterFolder(
 }
 
 /** Throws `InputError` if the folder belongs to a single broker, so a cluster cannot use it. */
-export async function requireNoSingleBroker(disk: Disk, folder: string): Promise<void> {
+export async function requireNoSingleBroker(disk: Disk, folder: string, kind: Crew['kind']): Promise<void> {
   if (!(await disk.exists(`${folder}/${META_FILE}`))) return
   throw new InputError(
-    `${folder} has the data of a single broker: start it without --nodes. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
+    `${folder} has the data of a single broker: start it without --${kind}. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
   )
 }
 
@@ -110,22 +125,23 @@ export async function findCluster(disk: Disk, folder: string): Promise<ClusterId
   const bytes = await readIfExists(disk, path)
   if (!bytes) return undefined
   const values = new Map(parseProperties(bytes.toString()).map(({ name, text }) => [name, text]))
-  const nodes = Number(values.get('nodes'))
+  const kind = values.has('workers') ? 'workers' : 'nodes'
+  const nodes = Number(values.get(kind))
   const clusterId = values.get('cluster.id')
   const secret = values.get('secret')
-  if (nodes > 0 && clusterId && secret) return { nodes, clusterId, secret }
+  if (nodes > 0 && clusterId && secret) return { kind, nodes, clusterId, secret }
   throw new InputError(
-    `${path} is damaged: move it away, and start with the same --nodes as before. The nodes keep their data`,
+    `${path} is damaged: move it away, and start with the same --${kind} as before. The ${kind} keep their data`,
   )
 }
 
-function otherCluster(folder: string, { nodes }: ClusterIdentity): string {
-  return `${folder} has the data of a cluster with ${nodes} nodes: start it with --nodes ${nodes}, or choose another folder with --data`
+function otherCluster(folder: string, { kind, nodes }: ClusterIdentity): string {
+  return `${folder} has the data of a cluster with ${nodes} ${kind}: start it with --${kind} ${nodes}, or choose another folder with --data`
 }
 
-function textOf({ nodes, clusterId, secret }: ClusterIdentity): string {
-  return `# Written by loggerhead start --nodes. Everyone who knows the secret can join the cluster.
-nodes=${nodes}
+function textOf({ kind, nodes, clusterId, secret }: ClusterIdentity): string {
+  return `# Written by loggerhead start --${kind}. Everyone who knows the secret can join the cluster.
+${kind}=${nodes}
 cluster.id=${clusterId.replaceAll('=', '\\=')}
 secret=${secret}
 `

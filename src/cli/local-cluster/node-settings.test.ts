@@ -11,7 +11,7 @@ import {
 
 const freePorts = async (count: number) => [5001, 5002, 5003].slice(0, count)
 const portsFor = (port?: string, nodes = 3) => choosePorts(nodes, port, freePorts)
-const identity = { nodes: 3, clusterId: 'turtles', secret: 'shell' }
+const identity = { kind: 'nodes', nodes: 3, clusterId: 'turtles', secret: 'shell' } as const
 
 test('the ports count up from the given one, and those for the nodes are far from them', async () => {
   expect(await portsFor()).toEqual({ clients: [9092, 9093, 9094], controllers: [19092, 19093, 19094] })

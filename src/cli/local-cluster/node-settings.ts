@@ -109,7 +109,7 @@ export function httpPortOf(nodeId: number, config: Config): number {
 }
 
 /** Returns where a node serves each service, and where clients find it. The ports count up, too. */
-function servicePortsOf(nodeId: number, config: Config) {
+export function servicePortsOf(nodeId: number, config: Config) {
   const countUp = (text: string) => {
     const { scheme, host, port } = parseEndpoint(text)
     return `${scheme}://${formatAddress({ host, port: port === 0 ? 0 : port + nodeId - 1 })}`

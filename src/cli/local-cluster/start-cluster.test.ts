@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
+import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-nodes-'))
@@ -23,6 +24,7 @@ interface Line {
   text: string
   node?: number
   listeners?: { host: string; port: number }[]
+  http?: { host: string; port: number }[]
   store?: { host: string; port: number }[]
   data?: string[]
 }
@@ -223,4 +225,46 @@ test('wrong settings and the folder of a single broker are refused before any no
   const refused = new Command('--nodes', '3', '--data', single)
   expect(await refused.exit).toEqual([1, null])
   expect(refused.errors).toMatch(/^loggerhead: \S+ has the data of a single broker: start it without --nodes/)
+})
+
+test('workers share a host and a port for metrics, and one can go after it was removed', async () => {
+  const data = join(folder, 'workers')
+  const start = (count: number) =>
+    new Command(
+      '--workers',
+      `${count}`,
+      '--port',
+      '0',
+      '--http-port',
+      '0',
+      '--data',
+      data,
+      '--set',
+      'node.id=11',
+    )
+  const stop = ({ child, exit }: Command) => child.kill('SIGTERM') && exit
+  const cliOf =
+    ({ listeners }: Line) =>
+    (line: string, input = '') =>
+      runCommand([...line.split(' '), '-b', `localhost:${listeners![0]!.port}`], { input })
+  const three = start(3)
+  const ready = await three.find('ready')
+  const cli = cliOf(ready)
+  await cli('topic create orders -p 3')
+  for (const partition of [0, 1, 2]) await cli(`produce orders -p ${partition}`, `to ${partition}\n`)
+  expect((await cli('consume orders --group billing --exit')).lines).toHaveLength(3)
+  expect(await cli('cluster health -e')).toMatchObject({ code: 0, notes: [] })
+  const get = (path: string) => fetch(`http://localhost:${ready.http![0]!.port}${path}`)
+  expect((await get('/health/ready')).status).toBe(200)
+  const metrics = readPrometheusText(await (await get('/metrics')).text())
+  const { samples } = metrics.get('process_resident_memory_bytes')!
+  expect(samples.map(({ labels }) => labels.worker)).toEqual(['11', '12', '13'])
+
+  expect(await cli('cluster remove 13 --yes')).toMatchObject({ code: 0 })
+  expect(await stop(three)).toEqual([0, null])
+  const two = start(2)
+  const again = cliOf(await two.find('ready'))
+  expect((await again('consume orders --exit')).lines.toSorted()).toEqual(['to 0', 'to 1', 'to 2'])
+  expect(await again('cluster health -e')).toMatchObject({ code: 0, notes: [] })
+  await stop(two)
 })

@@ -1,6 +1,8 @@
 /**
- * `loggerhead start --nodes 3`: runs a cluster on this machine, with one process for each node, until a
- * signal or `loggerhead stop` stops it. This process locks the cluster's folder, and each node its subfolder.
+ * `loggerhead start --nodes 3` and `--workers 8`: runs several brokers on this machine, with one process for
+ * each, until a signal or `loggerhead stop` stops them. `lineup` has the differences between the two options.
+ * This process locks the cluster's folder, and each node its subfolder.
+ *
  * The log has the lines of all nodes, and one line when the whole cluster is ready.
  */
 
@@ -28,15 +30,8 @@ import {
 import type { Terminal } from '../terminal.ts'
 import { openClusterFolder, requireNoSingleBroker } from './cluster-folder.ts'
 import { replaceTakenPorts } from './default-ports.ts'
-import { freePorts, requireFree } from './free-ports.ts'
-import {
-  choosePorts,
-  clusterSettings,
-  dependentSettings,
-  nodeArguments,
-  nodeFolders,
-  parseNodes,
-} from './node-settings.ts'
+import { type Lineup, nodesLineup, workersLineup } from './lineup.ts'
+import { nodeArguments, nodeFolders, parseNodes } from './node-settings.ts'
 import {
   type NodePlaces,
   type NodeProcess,
@@ -44,23 +39,32 @@ import {
   type Refusal,
   Supervisor,
 } from './supervisor.ts'
+import { WorkerChannel, type WorkerMessage } from './worker-channel.ts'
+import { parseWorkers } from './worker-settings.ts'
 
 interface ClusterOptions extends ConfigOptions, LogOptions {
-  nodes: string
+  nodes?: string
+  workers?: string
   tls?: boolean
   /** The log file of `--detach`. */
   detached?: string
 }
 
 export async function startCluster(options: ClusterOptions, terminal: Terminal): Promise<void> {
-  const nodes = parseNodes(options.nodes)
+  const { workers } = options
+  const nodes = workers === undefined ? parseNodes(options.nodes!) : parseWorkers(workers)
   const lifecycle = new Lifecycle({ nodes, log: options.detached })
   const world = nodeWorld()
-  const { config, log, startNode } = await prepare(options, nodes, world)
+  const lineup = await (workers === undefined ? nodesLineup : workersLineup)(nodes, options, world)
+  const { config, log, startNode, channels } = await prepare(options, lineup, world)
   const { logger, held } = log
   const { disk, clock } = world
   const folder = disk.absolute(config.logDirs[0]!)
-  const lock = await disk.lock(folder, `loggerhead, cluster of ${nodes} nodes`)
+  const lock = await disk.lock(folder, `loggerhead, cluster of ${nodes} ${lineup.kind}`)
+  const port =
+    workers === undefined
+      ? undefined
+      : await (await import('./workers-port.ts')).openWorkersPort(world, config, logger, channels)
   lifecycle.serve(world, folder)
   // Without its folder, `loggerhead stop` could not find this process, which would start nodes for ever.
   const lost = Promise.withResolvers<Refusal>()
@@ -70,18 +74,15 @@ export async function startCluster(options: ClusterOptions, terminal: Terminal):
   const interrupted = lifecycle.stopRequested(logger).finally(() => held.release())
   // If all nodes have ended, only the timers for their next start keep this process alive.
   const restarts = new NodeClock({ keepsAlive: true })
-  const supervisor = new Supervisor({ nodeIds: idsOf(nodes), startNode, clock: restarts, logger })
+  const nodeIds = numbersOf(nodes).map(number => lineup.firstId + number - 1)
+  const supervisor = new Supervisor({ nodeIds, startNode, clock: restarts, logger })
   // A second signal ends this process at once, and the nodes with it.
   process.once('exit', () => supervisor.kill())
   void supervisor.ready.then(ofNodes => {
     held.release()
-    const places = placesOf(ofNodes, config)
-    const text = readyText(
-      places,
-      config,
-      terminal.command,
-      options.tls ? localCertificatesOf(config) : undefined,
-    )
+    const places = { ...placesOf(ofNodes, config), ...(port && { http: port.addresses }) }
+    const certificates = options.tls ? localCertificatesOf(config) : undefined
+    const text = readyText(places, config, terminal.command, certificates)
     return lifecycle.ready({ ...places, text }, logger, () => {
       logger.info({ event: 'ready', ...(!log.isPretty && readyFields(places)) }, text)
       if (options.tls) logTrust(places.listeners[0]!, config, log)
@@ -89,6 +90,7 @@ export async function startCluster(options: ClusterOptions, terminal: Terminal):
   })
   const refusal = await Promise.race([interrupted, supervisor.refused, lost.promise])
   await supervisor.stop()
+  await port?.close()
   watch.stop()
   if (!refusal) logger.info({ event: 'stopped' }, 'stopped')
   await lock.release()
@@ -100,46 +102,59 @@ export async function startCluster(options: ClusterOptions, terminal: Terminal):
 }
 
 /** Checks the settings, the folder and the ports, and returns a function that starts a node. */
-async function prepare(options: ClusterOptions, nodes: number, world: World) {
-  const ports = await choosePorts(nodes, options.port, count => freePorts(world.network, count))
-  const { host, port: _port, ...others } = options
-  const first = withSettings(others, clusterSettings(1, ports, host), '--nodes')
+async function prepare(options: ClusterOptions, lineup: Lineup, world: World) {
+  const { kind, count, firstId, isWhole } = lineup
+  const { host: _host, port: _port, ...others } = options
+  const first = withSettings(others, lineup.clusterSettings(1), `--${kind}`)
   const plain = await configFrom(first)
-  const tls = options.tls ? tlsSettings(plain, true) : {}
+  const tls = options.tls ? tlsSettings(plain, isWhole) : {}
   const config = await configFrom(withSettings(first, tls, '--tls'))
   const folder = config.logDirs[0]!
   // These checks come before the folder is made. Otherwise a start that fails would leave the folder of a
   // cluster.
   await requireUnused(world.disk, world.disk.absolute(folder))
-  await requireNoSingleBroker(world.disk, folder)
-  await requireFree(world.network, config.listeners[0]!.bindHosts, ports.clients)
+  await requireNoSingleBroker(world.disk, folder, kind)
+  await lineup.requireFreePorts(config)
   const clusterId = config.value('loggerhead.cluster.id')
-  const identity = await openClusterFolder(world, folder, nodes, clusterId, config.logDirs)
+  const identity = await openClusterFolder(world, folder, lineup, clusterId, config.logDirs)
   const log = await openLog(options, config)
   const { logger } = log
   if (options.tls) await keepCertificates(config, world.clock, logger)
-  logNotices(config, logger, { hasLocalNodes: true })
-  const env = config.value('loggerhead.cluster.secret') ? {} : { LOGGERHEAD_CLUSTER_SECRET: identity.secret }
-  const replaced = await replaceTakenPorts(idsOf(nodes), { ...world, config, logger })
+  // Workers on a single host are one broker to their user, so warnings about small clusters do not apply.
+  logNotices(lineup.userConfig ?? config, logger, { hasLocalNodes: isWhole })
+  const needsSecret = isWhole && !config.value('loggerhead.cluster.secret')
+  const env = needsSecret ? { LOGGERHEAD_CLUSTER_SECRET: identity.secret } : {}
+  const replaced = await replaceTakenPorts(numbersOf(count), { ...world, config, logger })
+  const channels = new Map<number, WorkerChannel>()
   const startNode = (nodeId: number, reports: NodeReports): NodeProcess => {
+    const number = nodeId - firstId + 1
     const settings = {
-      ...clusterSettings(nodeId, ports, options.host),
-      ...dependentSettings(nodeId, config, identity),
+      ...lineup.clusterSettings(number),
+      ...lineup.dependentSettings(number, config, identity),
       ...replaced,
       ...tls,
+      // The supervisor has this port; see `workers-port`.
+      ...(kind === 'workers' && { 'loggerhead.http.port': -1 }),
     }
     const args = ['start', '--supervised', '--json', ...nodeArguments(options, config, settings)]
-    return startOwnCommand(args, env, {
+    const channel = new WorkerChannel(question => program.send(question), world.clock)
+    const program = startOwnCommand(args, env, {
       output: line => log.write(nodeLine(nodeId, line, log)),
       error: reports.complain,
-      message: places => reports.ready(places as NodePlaces),
+      message: message =>
+        'type' in (message as object)
+          ? channel.receive(message as WorkerMessage)
+          : reports.ready(message as NodePlaces),
     })
+    channels.set(nodeId, channel)
+    void program.ended.then(() => channel.close())
+    return program
   }
-  return { config, log, startNode }
+  return { config, log, startNode, channels }
 }
 
-function idsOf(nodes: number): number[] {
-  return Array.from({ length: nodes }, (_, index) => index + 1)
+function numbersOf(count: number): number[] {
+  return Array.from({ length: count }, (_, index) => index + 1)
 }
 
 /** Returns a log line of a node with the id of the node. */

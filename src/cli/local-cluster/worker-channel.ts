@@ -1,0 +1,82 @@
+/**
+ * Carries requests for health and metrics from the supervisor of `--workers` to a worker, and the responses
+ * back. They use the channel between the two processes, so a worker needs no port for them.
+ *
+ * A worker checks the rights of the client itself, with the client's own address.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { HttpHandler, HttpRequest } from '../../base/http.ts'
+import { NO_BODY, responseTo } from '../../base/http-exchange.ts'
+
+/** A response of a worker. */
+export interface Answer {
+  readonly status: number
+  readonly headers: Readonly<Record<string, string>> | undefined
+  readonly body: string
+}
+
+/** A request for a worker. */
+export interface Question extends Pick<HttpRequest, 'method' | 'url' | 'clientHost'> {
+  readonly id: number
+  readonly authorization: string | undefined
+}
+
+/** A message of a worker. The first one says that it listens. */
+export type WorkerMessage =
+  | { readonly type: 'listens' }
+  | ({ readonly type: 'answer'; readonly id: number } & Answer)
+
+/** Time after which a worker counts as hanging. Prometheus waits for ten seconds. */
+const PATIENCE_MS = 5_000
+
+/** Lets this process answer its supervisor. */
+export function answerSupervisor(handler: HttpHandler): void {
+  // The supervisor may close the channel at any moment.
+  const send = (message: WorkerMessage) => process.connected && process.send?.(message, () => {})
+  process.on('message', async ({ id, authorization, ...question }: Question) => {
+    const header = (name: string) => (name === 'authorization' ? authorization : undefined)
+    const request = { ...question, header, body: NO_BODY, signal: new AbortController().signal }
+    const { status, headers, body = '' } = await handler(request).catch(responseTo)
+    send({ type: 'answer', id, status, headers, body: String(body) })
+  })
+  send({ type: 'listens' })
+}
+
+/** The supervisor's end of the channel to one process. */
+export class WorkerChannel {
+  readonly #send: (question: Question) => void
+  readonly #clock: Clock
+  readonly #waiting = new Map<number, (answer: Answer | 'starting' | 'hanging') => void>()
+  #listens = false
+  #lastId = 0
+
+  constructor(send: (question: Question) => void, clock: Clock) {
+    this.#send = send
+    this.#clock = clock
+  }
+
+  /** Returns the response of the worker, or why there is none. */
+  async ask({ method, url, clientHost, header }: HttpRequest): Promise<Answer | 'starting' | 'hanging'> {
+    if (!this.#listens) return 'starting'
+    const id = ++this.#lastId
+    const { promise, resolve } = Promise.withResolvers<Answer | 'starting' | 'hanging'>()
+    const timer = this.#clock.after(PATIENCE_MS, () => resolve('hanging'), 'worker-answer')
+    this.#waiting.set(id, resolve)
+    this.#send({ id, method, url, clientHost, authorization: header('authorization') })
+    const answer = await promise
+    timer.cancel()
+    this.#waiting.delete(id)
+    return answer
+  }
+
+  receive(message: WorkerMessage): void {
+    if (message.type === 'listens') this.#listens = true
+    else this.#waiting.get(message.id)?.(message)
+  }
+
+  /** Called when the process has ended. The supervisor starts another one. */
+  close(): void {
+    this.#listens = false
+    for (const resolve of this.#waiting.values()) resolve('starting')
+  }
+}
