@@ -29,7 +29,6 @@ import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { Readiness } from '../cluster/readiness.ts'
-import type { CoordinatorLogger } from '../coordinator/coordinator-logger.ts'
 import { GROUP_TOPIC, GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../coordinator/transaction-coordinator.ts'
 import type { Principal } from '../security/authorizer.ts'
@@ -58,6 +57,7 @@ import { Server } from './connections/server.ts'
 import type { BrokerContext } from './context.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { CoordinatorOwners } from './groups/coordinator-owners.ts'
+import { withEvent } from './groups/event-logger.ts'
 import { StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
 import { startHousekeeping } from './housekeeping.ts'
@@ -408,15 +408,6 @@ function openStateMachines(
   stops.push(() => machines.close())
   for (const topic of start.topicTable.values()) if (topic.open) internalTopics.own(topic, machines)
   return { internalTopics, store, machines, refusesAppends }
-}
-
-/** Returns a logger for coordinators, whose messages belong to an event. */
-function withEvent(logger: Logger, event: string): CoordinatorLogger {
-  return {
-    info: (fields, text) => logger.info({ event, ...fields }, text),
-    warn: (fields, text) => logger.warn({ event, ...fields }, text),
-    limited: (cause, fields, text) => logger.limited(cause, { event, ...fields }, text),
-  }
 }
 
 function contextOf(

@@ -3,6 +3,7 @@ import type { Scenario } from '../scenario.ts'
 import { hang, kill } from './failover.ts'
 import { frames } from './frames.ts'
 import { cut, slow } from './gossip.ts'
+import { plans } from './plans.ts'
 import { turns } from './turns.ts'
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -10,6 +11,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   frames,
   kill,
   hang,
+  plans,
   cut,
   slow,
 }

@@ -49,7 +49,7 @@ const DISK_ALIKE = 0.02
  */
 const RELIEF_MOVES = 2
 /** The work of ranking a broker; see `Layout`. */
-const WORK_OF_A_RANK = 3
+const WORK_OF_A_RANK = 12
 
 /** Returns the brokers to which a move copies the partition. */
 export function copiesOf({ from, to }: Pick<Move, 'from' | 'to'>): number[] {
