@@ -58,6 +58,7 @@ test("no page and no message sends the reader to Kafka's tools, which need a JVM
     [/^docs\/reference\/performance\.md$/, /^- \*\*Kafka\*\* runs/],
     // These lines only say that the tools, or their names, work too.
     [/^docs\/guides\/authorization\.md$/, /ACLs are the same as in Apache Kafka/],
+    [/^docs\/reference\/cluster\.md$/, /^\*\*Choosing voters yourself/],
     [/^docs\/reference\/docker\.md$/, /^Health checks and start scripts find/],
   ]
   const findings = listFiles()

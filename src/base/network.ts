@@ -86,12 +86,14 @@ export interface Network {
   /**
    * Opens a connection. `begin` is called before any bytes arrive. Rejects with the error of the operating
    * system, such as ECONNREFUSED or ENOTFOUND, or with a `TlsError`. If the signal is aborted first, rejects
-   * with the reason of the signal.
+   * with the reason of the signal. With an `ip`, only that address of the host is tried.
    */
   connect(
-    address: Address,
+    address: Address & { readonly ip?: string },
     begin: (connection: Connection) => ConnectionEvents,
     signal?: AbortSignal,
     tls?: TlsClient,
   ): Promise<Connection>
+  /** Returns all IP addresses that a host has now, at least one. Rejects with an error such as ENOTFOUND. */
+  lookUp(host: string): Promise<string[]>
 }

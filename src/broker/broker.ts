@@ -66,7 +66,7 @@ import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
 import {
-  levelOf,
+  clusterTopicsOf,
   type TopicTable,
   topicTableOf,
   withInternalSettings,
@@ -310,8 +310,8 @@ async function openCluster(start: Start, { folders, directories, producers, time
     balance: () => balanceOf(settings, metadata),
     registration: registrationOf(start),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
-    isEverywhere: topic => topicTable.get(topic)?.placement === 'every broker',
-    reservedTopics: new Map(Array.from(topicTable, ([name, topic]) => [name, levelOf(topic)])),
+    ...clusterTopicsOf(topicTable),
+    chosenVoters: () => settings.value('loggerhead.metadata.voters'),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
     settingsOf: (topic, overrides) =>
       withInternalSettings(topicTable.get(topic), topics.of(topic, overrides), config),

@@ -91,8 +91,8 @@ function hostsOf({ quorum, nodeId }: Config, listener: ListenerConfig): string[]
   if (!quorum) return listener.advertised?.host ? [listener.advertised.host] : []
   if (listener !== quorum.listener) return [registeredAddress(listener, quorum, nodeId, listener.port).host]
   // Bootstrap servers have no ids, so each of them may be this node.
-  const own = quorum.servers.filter(server => (server.nodeId ?? nodeId) === nodeId)
-  return own.map(({ host }) => host).filter(host => !isWildcard(host))
+  const own = quorum.mayFound ? quorum.servers.filter(server => (server.nodeId ?? nodeId) === nodeId) : []
+  return [...new Set([...own, quorum.address].map(({ host }) => host))].filter(host => !isWildcard(host))
 }
 
 /**

@@ -10,6 +10,7 @@ import type { BalanceSettings } from '../cluster/balance/goal.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterOptions } from '../cluster/cluster-options.ts'
 import type { Metadata } from '../cluster/metadata/metadata.ts'
+import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import type { Certificates } from './certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
@@ -101,5 +102,14 @@ export function registrationOf(
     listeners: [...listeners, ...serviceListeners],
     rack: config.value('broker.rack'),
     host: config.value('loggerhead.host') || machineName,
+    roles: rolesOf(config),
+    name: config.value('loggerhead.node.name') ?? '',
   }
+}
+
+/** A node without others is its own controller, whatever its settings say. */
+function rolesOf(config: Config): number {
+  const roles = config.value('process.roles')
+  const isController = roles.includes('controller') || !config.quorum
+  return (roles.includes('broker') ? NodeRole.BROKER : 0) + (isController ? NodeRole.CONTROLLER : 0)
 }

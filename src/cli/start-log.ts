@@ -82,7 +82,8 @@ export function readyText(
   ownCommand: string,
   certificates?: LocalCertificates,
 ): string {
-  const parts = [`ready on ${inWords(listeners.map(formatAddress))}`]
+  const [first] = listeners
+  const parts = [first ? `ready on ${inWords(listeners.map(formatAddress))}` : 'ready as a controller']
   for (const description of allPorts()) {
     const { name, contents = `requests for ${name}`, endpoints } = portOf(description, config)
     if (ports[name]?.length) parts.push(`${contents} on ${urlsOf(ports[name], endpoints[0]!.scheme)}`)
@@ -90,7 +91,10 @@ export function readyText(
   }
   if (http.length > 0) parts.push(`health and metrics on ${urlsOf(http, httpScheme(config))}`)
   parts.push(`data in ${data.join(', ')}`)
-  return `${parts.join(', ')}; next: ${ownCommand} cluster info${connectOptions(listeners[0]!, config, certificates)}`
+  const next = first
+    ? `${ownCommand} cluster info${connectOptions(first, config, certificates)}`
+    : 'start the brokers'
+  return `${parts.join(', ')}; next: ${next}`
 }
 
 /** Returns one URL for each port. `localhost` means two addresses with the same port. */

@@ -47,6 +47,7 @@ export interface ClusterOptions {
         | 'onMisfit'
         | 'peerMetadata'
         | 'isLost'
+        | 'registrations'
         | 'directories'
       >
     | undefined
@@ -59,8 +60,10 @@ export interface ClusterOptions {
   onFailure?: (error: Error) => void
   /** Returns whether a log directory accepts no new replicas (`cordoned.log.dirs`). */
   isCordoned?: (directory: LogDirectory) => boolean
-  /** Returns whether all brokers need the partitions of a topic. */
-  isEverywhere?: (topic: string) => boolean
+  /** The names of the topics whose partitions all brokers need. */
+  everywhereTopics?: readonly string[]
+  /** Returns the value of `loggerhead.metadata.voters`. */
+  chosenVoters?: () => readonly string[]
   /** The names of internal topics, each with the feature level from which on the broker uses it. */
   reservedTopics?: ReadonlyMap<string, number>
   /**

@@ -33,7 +33,7 @@ import { type OwnRegistration, Registration } from './membership/registration.ts
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
 import { ConfigResource, drainedOf, type Metadata, type TopicImage } from './metadata/metadata.ts'
 import type { MetadataLog } from './metadata/metadata-log.ts'
-import type { BrokerImage, MetadataChange } from './metadata/metadata-records.ts'
+import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
 import { MoveRecorder } from './partitions/move-recorder.ts'
 import { identityOf, Partitions } from './partitions/partitions.ts'
 import { ProducerIds } from './partitions/producer-ids.ts'
@@ -210,7 +210,18 @@ export class Cluster {
     return this.#quorum ? this.#quorum.controllerId : this.nodeId
   }
 
-  /** The nodes that are registered, and that this one or any other reaches. Empty if this node is alone. */
+  /**
+   * The controller for clients. They cannot reach a node that is only a controller, so this one answers.
+   */
+  get controllerIdForClients(): number {
+    const { controllerId, metadata } = this
+    const image = metadata.findBroker(controllerId)
+    return image && !hasRole(image, NodeRole.BROKER) ? this.nodeId : controllerId
+  }
+
+  /**
+   * The brokers that are registered, and that this node or any other reaches. Empty if this node is alone.
+   */
   get nodes(): { readonly nodeId: number; readonly image: BrokerImage }[] {
     const quorum = this.#quorum
     if (!quorum) return []
@@ -328,7 +339,7 @@ export class Cluster {
       else if (change.type === 'config') this.#applyConfigs(change.resourceType, change.resourceName)
       else if (change.type === 'featureLevel') requireFit(this.levels, this.metadata)
       else if (change.type === 'clusterUuid') work.push(followUuid(this.#options))
-      else if (change.type === 'broker') this.#registration.replayed(change.value)
+      else if (change.type === 'broker') this.#registration.replayed(change.nodeId, change.value)
     }
     work.push(...this.assignments.follow(changes))
     this.lostReplicas?.replayed(changes)
@@ -341,7 +352,8 @@ export class Cluster {
 
   /** Joins the cluster before the partitions are open; see `openLate` in `startup`. */
   #followAsStranger(changes: readonly MetadataChange[]): undefined {
-    for (const change of changes) if (change.type === 'broker') this.#registration.replayed(change.value)
+    for (const change of changes)
+      if (change.type === 'broker') this.#registration.replayed(change.nodeId, change.value)
     this.assignments.follow([])
   }
 
@@ -375,9 +387,13 @@ export class Cluster {
       return { nodeId, host, rack, isAlive: quorum!.isAlive(nodeId) }
     }).filter(({ nodeId }) => nodeId !== this.nodeId)
     const drained = drainedOf(this.metadata)
+    const isBroker = hasRole(this.#options.registration, NodeRole.BROKER)
     const elsewhere = directoriesOf(this.metadata)
     return {
-      brokers: [own, ...others].map(one => ({ ...one, isDrained: drained.includes(one.nodeId) })),
+      brokers: (isBroker ? [own, ...others] : others).map(one => ({
+        ...one,
+        isDrained: drained.includes(one.nodeId),
+      })),
       directoryOn: nodeId =>
         nodeId === this.nodeId ? this.partitions.place(this.isCordoned) : elsewhere(nodeId),
     }
@@ -406,6 +422,7 @@ export class Cluster {
       logger,
       peerMetadata,
       isLost: isLostIn(metadata),
+      registrations: () => metadata.registrations,
       levels: () => peerLevelsOf(this.levels, metadata),
       throttle: new CopyThrottle({ nodeId, metadata, clock, balancerRate: () => balance().bytesPerSecond }),
       onBroken: error => onFailure?.(error),
@@ -433,14 +450,15 @@ export class Cluster {
   }
 
   #createAssignments(): Assignments {
-    const { isEverywhere, balance, clock, logger } = this.#options
+    const { everywhereTopics = [], chosenVoters = () => [], balance, clock, logger } = this.#options
     const { nodeId, metadata, partitions, quorum } = this
     return new Assignments({
       nodeId,
       metadata,
       partitions,
       quorum,
-      isEverywhere,
+      everywhereTopics,
+      chosenVoters,
       balance,
       clock,
       logger,

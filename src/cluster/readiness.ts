@@ -2,7 +2,7 @@
  * Decides when a node is ready after its start. A rollout then stops the next one, and may empty its folder.
  *
  * The node has replayed its own registration by now, so it has the current metadata. It is ready when it
- * votes on the metadata, and when it has caught up in its partitions:
+ * votes on the metadata or is meant only to observe it, and when it has caught up in its partitions:
  *
  *     its replica                        the partition has a leader    it has none
  *     votes                              waits until it is in sync     does not wait
@@ -18,6 +18,7 @@ import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Cluster } from './cluster.ts'
 import { START_PATIENCE_MS } from './links/peer-event-log.ts'
+import { hasItsPlace } from './membership/metadata-voters.ts'
 import { PartitionTally } from './membership/partition-tally.ts'
 import { isReassigning, type TopicImage } from './metadata/metadata.ts'
 import type { PartitionImage, ReplicaImage } from './metadata/metadata-records.ts'
@@ -129,11 +130,11 @@ export class Readiness {
 
   #findMetadataReason(): string | undefined {
     const { cluster } = this.#options
-    const { id, voters, isSuspended } = cluster.metadataLog.replica
+    const { replica } = cluster.metadataLog
     // To a node that is cut off, all partitions seem to have no leader.
     if (cluster.controllerId < 0) return 'this node knows no controller, so its metadata may be old'
-    const isVoting = voters.members.includes(id) && !isSuspended
-    return isVoting ? undefined : 'this node does not vote on the metadata yet'
+    const isMember = !replica.isSuspended && hasItsPlace(replica, cluster.metadata)
+    return isMember ? undefined : 'this node does not vote on the metadata yet'
   }
 
   *#checkPartitions(): Generator<void, Waiting> {

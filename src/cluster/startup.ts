@@ -8,7 +8,7 @@
  *
  * Invariant: until `onFollowing`, a replayed record changes only the metadata, and no partition.
  */
-import { requireSingle } from '../storage/directory/data-folder.ts'
+import { DataFolderError, requireSingle } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { requireFit } from './controller/level-change.ts'
@@ -19,7 +19,8 @@ import type { Quorum } from './membership/quorum.ts'
 import type { Registration } from './membership/registration.ts'
 import type { LevelRange } from './metadata/feature-level.ts'
 import { findMetadataDirectory, startAll } from './metadata/metadata-folder.ts'
-import { METADATA_LOG, type Replay } from './metadata/metadata-log.ts'
+import { METADATA_LOG, METADATA_TOPIC, type Replay } from './metadata/metadata-log.ts'
+import { hasRole, NodeRole } from './metadata/metadata-records.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 import { forgiveLosses, type LostReplicas } from './repair/lost-replicas.ts'
@@ -61,6 +62,7 @@ export async function startNode(node: StartingNode): Promise<void> {
     nodeId: controller.nodeId,
     holder,
     directories,
+    metadata,
     metadataLog,
     quorum,
     clock,
@@ -76,7 +78,9 @@ export async function startNode(node: StartingNode): Promise<void> {
   requireFit(node.levels, metadata)
   // After a forced recovery, this node votes alone, but others still belong to its partitions.
   if (!quorum && metadata.isReplicated) requireSingle(holder.root, metadata.brokers.size)
-  await prepareIdentity(options, replica.voters.version > holder.hardStateOf(METADATA_LOG).voters.version)
+  const isGrowing = replica.voters.version > holder.hardStateOf(METADATA_LOG).voters.version
+  requireFittingFolders(options, holder.root, isGrowing)
+  await prepareIdentity(options, isGrowing)
   for (const directory of directories) await settle(node, directory, opened)
   if (!isNew) quorum?.awaitWitnesses()
   const leading = Promise.all([
@@ -93,6 +97,24 @@ export async function startNode(node: StartingNode): Promise<void> {
   await (quorum ? join(node, quorum, opened, replica) : node.registration.registerAlone())
   if (isLate) await openLate(node, holder)
   await node.lostReplicas?.start()
+}
+
+/** Throws if the folders have data that this node could not serve in its cluster. */
+function requireFittingFolders(
+  { quorum, registration, directories }: ClusterOptions,
+  root: string,
+  isGrowing: boolean,
+): void {
+  if (isGrowing && quorum?.mayFound === false)
+    throw new DataFolderError(
+      `${root} has the data of a single broker, which cannot join another cluster. To join, start this node with an empty folder (log.dirs). To begin a cluster with this data, list this node in controller.quorum.voters.`,
+    )
+  if (hasRole(registration, NodeRole.BROKER)) return
+  const used = directories.find(({ replicas }) => [...replicas].some(({ topic }) => topic !== METADATA_TOPIC))
+  if (used)
+    throw new DataFolderError(
+      `${used.root} has partitions, but process.roles is controller. Start this node with the role broker too, or as a new node with an empty folder (log.dirs).`,
+    )
 }
 
 /** Connects a log directory with the node, and decides what becomes of the replicas that it has. */

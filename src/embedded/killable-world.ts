@@ -194,6 +194,10 @@ class LifeNetwork implements Network {
     return this.#life.wait(() => this.#network.connect(address, one => this.#begin(one, begin), signal))
   }
 
+  lookUp(host: string): Promise<string[]> {
+    return this.#life.wait(() => this.#network.lookUp(host))
+  }
+
   #begin(connection: Connection, begin: (connection: Connection) => ConnectionEvents): ConnectionEvents {
     const life = this.#life
     const forget = life.hold(() => connection.destroy())

@@ -81,9 +81,23 @@ const errors = {
   MEMBER_NOT_FOUND: [Status.NOT_FOUND, 'etcdserver: member not found'],
   MEMBER_URLS_INVALID: [Status.INVALID_ARGUMENT, 'etcdserver: given member URLs are invalid'],
   MEMBER_NOT_LEARNER: [Status.FAILED_PRECONDITION, 'etcdserver: can only promote a learner member'],
+  MEMBER_EXISTS: [Status.FAILED_PRECONDITION, 'etcdserver: member ID already exist'],
+  MEMBER_URLS_EXIST: [Status.FAILED_PRECONDITION, 'etcdserver: Peer URLs already exists'],
+  MEMBER_NOT_IN_SYNC: [
+    Status.FAILED_PRECONDITION,
+    'etcdserver: can only promote a learner member which is in sync with leader',
+  ],
+  MEMBERS_TOO_FEW: [
+    Status.FAILED_PRECONDITION,
+    'etcdserver: re-configuration failed due to not enough started members',
+  ],
+  MEMBERS_NEED_UPGRADE: [
+    Status.FAILED_PRECONDITION,
+    'members can be changed from feature level 10 on: start all members with --upgrade-cluster',
+  ],
   MEMBERS_ARE_BROKERS: [
     Status.FAILED_PRECONDITION,
-    'the members are the brokers of the cluster, and cannot be changed here',
+    'the members are the brokers of the cluster, and can be changed here only in `loggerhead etcd` with --initial-cluster',
   ],
   MEMBER_NOT_LEADING: [Status.FAILED_PRECONDITION, 'etcdserver: not leader'],
   BAD_SUCCESSOR: [Status.FAILED_PRECONDITION, 'etcdserver: bad leader transferee'],

@@ -1,7 +1,10 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
+
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { isGranted } from '../broker/requests/access.ts'
+import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
+import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
@@ -43,16 +46,26 @@ function membershipOf(
     const address = cluster.quorum?.addressOf(nodeId)
     return address ? [{ ...address, scheme: schemeOf(config.quorum.listener.protocol) }] : []
   }
-  const members = (): Member[] =>
-    Array.from(cluster.metadata.brokers, ([nodeId, { listeners }]) => {
+  const { metadata, assignments } = cluster
+  const { memberChanges } = assignments
+  const members = (): Member[] => {
+    const voters = assignments.wantedVoters
+    // If the voters are only controllers, clients would otherwise see nothing but observers.
+    const showsVotes =
+      metadata.featureLevel >= FeatureLevel.OBSERVERS && voters.some(id => metadata.brokers.has(id))
+    const nodes = [...metadata.registrations].filter(([, { roles }]) => roles !== NodeRole.CONTROLLER)
+    const all = nodes.map(([nodeId, { listeners, name, roles }]) => {
       const registered = listeners
         .filter(({ name }) => name === port?.registeredAs)
         .map(
           ({ host, port, securityProtocol }) => ({ scheme: schemeOf(securityProtocol), host, port }) as const,
         )
       const endpoints = nodeId === cluster.nodeId ? own : registered
-      return { nodeId, endpoints, peerEndpoints: peerEndpointsOf(nodeId) }
-    }).sort((a, b) => a.nodeId - b.nodeId)
+      const state = { hasStarted: roles !== 0, isObserver: showsVotes && !voters.includes(nodeId) }
+      return { nodeId, name, ...state, endpoints, peerEndpoints: peerEndpointsOf(nodeId) }
+    })
+    return all.sort((a, b) => a.nodeId - b.nodeId)
+  }
   return {
     clusterId: cluster.clusterId,
     nodeId: cluster.nodeId,
@@ -61,6 +74,7 @@ function membershipOf(
     },
     readiness,
     members,
+    changeMember: memberChanges && (change => memberChanges.request(change)),
     traffic: () => cluster.quorum?.traffic ?? [],
   }
 }

@@ -50,7 +50,8 @@ export function portOf(description: PortDescription, config: Config): Port {
     name === undefined ? [] : (config.anyValue(name) as readonly string[]).map(parseEndpoint)
   return {
     ...description,
-    endpoints: read(description.setting),
+    // A node that is only a controller has no partitions, and so no data of any service.
+    endpoints: config.listeners.length > 0 ? read(description.setting) : [],
     advertised: read(description.advertisedSetting),
   }
 }

@@ -8,6 +8,7 @@
  * - A service sees the broker only through `ServiceHost`, and imports no other service.
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
+
 import type { HttpRequest } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
@@ -19,6 +20,7 @@ import type { EffectiveName, ValueOf } from '../broker/settings/broker-settings.
 import type { Setting } from '../broker/settings/setting.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import type { PeerTraffic } from '../cluster/links/peer-links.ts'
+import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
 import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { Principal } from '../security/authorizer.ts'
@@ -124,14 +126,22 @@ export interface Membership {
   readonly hasController: boolean
   /** Tells when this broker has caught up with the others after its start. */
   readonly readiness: Pick<Readiness, 'reason' | 'whenReady'>
-  /** Returns the registered brokers in the order of their ids, this one included. */
+  /** Returns the registered and the announced brokers in the order of their ids, this one included. */
   members(): readonly Member[]
+  /** Changes the members; see `MemberChanges`. Undefined for a broker that runs alone. */
+  readonly changeMember: ((change: MemberChange) => Promise<MemberOutcome>) | undefined
   /** Returns what this broker has exchanged with each of the others. */
   traffic(): readonly PeerTraffic[]
 }
 
 export interface Member {
   readonly nodeId: number
+  /** The value of its `loggerhead.node.name`, or an empty text. */
+  readonly name: string
+  /** False if an operator has announced it, and it has never run. */
+  readonly hasStarted: boolean
+  /** Whether it is meant only to observe the metadata. */
+  readonly isObserver: boolean
   /**
    * Where it serves this service. Those of other brokers are known only with `PortDescription.registeredAs`.
    * An empty host means the address to which the client has connected.
@@ -140,3 +150,5 @@ export interface Member {
   /** Where the other brokers reach it, with `https` for TLS. Undefined for a broker that runs alone. */
   readonly peerEndpoints: readonly Endpoint[] | undefined
 }
+
+export type { MemberChange }

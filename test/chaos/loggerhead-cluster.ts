@@ -62,6 +62,8 @@ export async function createLoggerhead({
       'node.id': `${id}`,
       'process.roles': 'broker,controller',
       listeners: `PLAINTEXT://${host}:${port},CONTROLLER://${host}:${controllers.get(id)}`,
+      // Nobody listens there. With its true address, the others would find a way around a proxy that is cut.
+      'advertised.listeners': `CONTROLLER://${host}:1`,
       'controller.listener.names': 'CONTROLLER',
       'controller.quorum.voters': ids.map(peer => `${peer}@${host}:${portOf(peer)}`).join(','),
       // Without this setting, the nodes would derive the cluster id from the voters. Each node would get

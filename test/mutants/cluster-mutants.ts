@@ -83,6 +83,18 @@ export const clusterMutants: readonly Mutant[] = [
     instead: 'directoryId: directoryOn(nodeId), joinedVersion: 0 }',
   },
   {
+    breaks: "an observer's vote counts",
+    file: 'src/cluster/membership/metadata-voters.ts',
+    text: 'members: voters.map(nameOf), learners: [...learners, ...observers].map(nameOf)',
+    instead: 'members: [...voters, ...observers].map(nameOf), learners: learners.map(nameOf)',
+  },
+  {
+    breaks: 'a broker that should join founds a cluster',
+    file: 'src/cluster/membership/quorum.ts',
+    text: 'mayFound ? foundersOf(servers, this.#links.seeds) : []',
+    instead: '[nodeId, ...this.#introduced.keys()]',
+  },
+  {
     breaks: 'old replicas leave before the new ones vote',
     file: 'src/cluster/controller/reassignment.ts',
     text: '  if (learners.length > 0) return null\n',

@@ -142,7 +142,11 @@ const testsByFolder = {
   'src/cluster/partitions/partition-replicated-log.ts': ['src/broker/kv'],
   'src/cluster/replica/read-leases.ts': ['src/broker/kv'],
   'src/cluster/replica/': ['src/cluster/replica', 'src/cluster/partitions/partition.test.ts'],
-  'src/cluster/membership/quorum.ts': ['src/cluster/membership/bootstrap.test.ts'],
+  'src/cluster/membership/quorum.ts': [
+    'src/cluster/membership/bootstrap.test.ts',
+    'src/cluster/membership/joining.test.ts',
+  ],
+  'src/cluster/membership/metadata-voters.ts': ['src/cluster/membership/joining.test.ts'],
   'src/cluster/controller/reassignment.ts': ['src/cluster/controller/reassignment.test.ts'],
   'src/cluster/leadership/reassignments.ts': ['src/cluster/leadership/reassignments.test.ts'],
   'src/cluster/partitions/transaction-verifier.ts': ['src/cluster/partitions/transaction-verifier.test.ts'],

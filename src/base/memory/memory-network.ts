@@ -31,6 +31,8 @@ export class MemoryNetwork {
   readonly #options: MemoryNetworkOptions
   readonly #hosts = new Map<string, MemoryHost>()
   readonly #routes = new Map<string, Route>()
+  /** Names that stand for several hosts, as a DNS name with several addresses does. */
+  readonly aliases = new Map<string, readonly string[]>()
 
   constructor(options: MemoryNetworkOptions) {
     this.#options = options
@@ -90,6 +92,7 @@ export class MemoryNetwork {
     let host = this.#hosts.get(name)
     if (!host) {
       host = new MemoryHost(name, this.#options.clock, {
+        lookUp: other => [...(this.aliases.get(other) ?? [other])],
         find: other => this.#hostOf(other),
         lineTo: to => new Line(this.#routeOf(name, to)),
       })
@@ -111,6 +114,7 @@ export class MemoryNetwork {
 
 /** The functions with which a host reaches other hosts. */
 interface Surroundings {
+  lookUp(name: string): string[]
   find(name: string): MemoryHost
   lineTo(name: string): Line
 }
@@ -147,7 +151,16 @@ class MemoryHost implements Network, ConnectionHost {
     return { address, close: async () => void this.#listeners.delete(listener) }
   }
 
-  connect(address: Address, begin: Accept, signal?: AbortSignal): Promise<Connection> {
+  async lookUp(host: string): Promise<string[]> {
+    return this.#surroundings.lookUp(host)
+  }
+
+  connect(
+    wanted: Address & { readonly ip?: string },
+    begin: Accept,
+    signal?: AbortSignal,
+  ): Promise<Connection> {
+    const address = { host: wanted.ip ?? this.#surroundings.lookUp(wanted.host)[0]!, port: wanted.port }
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason)
       const [client, server, target] = this.#joinedEnds(address)

@@ -77,8 +77,12 @@ const lookup: LookupFunction = (name, { all }, done) => {
 /** Options for each call of Node that connects to a host. With them, it tries the addresses in turn. */
 export const DIAL_OPTIONS = { lookup, autoSelectFamilyAttemptTimeout: ATTEMPT_MS } as const
 
+/** Returns all IP addresses of a host. */
+export async function ipAddressesOf(host: string): Promise<string[]> {
+  return isIP(host) ? [host] : (await names.addressesOf(host)).map(({ address }) => address)
+}
+
 /** Returns the IP address on which a server for this host listens, or undefined for all addresses. */
 export async function bindAddressOf(host: string): Promise<string | undefined> {
-  if (host === '') return undefined
-  return isIP(host) ? host : (await names.addressesOf(host))[0]!.address
+  return host === '' ? undefined : (await ipAddressesOf(host))[0]
 }

@@ -11,7 +11,7 @@ import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
 import type { TlsClient, TlsServer } from '../tls.ts'
-import { bindAddressOf, DIAL_OPTIONS } from './name-cache.ts'
+import { bindAddressOf, DIAL_OPTIONS, ipAddressesOf } from './name-cache.ts'
 import { addressesOf } from './node-address.ts'
 import { NodeClock } from './node-clock.ts'
 import { withoutFirst } from './node-file.ts'
@@ -88,13 +88,13 @@ export class NodeNetwork implements Network {
   }
 
   connect(
-    { host, port }: Address,
+    { host, port, ip = host }: Address & { readonly ip?: string },
     begin: (connection: Connection) => ConnectionEvents,
     signal?: AbortSignal,
     tls?: TlsClient,
   ): Promise<Connection> {
     return new Promise((resolve, reject) => {
-      const socket = tls ? dialWithTls({ host, port }, tls) : dial({ host, port, ...DIAL_OPTIONS })
+      const socket = tls ? dialWithTls({ host, port }, tls, ip) : dial({ host: ip, port, ...DIAL_OPTIONS })
       const fail = (error: Error) => {
         socket.destroy()
         reject(tls ? tlsErrorOf(error) : error)
@@ -119,6 +119,10 @@ export class NodeNetwork implements Network {
         resolve(connection)
       })
     })
+  }
+
+  lookUp(host: string): Promise<string[]> {
+    return ipAddressesOf(host)
   }
 
   /**

@@ -37,8 +37,16 @@ const clientWith = (context: Partial<TlsContext> = {}, more: Partial<TlsClient> 
 })
 
 describeNetwork('NodeNetwork with TLS', () => ({
-  server: { listen: (at, accept, failed) => network.listen(at, accept, failed, serverWith()), connect: fail },
-  client: { listen: fail, connect: (at, begin, signal) => network.connect(at, begin, signal, clientWith()) },
+  server: {
+    listen: (at, accept, failed) => network.listen(at, accept, failed, serverWith()),
+    connect: fail,
+    lookUp: fail,
+  },
+  client: {
+    listen: fail,
+    lookUp: fail,
+    connect: (at, begin, signal) => network.connect(at, begin, signal, clientWith()),
+  },
   address: { host: '127.0.0.1', port: 0 },
 }))
 

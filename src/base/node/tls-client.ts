@@ -12,8 +12,8 @@ import { DIAL_OPTIONS } from './name-cache.ts'
 const secureContexts = new WeakMap<TlsContext, Tls.SecureContext>()
 
 /** Returns a socket that emits `secureConnect` when the server has proved its name. */
-export function dialWithTls({ host, port }: Address, client: TlsClient): Tls.TLSSocket {
-  return tls().connect({ host, port, ...DIAL_OPTIONS, ...tlsOptionsOf(host, client) })
+export function dialWithTls({ host, port }: Address, client: TlsClient, ip = host): Tls.TLSSocket {
+  return tls().connect({ host: ip, port, ...DIAL_OPTIONS, ...tlsOptionsOf(host, client) })
 }
 
 /**

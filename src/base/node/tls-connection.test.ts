@@ -80,6 +80,7 @@ if (CASE_STEP === 1) {
     const server = { context: () => own, clientCertificates: 'none', handshakeMs: 10_000 } as const
     const client = { context: () => trust, checksName: true }
     const secured: Network = {
+      lookUp: host => network.lookUp(host),
       listen: (address, accept, failed) => network.listen(address, accept, failed, server),
       connect: (address, begin, signal) => network.connect(address, begin, signal, client),
     }

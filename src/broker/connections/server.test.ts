@@ -44,6 +44,8 @@ describe('connections', () => {
       return { address: { ...address, port: 9092 }, close: () => this.#shut() }
     }
 
+    lookUp = this.connect
+
     async connect(): Promise<never> {
       throw new Error('a server does not connect to others')
     }

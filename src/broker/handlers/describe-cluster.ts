@@ -34,7 +34,7 @@ export const describeCluster = handler(DescribeCluster, {
     return {
       errorCode: ErrorCode.NONE,
       clusterId: cluster.clusterId,
-      controllerId: cluster.controllerId,
+      controllerId: cluster.controllerIdForClients,
       brokers: brokers.map(({ nodeId, ...broker }) => ({ brokerId: nodeId, ...broker })),
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations(context)
@@ -52,7 +52,7 @@ function membersOf(context: RequestContext): DescribeClusterMember[] {
     !quorum.isAlive(id) ? 'down' : replicas.partners.has(id) ? 'partner' : 'idle'
   // DescribeLogDirs needs the same right to tell the free space.
   const showsLoad = isAllowedOnCluster(context, Operation.DESCRIBE)
-  return [...new Set([own, ...metadata.brokers.keys()])]
+  return [...new Set([own, ...metadata.registrations.keys()])]
     .sort((a, b) => a - b)
     .map(brokerId => ({
       brokerId,

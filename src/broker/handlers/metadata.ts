@@ -45,7 +45,7 @@ export const metadata = handler(Metadata, {
     return {
       brokers: brokerAddresses(context),
       clusterId: cluster.clusterId,
-      controllerId: cluster.controllerId,
+      controllerId: cluster.controllerIdForClients,
       topics,
       clusterAuthorizedOperations:
         version <= 10 && request.includeClusterAuthorizedOperations ? clusterOperations(context) : NOT_ASKED,

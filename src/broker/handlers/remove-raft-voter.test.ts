@@ -17,10 +17,7 @@ test('a broker that is gone for good is removed from the cluster', () =>
     expect(add.errorCode).toBe(ErrorCode.DUPLICATE_VOTER)
     const remove = async () => (await cluster.ask(1, RemoveRaftVoter, voter)).errorCode
     const unregister = async () => (await cluster.ask(1, UnregisterBroker, { brokerId: gone })).errorCode
-    expect([await remove(), await unregister()]).toEqual([
-      ErrorCode.INVALID_REQUEST,
-      ErrorCode.INVALID_REQUEST,
-    ])
+    expect(await unregister()).toBe(ErrorCode.INVALID_REQUEST)
 
     cluster.hosts.get(gone)!.kill()
     await cluster.until(() => !node.quorum!.isAlive(gone))

@@ -1,4 +1,4 @@
-/** RemoveRaftVoter: removes a broker that is gone for good from those that vote on the metadata. */
+/** RemoveRaftVoter: takes the vote on the metadata from a node, which goes on as an observer (KIP-853). */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { RemoveRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
@@ -8,11 +8,12 @@ import { outcomeOf } from '../requests/wire-error.ts'
 export const removeRaftVoter = handler(RemoveRaftVoter, {
   versions: [0, 0],
   isForController: true,
-  notes: 'Only for brokers that do not run any more, because every running broker votes.',
+  notes:
+    'After it has removed a running voter, the controller no longer chooses the voters itself (`loggerhead.metadata.voters`).',
   async handle({ clusterId, voterId, voterDirectoryId }, { broker }) {
     return outcomeOf(broker, async () => {
       requireCluster(broker.cluster, clusterId)
-      await broker.cluster.assignments.removeVoter(voterId, voterDirectoryId)
+      await broker.cluster.assignments.voterChanges.remove(voterId, voterDirectoryId)
     })
   },
 })

@@ -3,6 +3,7 @@ import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
 
 /**
@@ -14,9 +15,9 @@ export const offsetsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  create: config => ({
+  create: (config, brokers) => ({
     partitions: config.value('offsets.topic.num.partitions'),
-    replicationFactor: config.value('offsets.topic.replication.factor'),
+    replicationFactor: factorOf(config, 'offsets.topic.replication.factor', brokers),
     configs: {
       'cleanup.policy': 'compact',
       'compression.type': 'producer',
@@ -30,9 +31,9 @@ export const transactionsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  create: config => ({
+  create: (config, brokers) => ({
     partitions: config.value('transaction.state.log.num.partitions'),
-    replicationFactor: config.value('transaction.state.log.replication.factor'),
+    replicationFactor: factorOf(config, 'transaction.state.log.replication.factor', brokers),
     configs: {
       'cleanup.policy': 'compact',
       'compression.type': 'uncompressed',
@@ -67,3 +68,15 @@ export const BROKER_TOPICS: readonly InternalTopic[] = [
   kvTopic,
   { name: '__share_group_state', placement: 'some brokers', clients: 'as in Kafka' },
 ]
+
+type FactorSetting = 'offsets.topic.replication.factor' | 'transaction.state.log.replication.factor'
+
+/**
+ * Returns a replication factor. Its default follows the settings' list of nodes, and a cluster can outgrow
+ * that.
+ */
+function factorOf(config: Config, setting: FactorSetting, brokers: number): number {
+  return config.isChosen(setting)
+    ? config.value(setting)
+    : Math.max(config.value(setting), Math.min(3, brokers))
+}

@@ -41,8 +41,11 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * the topic or the broker change neither.
    */
   readonly clients: 'as in Kafka' | 'administrators'
-  /** Returns the shape of the topic, when it is first needed. Without this, the name is only reserved. */
-  create?(config: Config): TopicShape
+  /**
+   * Returns the shape of the topic, when it is first needed. `brokers` is their number. Without this, the
+   * name is only reserved.
+   */
+  create?(config: Config, brokers: number): TopicShape
   /**
    * Opens the state machine of a partition, on each broker that has a replica. Without this, a part of the
    * broker owns the topic; see `InternalTopics.own`.

@@ -117,13 +117,16 @@ export class InternalTopics {
   }
 
   async #create(topic: InternalTopic): Promise<TopicImage> {
-    const { config, topicCreation } = this.#options
+    const { config, cluster, topicCreation } = this.#options
     if (!topic.create) return topicCreation.createOnUse(topic.name)
-    const { partitions, replicationFactor = -1 } = topic.create(config)
+    const { partitions, replicationFactor = -1 } = topic.create(
+      config,
+      cluster.hasOthers ? cluster.metadata.brokers.size : 1,
+    )
     return topicCreation.createOnUse(topic.name, {
       partitions,
       replicationFactor:
-        topic.placement === 'every broker' ? (config.quorum?.servers.length ?? 1) : replicationFactor,
+        topic.placement === 'every broker' ? cluster.assignments.everywhereFactor : replicationFactor,
       configs: Object.entries(configsOf(topic, config)).map(([name, value]) => ({
         name,
         value: String(value),

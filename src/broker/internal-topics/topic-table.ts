@@ -1,6 +1,7 @@
 /** All internal topics by name, and what follows from their descriptions for the cluster's partitions. */
 
 import { assert } from '../../base/assert.ts'
+import type { ClusterOptions } from '../../cluster/cluster-options.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import type { Config } from '../settings/load.ts'
@@ -29,9 +30,20 @@ export function levelOf({ featureLevel }: InternalTopic): number {
   return featureLevel ?? FeatureLevel.FIRST
 }
 
+/** Returns what the cluster must know of the internal topics. */
+export function clusterTopicsOf(
+  table: TopicTable,
+): Pick<ClusterOptions, 'everywhereTopics' | 'reservedTopics'> {
+  const topics = [...table.values()]
+  return {
+    everywhereTopics: topics.filter(({ placement }) => placement === 'every broker').map(({ name }) => name),
+    reservedTopics: new Map(topics.map(topic => [topic.name, levelOf(topic)])),
+  }
+}
+
 /** Returns the settings with which a topic is created. Those of a state machine keep its records. */
 export function configsOf(topic: InternalTopic, config: Config): Record<string, string | number> {
-  return { ...(topic.clients === 'administrators' && KEEP_ALL), ...topic.create?.(config).configs }
+  return { ...(topic.clients === 'administrators' && KEEP_ALL), ...topic.create?.(config, 1).configs }
 }
 
 /** Adds the settings that no topic of a user can have, if the topic is internal. */

@@ -119,7 +119,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
 /** Returns the address that the first listener advertises to clients. */
 function addressOf(config: Config, server: Server): string {
   const bound = server.addresses[0]
-  const { host, port } = config.listeners[0]?.advertised ?? bound!
+  const { host, port } = config.listeners[0]?.advertised ?? bound ?? config.quorum!.address
   return `${host || bound?.host}:${port || (bound?.port ?? port)}`
 }
 

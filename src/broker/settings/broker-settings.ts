@@ -82,14 +82,14 @@ export const kafkaSettings = {
     doc: 'Listener for the other nodes of a cluster. A node that runs alone does not open it.',
   }),
   'controller.quorum.bootstrap.servers': list('', {
-    doc: 'Nodes of the cluster, as HOST:PORT. Used when controller.quorum.voters is not set.',
+    doc: 'Nodes of the cluster, as HOST:PORT. One is enough to join. They found a cluster if controller.quorum.voters is not set.',
   }),
   'controller.quorum.election.timeout.ms': int(1000, {
     min: 0,
     doc: 'In a cluster: shortest time without a leader after which a node asks to become the leader.',
   }),
   'controller.quorum.voters': list('', {
-    doc: 'Nodes of the cluster, as ID@HOST:PORT with the port of their controller listener. One or none: runs alone.',
+    doc: 'Nodes that found the cluster, as ID@HOST:PORT with the port of their controller listener. Any other node joins through them.',
   }),
   'controller.quota.window.num': int(11, {
     min: 1,
@@ -341,7 +341,7 @@ export const kafkaSettings = {
   'process.roles': list('broker,controller', {
     kafka: null,
     oneOf: ['broker', 'controller'],
-    doc: 'Roles of this node. Alone: must include broker. In a cluster: must be broker,controller.',
+    doc: 'Roles of this node. A broker serves clients and holds partitions. A controller may vote on the metadata.',
   }),
   'producer.id.expiration.ms': int(86_400_000, {
     min: 1,
@@ -394,6 +394,8 @@ export type ValueOf<N extends EffectiveName> = EffectiveSettings[N] extends Sett
  * Reads settings. `Config` returns the settings at startup, and `SettingsInForce` returns the current ones.
  */
 export interface SettingsReader {
+  /** Whether this node has others, or lets them join. */
+  readonly isInCluster: boolean
   /** Returns the parsed value. */
   value<N extends EffectiveName>(name: N): ValueOf<N>
   /** Returns the value as Kafka reports it, or null if it is not set. */

@@ -74,7 +74,8 @@ function replicationWarnings(settings: NodeSettings): string[] {
       'transactions are refused until __transaction_state can be created',
     'default.replication.factor': 'topics that name no replication factor are refused',
   } as const
-  const count = settings.quorum?.servers.length ?? 1
+  const count = brokerCountOf(settings)
+  if (count === undefined) return []
   const brokers = count === 1 ? 'this one' : `the ${count} of this cluster`
   const names = Object.keys(refused) as (keyof typeof refused)[]
   return names
@@ -90,10 +91,10 @@ function replicationWarnings(settings: NodeSettings): string[] {
  * partition needs a majority of its replicas, so two replicas survive no failure at all.
  */
 function availabilityWarnings(settings: NodeSettings): string[] {
-  const count = settings.quorum?.servers.length ?? 1
-  if (count === 1) return []
+  const count = brokerCountOf(settings) ?? settings.quorum!.servers.length
+  if (count === 1 || !settings.value('process.roles').includes('broker')) return []
   // The metadata has two replicas then, so no factor helps.
-  if (count === 2) {
+  if (brokerCountOf(settings) === 2) {
     const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
     return [
       `${setting}${sourceOf(settings, setting)} has two nodes, and the cluster needs both, so it is less available than a single broker: add a third node`,
@@ -110,6 +111,15 @@ function availabilityWarnings(settings: NodeSettings): string[] {
   if (settings.value('default.replication.factor') !== 2) return warnings
   const remedy = 'set it to 3; `loggerhead cluster health` names the topics that have two already'
   return [...warnings, `${shown(settings, 'default.replication.factor')}: ${needsBoth}; ${remedy}`]
+}
+
+/** Returns with how many brokers the cluster begins. Undefined if the settings of this node do not say it. */
+function brokerCountOf(settings: NodeSettings): number | undefined {
+  const { quorum } = settings
+  if (!quorum) return 1
+  const listsBrokers =
+    quorum.mayFound && quorum.servers.length > 1 && settings.value('process.roles').includes('broker')
+  return listsBrokers ? quorum.servers.length : undefined
 }
 
 function shown(settings: NodeSettings, name: string): string {

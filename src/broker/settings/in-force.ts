@@ -26,7 +26,6 @@ import { findMeantSetting, namesFor, withoutListener } from './listener-settings
 import type { Config } from './load.ts'
 import { LONG_MAX, long, type Parsed, type Setting } from './setting.ts'
 import {
-  isInCluster,
   keepsAcksSynced,
   logSettingsOf,
   partitionRulesOf,
@@ -60,6 +59,10 @@ export class SettingsInForce implements SettingsReader {
   withOwn(own: ReadonlyMap<string, string>): SettingsInForce {
     const configsOf: Metadata['configsOf'] = (_, name) => (name === '' ? this.shared : own)
     return new SettingsInForce(this.config, { configsOf })
+  }
+
+  get isInCluster(): boolean {
+    return this.config.isInCluster
   }
 
   /** The settings that clients have changed for this broker, with the values that the clients sent. */
@@ -203,7 +206,7 @@ export class PartitionSettings {
   #warnOfSyncs(topic: string): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
-    const remedy = isInCluster(this.#settings)
+    const remedy = this.#settings.isInCluster
       ? 'a cluster does not allow it'
       : 'set loggerhead.unsynced.acks=true or --dev to allow it'
     this.#logger.warn(

@@ -11,7 +11,8 @@ function parse(listeners: string[], more: Partial<ListenerTexts> = {}) {
     protocolMap,
     controllerNames: [],
     interBrokerName: null,
-    hasPeers: false,
+    isBroker: true,
+    cluster: null,
     needsCertificate: name => name === 'MTLS',
     ...more,
   })

@@ -5,7 +5,8 @@
  * - A listener whose protocol is not supported is an error. Otherwise the broker might open a listener
  *   without the protection that its protocol promises.
  * - A node that runs alone does not open the listeners for controllers. In a cluster, the nodes connect to
- *   the first of them.
+ *   the first of them. Kafka's brokers have no such listener, because only they dial. Our nodes all dial each
+ *   other, so a node that joins without one gets it on a free port.
  */
 import { type Address, formatAddress } from '../../base/network.ts'
 import { SettingError } from './setting.ts'
@@ -64,8 +65,13 @@ export interface ListenerTexts {
   interBrokerName: string | null
   /** Returns whether the clients of a listener must show a certificate, if it has TLS. */
   needsCertificate: (name: string) => boolean
-  /** Whether this node is part of a cluster, and therefore needs a listener for the other nodes. */
-  hasPeers: boolean
+  /** Whether this node serves clients. */
+  isBroker: boolean
+  /**
+   * This node's part in a cluster; null if it runs alone. One that may found it needs a port that others
+   * know.
+   */
+  cluster: { readonly mayFound: boolean } | null
 }
 
 export interface ParsedListeners {
@@ -92,13 +98,18 @@ export function parseListeners(texts: ListenerTexts): ParsedListeners {
   const all = texts.listeners.map(text => parseListener('listeners', text))
   requireDistinct(all)
   const served = all.filter(({ name }) => !forControllers.has(name))
-  if (served.length === 0)
+  if (!texts.isBroker && served.length > 0)
+    throw new SettingError(
+      'listeners',
+      `has ${served[0]!.text}, but a node that is only a controller serves no clients: list only the listener of controller.listener.names, or add broker to process.roles`,
+    )
+  if (texts.isBroker && served.length === 0)
     throw new SettingError('listeners', 'has no listener for clients, such as PLAINTEXT://localhost:9092')
   for (const endpoint of served) requireProtocol(endpoint, protocols)
   const advertised = parseAdvertised(texts.advertised, all)
   const advertisedHost = texts.advertised === null ? texts.advertisedHost : null
   const interBroker = texts.interBrokerName?.toUpperCase()
-  if (interBroker && !served.some(({ name }) => name === interBroker)) {
+  if (texts.isBroker && interBroker && !served.some(({ name }) => name === interBroker)) {
     throw new SettingError(
       'inter.broker.listener.name',
       `must be one of ${served.map(({ name }) => name).join(', ')}`,
@@ -112,7 +123,19 @@ export function parseListeners(texts: ListenerTexts): ParsedListeners {
     bindHosts: bindHosts(host),
     advertised: advertised.get(name) ?? advertisedPlace(isNamedHost(host) ? host : advertisedHost, port),
   }))
-  const controller = texts.hasPeers ? controllerListener(texts.controllerNames, all, protocols) : null
+  const forBrokers = served.find(({ name }) => name === interBroker) ?? served[0]
+  const free = texts.cluster?.mayFound === false ? forBrokers : undefined
+  const ofControllers =
+    texts.cluster && (findController(texts) ?? freeController(texts.controllerNames, free))
+  // As in Kafka, a listener for controllers needs no entry in the map of protocols.
+  const controller = ofControllers && {
+    name: ofControllers.name,
+    protocol: protocols.get(ofControllers.name) ?? 'PLAINTEXT',
+    host: ofControllers.host,
+    port: ofControllers.port,
+    bindHosts: bindHosts(ofControllers.host),
+    advertised: advertised.get(ofControllers.name) ?? null,
+  }
   const skipped = all.filter(({ name }) => forControllers.has(name) && name !== controller?.name)
   const notices = [
     ...skipped.map(endpoint => skippedNotice(endpoint, controller)),
@@ -122,30 +145,32 @@ export function parseListeners(texts: ListenerTexts): ParsedListeners {
 }
 
 /** Returns the first listener for controllers that this node has. */
-function controllerListener(
-  names: readonly string[],
-  all: readonly Endpoint[],
-  protocols: ReadonlyMap<string, SecurityProtocol>,
-): ListenerConfig {
-  const setting = 'controller.listener.names'
-  if (names.length === 0) {
-    throw new SettingError(
-      setting,
-      'must be set in a cluster, to the name of the listener for the other nodes, such as CONTROLLER',
-    )
-  }
-  const endpoint = names.flatMap(name => all.find(one => one.name === name.toUpperCase()) ?? [])[0]
-  if (!endpoint) {
-    const example = `${names[0]!.toUpperCase()}://:9093`
-    throw new SettingError(
-      setting,
-      `is ${names.join(',')}, but listeners has no such name: add ${example} to it`,
-    )
-  }
-  // As in Kafka, a listener for controllers needs no entry in the map of protocols.
-  const known = new Map<string, SecurityProtocol>([[endpoint.name, 'PLAINTEXT'], ...protocols])
-  const { name, host, port } = endpoint
-  return { name, protocol: known.get(name)!, host, port, bindHosts: bindHosts(host), advertised: null }
+export function findController({
+  listeners,
+  controllerNames,
+}: Pick<ListenerTexts, 'listeners' | 'controllerNames'>): Endpoint | undefined {
+  const all = listeners.map(text => parseListener('listeners', text))
+  return controllerNames.flatMap(name => all.find(one => one.name === name.toUpperCase()) ?? [])[0]
+}
+
+/**
+ * Returns a listener for controllers on the host of `beside`, with any free port. Throws if there is no
+ * `beside`.
+ */
+function freeController(names: readonly string[], beside: Endpoint | undefined): Omit<Endpoint, 'text'> {
+  const name = names[0]?.toUpperCase() ?? 'CONTROLLER'
+  if (beside) return { name, host: beside.host, port: 0 }
+  throw new SettingError(
+    'controller.listener.names',
+    names.length === 0
+      ? 'must be set in a cluster, to the name of the listener for the other nodes, such as CONTROLLER'
+      : `is ${names.join(',')}, but listeners has no such name: add ${name}://:9093 to it`,
+  )
+}
+
+/** Returns the hosts in the entries of `listeners` or `advertised.listeners`. */
+export function hostsIn(setting: string, texts: readonly string[] | null): string[] {
+  return (texts ?? []).map(text => parseListener(setting, text).host)
 }
 
 /**

@@ -212,7 +212,7 @@ test.each([
   ],
   [
     { 'process.roles': 'controller' },
-    'process.roles (createBroker) is controller, but must be broker,controller: dedicated brokers and controllers are not supported; give both roles to every node, and list every node in controller.quorum.voters',
+    'process.roles (createBroker) is controller, but the settings name no cluster: add the role broker, or set controller.quorum.voters',
   ],
   [{ 'log.dirs': '/a, /b,/a' }, 'log.dirs=/a,/b,/a (createBroker): must not name a folder twice'],
   [{ 'log.dirs': '' }, 'log.dirs= (createBroker): must name at least one folder'],

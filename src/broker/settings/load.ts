@@ -21,13 +21,20 @@ import {
 import { clusterWarnings } from './cluster-warnings.ts'
 import { containerSettings, type EnvironmentSetting, environmentSettings } from './environment.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
-import { isLoopback, type ListenerConfig, parseListeners, unservedEndpoints } from './listeners.ts'
+import {
+  findController,
+  hostsIn,
+  isLoopback,
+  type ListenerConfig,
+  parseListeners,
+  unservedEndpoints,
+} from './listeners.ts'
 import { loginProblems, loginWarnings } from './login-settings.ts'
 import { PropertiesError, parseProperties } from './properties-file.ts'
 import {
   areAllLocal,
-  findOtherServer,
   parseQuorumServers,
+  peerAddressOf,
   type QuorumConfig,
   type QuorumServer,
   registeredAddress,
@@ -128,22 +135,23 @@ export function loadConfig(sources: ConfigSources = {}): Config {
     else problems.push(problemLine(name, raw, origin, entry!.setting))
   }
   if (problems.length > 0) throw new ConfigError(problems)
-  addClusterDefaults(given)
-  return new Config(given, table)
+  const config = new Config(given, table)
+  return config.quorum ? new Config(withClusterDefaults(given, config.quorum), table) : config
 }
 
 /** Adds the defaults that are different in a cluster. */
-function addClusterDefaults(given: Map<string, GivenSetting>): void {
+function withClusterDefaults(
+  given: Map<string, GivenSetting>,
+  { servers }: QuorumConfig,
+): Map<string, GivenSetting> {
   const names = ['offsets.topic.replication.factor', 'transaction.state.log.replication.factor']
-  const lists = ['controller.quorum.voters', 'controller.quorum.bootstrap.servers'] as const
-  const nodes = lists.map(list => (given.get(list)?.value as readonly string[] | undefined)?.length ?? 0)
-  const count = nodes.find(length => length > 0) ?? 0
-  if (count < 2) return
   if (given.get(SYNCS)?.origin === DEVELOPMENT) given.delete(SYNCS) // the brokers of a cluster always sync
-  const value = Math.min(3, count)
+  const value = Math.min(3, servers.length)
   const text = String(value)
-  const origin = `default of a cluster with ${count} nodes`
-  for (const name of names) if (!given.has(name)) given.set(name, { name, raw: text, text, value, origin })
+  const origin = `default of a cluster with ${servers.length} nodes`
+  for (const name of servers.length > 1 ? names : [])
+    if (!given.has(name)) given.set(name, { name, raw: text, text, value, origin })
+  return given
 }
 
 /** The settings with which a broker starts. */
@@ -185,6 +193,10 @@ export class Config implements SettingsReader {
       ...warnings.map(text => ({ level: 'warn', text }) as const),
       ...notices,
     ]
+  }
+
+  get isInCluster(): boolean {
+    return this.quorum !== null
   }
 
   value<N extends EffectiveName>(name: N): ValueOf<N> {
@@ -232,33 +244,47 @@ export class Config implements SettingsReader {
   #listen(problems: string[]): Pick<Config, 'listeners' | 'quorum' | 'notices'> {
     try {
       const hasId = this.isGiven('node.id') || this.isGiven('broker.id')
-      const nodes = {
-        voters: this.value('controller.quorum.voters'),
-        bootstrapServers: this.value('controller.quorum.bootstrap.servers'),
-        roles: this.value('process.roles'),
-        nodeId: hasId ? this.nodeId : null,
-      }
-      const servers = parseQuorumServers(nodes)
-      const { listeners, controller, notices } = parseListeners({
+      const secret = this.value('loggerhead.cluster.secret') || null
+      const roles = this.value('process.roles')
+      const named = {
         listeners: this.value('listeners'),
         advertised: this.value('advertised.listeners'),
-        advertisedHost: this.#advertisedHost(servers),
-        protocolMap: this.value('listener.security.protocol.map'),
         controllerNames: this.value('controller.listener.names') ?? [],
         interBrokerName: this.value('inter.broker.listener.name'),
-        needsCertificate: name => this.valueFor(name, 'ssl.client.auth') === 'required',
-        hasPeers: servers.length > 0,
+      }
+      const cluster = parseQuorumServers({
+        voters: this.value('controller.quorum.voters'),
+        bootstrapServers: this.value('controller.quorum.bootstrap.servers'),
+        roles,
+        nodeId: hasId ? this.nodeId : null,
+        controller: findController(named),
+        ownHosts: [
+          ...hostsIn('listeners', named.listeners),
+          ...hostsIn('advertised.listeners', named.advertised),
+        ],
+        hasSecret: secret !== null,
       })
-      const secret = this.value('loggerhead.cluster.secret') || null
-      const quorum = controller && { servers, listener: controller, secret }
+      const { listeners, controller, notices } = parseListeners({
+        ...named,
+        advertisedHost: this.#advertisedHost(cluster?.servers ?? []),
+        protocolMap: this.value('listener.security.protocol.map'),
+        needsCertificate: name => this.valueFor(name, 'ssl.client.auth') === 'required',
+        isBroker: roles.includes('broker'),
+        cluster: cluster ?? null,
+      })
+      const forBrokers =
+        listeners.find(({ name }) => name === named.interBrokerName?.toUpperCase()) ?? listeners[0]
+      const quorum = controller && {
+        ...cluster!,
+        address: peerAddressOf(controller, cluster!, this.nodeId, forBrokers?.advertised?.host),
+        listener: controller,
+        secret,
+      }
       if (quorum) requireSecretForLogin(quorum)
       // Only a start can report a missing address clearly, so it is looked up here already.
       if (quorum) for (const one of listeners) registeredAddress(one, quorum, this.nodeId, one.port)
       const texts = notices.map(text => ({ level: 'info', text }) as const)
-      const ownHosts = listeners.flatMap(({ host, advertised }) => [host, advertised?.host ?? host])
-      const other = findOtherServer(nodes, ownHosts)
-      const warnings = other === undefined ? [] : [{ level: 'warn', text: other } as const]
-      return { listeners, quorum, notices: [...texts, ...warnings, ...this.#unserved(listeners)] }
+      return { listeners, quorum, notices: [...texts, ...this.#unserved(listeners)] }
     } catch (error) {
       if (!(error instanceof SettingError)) throw error
       problems.push(`${error.setting}${sourceOf(this, error.setting)} ${error.message}`)

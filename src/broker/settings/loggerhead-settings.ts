@@ -233,9 +233,17 @@ export const loggerheadSettings = {
     min: 1,
     doc: 'Maximum connections from one address that have not logged in yet. Does not apply to loopback.',
   }),
+  'loggerhead.metadata.voters': list('', {
+    dynamic: true,
+    pattern: { test: /^(?:all|\d{1,10})$/, allowed: 'ids of nodes, or all' },
+    doc: 'Ids of the nodes that vote on the metadata, or all. AddRaftVoter and RemoveRaftVoter set it. Empty: the controller chooses three or five.',
+  }),
   'loggerhead.metrics.series.max': int(10_000, {
     min: 1,
     doc: 'Maximum number of series of one metric on /metrics. loggerhead_metrics_left_out counts the others.',
+  }),
+  'loggerhead.node.name': string(null, {
+    doc: 'Name of this node in the list of members that clients of etcd see. Unset: see loggerhead.kv.member.names.',
   }),
   'loggerhead.oauthbearer.unsigned': boolean(false, {
     doc: 'Whether OAUTHBEARER accepts tokens without a signature. Everybody can log in as anybody. For development.',

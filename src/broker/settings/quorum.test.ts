@@ -36,6 +36,9 @@ describe('the nodes of the cluster', () => {
         advertised: null,
       },
       secret: 'turtle',
+      seeds: [],
+      mayFound: true,
+      address: { host: 'kafka-2', port: 9093 },
     })
     const { listeners, notices } = load(node(2))
     expect(listeners.map(({ name }) => name)).toEqual(['PLAINTEXT', 'PLAINTEXT_HOST'])
@@ -53,26 +56,33 @@ describe('the nodes of the cluster', () => {
     ])
   })
 
-  test('a node runs alone if the settings name only that node', () => {
-    const one = { KAFKA_CONTROLLER_QUORUM_VOTERS: '1@kafka-1:9093' }
-    const others = { KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'a:1,b:1' }
-    expect(load(node(1, one)).quorum).toBeNull()
-    expect(load(node(1, { ...one, ...others })).quorum, 'the voters take precedence').toBeNull()
+  const seeded = (server: string) => ({
+    KAFKA_CONTROLLER_QUORUM_VOTERS: '',
+    KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: server,
+    LOGGERHEAD_CLUSTER_SECRET: undefined,
+  })
+
+  test('a node runs alone if the settings name only that node, unless a secret lets others join', () => {
+    const one = { ...seeded('a:1,b:1'), KAFKA_CONTROLLER_QUORUM_VOTERS: '1@kafka-1:9093' }
+    for (const env of [one, seeded('kafka-1:9093'), seeded('localhost:9093')]) {
+      expect(load(node(1, env)).quorum).toBeNull()
+      expect(quorumOf(node(1, { ...env, LOGGERHEAD_CLUSTER_SECRET: 's' })).mayFound).toBe(true)
+    }
     expect(load({}).quorum).toBeNull()
   })
 
-  test('a node that runs alone warns if the only bootstrap server seems to be another node', () => {
-    const warnings = (server: string) => {
-      const servers = {
-        KAFKA_CONTROLLER_QUORUM_VOTERS: '',
-        KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: server,
-      }
-      return warningsOf(node(2, servers)).filter(text => text.includes('runs alone'))
-    }
-    const text = 'this node runs alone, although controller.quorum.bootstrap.servers has kafka-1:9093'
-    expect(warnings('kafka-1:9093')).toEqual([expect.stringContaining(text)])
-    expect(warnings('kafka-2:9093')).toEqual([])
-    expect(warnings('localhost:9093')).toEqual([])
+  test('a node that the voters do not list joins them, and never founds a cluster', () => {
+    expect(quorumOf(node(4))).toMatchObject({ mayFound: false, address: { host: 'kafka-4', port: 9093 } })
+  })
+
+  test('a single bootstrap server on another host or port is a seed, and its cluster always syncs', () => {
+    for (const server of ['kafka-1:9093', 'localhost:19093'])
+      expect(load(node(2, seeded(server))).isInCluster).toBe(true)
+  })
+
+  test('a node that joins without a listener for controllers gets one on a free port', () => {
+    const env = { ...seeded('localhost:9093'), KAFKA_NODE_ID: '2' }
+    expect(quorumOf(env)).toMatchObject({ mayFound: false, listener: { host: 'localhost', port: 0 } })
   })
 })
 
@@ -94,25 +104,19 @@ describe('the start is refused', () => {
     ['an id that occurs twice', voters('1@a:9093,1@b:9093'), 'has id 1 twice: list every node once'],
     ['an address that occurs twice', voters('1@a:9093,2@a:9093'), 'has a:9093 twice: list every node once'],
     [
-      'a list without this node',
-      voters('2@b:9093,3@c:9093'),
-      'controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS) is 2@b:9093,3@c:9093, without this node: add 1@HOST:PORT, or set node.id to one of 2, 3',
+      'a listener for clients on a dedicated controller',
+      { KAFKA_PROCESS_ROLES: 'controller' },
+      'has PLAINTEXT://:19092, but a node that is only a controller serves no clients',
     ],
     [
-      'a list with another node only',
-      voters('3@c:9093'),
-      'is 3@c:9093, without this node: add 1@HOST:PORT, or set node.id to one of 3',
+      'no id',
+      { KAFKA_NODE_ID: undefined },
+      'node.id must be set in a cluster, to a different number on each node',
     ],
     [
-      'a dedicated broker with a single controller',
-      { ...voters('3@c:9093'), KAFKA_PROCESS_ROLES: 'broker' },
-      'process.roles (KAFKA_PROCESS_ROLES) is broker, but must be broker,controller',
-    ],
-    ['no id', { KAFKA_NODE_ID: undefined }, 'node.id must be set in a cluster, to one of 1, 2, 3'],
-    [
-      'a dedicated broker',
+      'a voter that is only a broker',
       { KAFKA_PROCESS_ROLES: 'broker' },
-      'process.roles (KAFKA_PROCESS_ROLES) is broker, but must be broker,controller: dedicated brokers and controllers are not supported',
+      'process.roles (KAFKA_PROCESS_ROLES) is broker, but controller.quorum.voters lists this node: add the role controller',
     ],
     [
       'no name of the controller listener',

@@ -3,8 +3,10 @@
  * other. The settings are those of Kafka (KRaft), so the files or variables that start a cluster of Apache
  * Kafka also start a cluster of Loggerhead.
  *
- * - Every node of a cluster is both a broker and a controller. Other roles are refused.
- * - If the settings name only one node, that node runs alone and has no quorum.
+ * - The nodes that the settings list found the cluster. For any other node, they are seeds.
+ * - If the settings name only this node, it runs alone and has no quorum. With a secret, it is a cluster of
+ * one
+ *   node instead, which others can join while it runs.
  */
 import type { Address } from '../../base/network.ts'
 import { advertisedAddress, isLoopback, type ListenerConfig } from './listeners.ts'
@@ -19,9 +21,15 @@ export interface QuorumServer {
 }
 
 export interface QuorumConfig {
-  /** The first voters, in the order of the setting. */
+  /** The first voters, or the seeds of a node that joins, in the order of the setting. */
   readonly servers: readonly QuorumServer[]
-  /** The listener on which this node accepts connections of the other nodes. `advertised` is not used. */
+  /** The bootstrap servers, if the settings list voters too. They found no cluster. */
+  readonly seeds: readonly Address[]
+  /** False if the settings show that this node is not one of the first voters. */
+  readonly mayFound: boolean
+  /** Where the other nodes connect to this one. An empty host and port 0 are known only after the start. */
+  readonly address: Address
+  /** The listener on which this node accepts connections of the other nodes. */
   readonly listener: ListenerConfig
   /**
    * The secret that other nodes must prove to know. If it is null, only nodes on this machine are accepted.
@@ -33,12 +41,17 @@ export interface QuorumConfig {
 export interface QuorumTexts {
   /** The value of `controller.quorum.voters`. */
   voters: readonly string[]
-  /** The value of `controller.quorum.bootstrap.servers`, which counts only if `voters` is empty. */
+  /** The value of `controller.quorum.bootstrap.servers`. */
   bootstrapServers: readonly string[]
   /** The value of `process.roles`. */
   roles: readonly string[]
   /** The id of this node. Null if no setting contains it. */
   nodeId: number | null
+  /** The listener for controllers that `listeners` has, if any. */
+  controller: Address | undefined
+  /** The hosts that this node's listeners name or advertise. */
+  ownHosts: readonly string[]
+  hasSecret: boolean
 }
 
 /** Returns the name of the setting that lists the nodes. */
@@ -47,52 +60,68 @@ export function quorumSettingOf({ voters }: Pick<QuorumTexts, 'voters'>) {
 }
 
 /**
- * Returns the nodes of the cluster, or an empty list if this node runs alone. Throws `SettingError` if this
- * node cannot be part of the cluster.
+ * Returns the nodes that the settings list, or undefined if this node runs alone. Throws `SettingError` if
+ * this node cannot be part of a cluster.
  */
-export function parseQuorumServers(texts: QuorumTexts): readonly QuorumServer[] {
+export function parseQuorumServers(
+  texts: QuorumTexts,
+): Pick<QuorumConfig, 'servers' | 'seeds' | 'mayFound'> | undefined {
+  const { voters, bootstrapServers, roles, nodeId, controller } = texts
   const setting = quorumSettingOf(texts)
-  const entries = texts.voters.length > 0 ? texts.voters : texts.bootstrapServers
-  const isAlone = entries.length < 2 && !namesOther(texts)
-  if (!texts.roles.includes('broker') || !(isAlone || texts.roles.includes('controller'))) {
-    throw new SettingError(
-      'process.roles',
-      `is ${texts.roles.join(',')}, but must be broker,controller: dedicated brokers and controllers are not supported; give both roles to every node, and list every node in controller.quorum.voters`,
-    )
+  if (roles.length === 0) throw new SettingError('process.roles', 'is empty: set it to broker,controller')
+  if (isAlone(texts)) {
+    if (roles.includes('broker')) return undefined
+    const text =
+      'is controller, but the settings name no cluster: add the role broker, or set controller.quorum.voters'
+    throw new SettingError('process.roles', text)
   }
-  if (isAlone) return []
-  const servers = entries.map(entry => parseServer(setting, entry))
+  const bootstrap = () =>
+    bootstrapServers.map(entry => parseServer('controller.quorum.bootstrap.servers', entry))
+  const servers = voters.length > 0 ? voters.map(entry => parseServer(setting, entry)) : bootstrap()
   requireDistinct(setting, servers)
-  const ids = servers.flatMap(({ nodeId }) => nodeId ?? [])
-  const allowed = ids.length > 0 ? `one of ${ids.join(', ')}` : 'a different number on each node'
-  if (texts.nodeId === null) throw new SettingError('node.id', `must be set in a cluster, to ${allowed}`)
-  if (ids.length > 0 && !ids.includes(texts.nodeId)) {
-    throw new SettingError(
-      setting,
-      `is ${entries.join(',')}, without this node: add ${texts.nodeId}@HOST:PORT, or set node.id to ${allowed}`,
-    )
+  if (nodeId === null)
+    throw new SettingError('node.id', 'must be set in a cluster, to a different number on each node')
+  const isListed = servers.some(server => server.nodeId === nodeId)
+  if (isListed && !roles.includes('controller')) {
+    const text = `is ${roles.join(',')}, but ${setting} lists this node: add the role controller, or give it another node.id`
+    throw new SettingError('process.roles', text)
   }
-  return servers
+  // Without ids, only the answers of the servers show whether this node is one of them.
+  const mayBeListed = voters.length === 0 && (servers.length > 1 || controller !== undefined)
+  const mayFound = isListed || (mayBeListed && roles.includes('controller'))
+  return { servers, seeds: voters.length > 0 ? bootstrap() : [], mayFound }
 }
 
-/** Returns whether `controller.quorum.voters` has a single node, which is not this one. */
-function namesOther({ voters, nodeId }: QuorumTexts): boolean {
-  const [only, second] = voters
-  if (only === undefined || second !== undefined || nodeId === null) return false
-  return parseServer('controller.quorum.voters', only).nodeId !== nodeId
+/** Returns whether the settings name no other node, and let none join. */
+function isAlone(texts: QuorumTexts): boolean {
+  const { voters, bootstrapServers, roles, nodeId, controller, ownHosts, hasSecret } = texts
+  const [only, second] = voters.length > 0 ? voters : bootstrapServers
+  if (only === undefined || second !== undefined) return only === undefined
+  const server = parseServer(quorumSettingOf(texts), only)
+  const isOwnHost = isLoopback(server.host) || isWildcard(server.host) || ownHosts.includes(server.host)
+  const isOwn =
+    server.nodeId === null
+      ? isOwnHost && server.port === controller?.port
+      : server.nodeId === (nodeId ?? server.nodeId)
+  const awaitsOthers =
+    controller !== undefined && roles.includes('controller') && (hasSecret || !roles.includes('broker'))
+  return isOwn && !awaitsOthers
 }
 
 /**
- * Returns a warning if `controller.quorum.bootstrap.servers` has a single address that seems to be that of
- * another node. Apache Kafka finds the other nodes there. This node would run alone, and its clients would
- * miss the topics of the others. `ownHosts` has the names of this node.
+ * Returns where the other nodes connect to this one. `clientHost` is the host that the listener between
+ * brokers advertises. If no setting has a host, the node takes the IP address with which it reaches the
+ * others.
  */
-export function findOtherServer(texts: QuorumTexts, ownHosts: readonly string[]): string | undefined {
-  const [only, second] = texts.bootstrapServers
-  if (only === undefined || second !== undefined || texts.voters.length > 0) return undefined
-  const { host } = parseServer('controller.quorum.bootstrap.servers', only)
-  if (isLoopback(host) || isWildcard(host) || ownHosts.includes(host)) return undefined
-  return `this node runs alone, although controller.quorum.bootstrap.servers has ${only}: if that is another node, list all nodes there, on each of them`
+export function peerAddressOf(
+  listener: ListenerConfig,
+  { servers }: Pick<QuorumConfig, 'servers'>,
+  nodeId: number,
+  clientHost = '',
+): Address {
+  const listed = servers.find(server => server.nodeId === nodeId && !isWildcard(server.host))
+  const unlisted = isWildcard(listener.host) ? (isLoopback(clientHost) ? '' : clientHost) : listener.host
+  return advertisedAddress(listener, { host: listed?.host ?? unlisted, port: listed?.port ?? listener.port })
 }
 
 function parseServer(setting: string, text: string): QuorumServer {

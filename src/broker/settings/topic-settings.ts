@@ -209,15 +209,9 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
  */
 export function keepsAcksSynced(settings: SettingsReader, overrides: TopicOverrides): boolean {
   const everyRecords = topicReader(settings, overrides)('flush.messages')
-  if (isInCluster(settings)) return everyRecords !== 1
+  if (settings.isInCluster) return everyRecords !== 1
   const isAllowed = settings.value('loggerhead.unsynced.acks') || settings.value('loggerhead.dev')
   return !isAllowed && everyRecords === Infinity
-}
-
-/** Returns whether the settings name other nodes. */
-export function isInCluster(settings: SettingsReader): boolean {
-  const lists = ['controller.quorum.voters', 'controller.quorum.bootstrap.servers'] as const
-  return lists.some(list => settings.value(list).length > 1)
 }
 
 /** Returns the rules for batches that producers send to a partition. */

@@ -8,8 +8,10 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { loadConfig } from '../../broker/settings/load.ts'
 import { areAllLocal } from '../../broker/settings/quorum.ts'
 import { allSettings, closedPorts } from '../../services/catalogue.ts'
+import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
-import { settingsOf } from '../etcd/settings.ts'
+import { watchRemoval } from '../etcd/removal.ts'
+import { folderOf, settingsOf } from '../etcd/settings.ts'
 import { tlsSettingsOf, unusedFilesOf } from '../etcd/tls-settings.ts'
 import { upgradeCluster } from '../etcd/upgrade.ts'
 import { UsageError } from '../failure.ts'
@@ -65,9 +67,12 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   const ignored = [...read.ignored, ...unusedFilesOf(read)]
   // This command serves nothing but what etcd does.
   const closed = Object.keys(closedPorts()).map(name => ({ name, text: '', flag: 'loggerhead etcd' }))
+  const disk = new NodeDisk()
+  // A folder that cannot be read is reported by the start.
+  const stored = await requireIdentity(disk, folderOf(read)).catch(() => undefined)
   const config = loadConfig({
     table: allSettings(),
-    flags: [...closed, ...settingsOf(read), ...(await tlsSettingsOf(read, new NodeDisk()))],
+    flags: [...closed, ...settingsOf(read, stored?.nodeId), ...(await tlsSettingsOf(read, disk))],
   })
   const lifecycle = new Lifecycle()
   const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }] = await Promise.all([
@@ -114,7 +119,11 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
       logger.info({ event: 'ready', ...places }, text),
     )
   })
-  await untilStopped(served, lifecycle, logger).finally(() => endUpgrade())
+  const removal = watchRemoval(served.broker.context.cluster, world.clock, logger)
+  await untilStopped(served, lifecycle, logger, removal.isOver).finally(() => {
+    endUpgrade()
+    removal.close()
+  })
 }
 
 /** Returns where the log goes. Like etcd, this command logs to standard error unless it is told otherwise. */

@@ -14,7 +14,7 @@ export const FOLLOWED = {
   'listen-peer-urls': ['http://localhost:2380', 'where the other members connect'],
   'initial-advertise-peer-urls': ['', 'how the other members reach this one'],
   'initial-cluster': ['', 'all members, such as a=http://10.0.0.1:2380,b=http://10.0.0.2:2380'],
-  'initial-cluster-state': ['new', 'new or existing; both mean the same here'],
+  'initial-cluster-state': ['new', 'new, or existing for a member that `etcdctl member add` has announced'],
   'initial-cluster-token': ['etcd-cluster', 'a secret that all members of a cluster share'],
   'election-timeout': ['', 'milliseconds after which a silent leader is replaced'],
   'quota-backend-bytes': ['0', 'the maximum size of the store; 0 for the default'],
@@ -110,7 +110,10 @@ const REFUSED: readonly (readonly [names: readonly string[], remedy: string])[] 
 ]
 const REFUSED_SWITCHES: readonly (readonly [names: readonly string[], remedy: string])[] = [
   [['auto-tls', 'peer-auto-tls'], NO_AUTO_TLS],
-  [['force-new-cluster'], 'the members of a cluster cannot be changed: start with an empty --data-dir'],
+  [
+    ['force-new-cluster'],
+    'use `loggerhead cluster recover --data DIR`, or restore a snapshot into an empty --data-dir',
+  ],
   [['enable-distributed-tracing'], 'traces are not sent: leave the flag out'],
 ]
 

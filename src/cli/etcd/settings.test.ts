@@ -167,5 +167,5 @@ test('a flag that only tunes a refused one has no effect, as in etcd', () => {
 test('the command prints the version of etcd, and refuses what it cannot do', async () => {
   expect((await runCommand(['etcd', '--version'])).lines[0]).toMatch(/^etcd Version: 3\.\d+\.\d+$/)
   const refused = await runCommand(['etcd', '--force-new-cluster', '--pre-vote=false'])
-  expect(refused).toMatchObject({ code: 2, notes: [expect.stringContaining('--force-new-cluster: the')] })
+  expect(refused).toMatchObject({ code: 2, notes: [expect.stringContaining('--force-new-cluster: use')] })
 })

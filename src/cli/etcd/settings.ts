@@ -1,6 +1,8 @@
 /** Translates the flags of etcd to the settings of a broker that serves only the key-value store. */
 import { formatAddress } from '../../base/network.ts'
 import type { ConfigSources } from '../../broker/settings/load.ts'
+import { isWildcard } from '../../broker/settings/quorum.ts'
+import { addedNodeIdOf, addressOfUrl } from '../../kv/member-id.ts'
 import { UsageError } from '../failure.ts'
 import { parseDurationMs } from '../kv/go-text.ts'
 import type { FollowedFlag, GivenFlags } from './flags.ts'
@@ -17,20 +19,27 @@ const SAME: readonly (readonly [flag: FollowedFlag, setting: string])[] = [
 
 const LEVELS: Readonly<Record<string, string>> = { dpanic: 'error', panic: 'error', fatal: 'error' }
 
-/** Returns the settings of this member. Throws if a flag cannot be followed. */
-export function settingsOf(given: GivenFlags): Setting[] {
+/** Returns the folder of this member. */
+export function folderOf({ texts }: GivenFlags): string {
+  return texts['data-dir'] || `${texts.name}.etcd`
+}
+
+/**
+ * Returns the settings of this member. `storedId` is the id in its folder, if it has one. Throws if a flag
+ * cannot be followed.
+ */
+export function settingsOf(given: GivenFlags, storedId?: number): Setting[] {
   const { texts, originOf } = given
   const setting = (name: string, text: string, flag: FollowedFlag) => ({ name, text, flag: originOf(flag) })
   const urls = (flag: FollowedFlag) => urlsOf(given, flag)
-  const folder = texts['data-dir'] || `${texts.name}.etcd`
   const settings = [
-    { ...setting('log.dirs', folder, 'data-dir'), isOneItem: true },
+    { ...setting('log.dirs', folderOf(given), 'data-dir'), isOneItem: true },
     setting('loggerhead.log.level', LEVELS[texts['log-level']] ?? texts['log-level'], 'log-level'),
     setting('loggerhead.kv.listeners', urls('listen-client-urls').join(','), 'listen-client-urls'),
     ...progressOf(given),
     ...loginsOf(given),
     ...metricsOf(given),
-    ...membersOf(given),
+    ...membersOf(given, storedId),
   ]
   const advertised = urls('advertise-client-urls')
   if (advertised.length > 0)
@@ -90,7 +99,7 @@ function metricsOf(given: GivenFlags): Setting[] {
   const flag = given.originOf('listen-metrics-urls')
   const [url] = urlsOf(given, 'listen-metrics-urls')
   if (!url) return [{ name: 'loggerhead.http.port', text: '-1', flag }]
-  const { host, port } = placeOf(url)
+  const { host, port } = addressOfUrl(url)
   return [
     { name: 'loggerhead.http.host', text: host, flag },
     { name: 'loggerhead.http.port', text: String(port), flag },
@@ -99,10 +108,10 @@ function metricsOf(given: GivenFlags): Setting[] {
 }
 
 /**
- * Returns the settings that name the members of the cluster. Their ids follow the order of their names, so
- * that all members agree even if their lists have different orders.
+ * Returns the settings that name the members of the cluster. Without `--initial-cluster`, this one runs
+ * alone.
  */
-function membersOf(given: GivenFlags): Setting[] {
+function membersOf(given: GivenFlags, storedId: number | undefined): Setting[] {
   const { texts, originOf } = given
   const flag = originOf('initial-cluster')
   const state = texts['initial-cluster-state']
@@ -116,7 +125,7 @@ function membersOf(given: GivenFlags): Setting[] {
     const text = `${flag} has ${names.join(', ')}, but not this member: set --name, or add ${texts.name}=URL`
     throw new UsageError(text)
   }
-  if (names.length < 2)
+  if (names.length === 0)
     return [
       { name: 'listeners', text: clients, flag },
       { name: 'loggerhead.kv.member.names', text: texts.name, flag: originOf('name'), isOneItem: true },
@@ -125,11 +134,13 @@ function membersOf(given: GivenFlags): Setting[] {
   const [peer] = urlsOf(given, 'listen-peer-urls')
   const other = [...members.values()].find(url => isSecure(url) !== isSecure(peer!))
   if (other) throw new UsageError(`${flag} has ${other}, but ${originOf('listen-peer-urls')} has ${peer}`)
-  const voters = names.map((name, index) => `${index + 1}@${formatAddress(placeOf(members.get(name)!))}`)
   return [
-    { name: 'node.id', text: String(names.indexOf(texts.name) + 1), flag },
+    ...idsOf(given, members, storedId),
+    { name: 'loggerhead.node.name', text: texts.name, flag: originOf('name') },
+    { name: 'loggerhead.kv.member.changes', text: 'true', flag },
+    // As in etcd, each member votes unless it was added as a learner.
+    { name: 'loggerhead.metadata.voters', text: 'all', flag },
     { name: 'loggerhead.kv.member.names', text: names.join(','), flag },
-    { name: 'controller.quorum.voters', text: voters.join(','), flag },
     { name: 'controller.listener.names', text: 'CONTROLLER', flag },
     {
       name: 'listener.security.protocol.map',
@@ -138,13 +149,51 @@ function membersOf(given: GivenFlags): Setting[] {
     },
     {
       name: 'listeners',
-      text: `${clients},CONTROLLER://${formatAddress(placeOf(peer!))}`,
+      text: `${clients},CONTROLLER://${formatAddress(addressOfUrl(peer!))}`,
       flag: originOf('listen-peer-urls'),
     },
     {
       name: 'loggerhead.cluster.secret',
       text: texts['initial-cluster-token'],
       flag: originOf('initial-cluster-token'),
+    },
+  ]
+}
+
+/**
+ * Returns the id and the address of this member, and how it finds the others. The ids of the first members
+ * follow the order of their names, so that all agree even if their lists have different orders. Later, the
+ * list may have other names than at first, so it only provides seeds.
+ */
+function idsOf(
+  given: GivenFlags,
+  members: ReadonlyMap<string, string>,
+  storedId: number | undefined,
+): Setting[] {
+  const { texts, originOf } = given
+  const flag = originOf('initial-cluster')
+  const names = [...members.keys()].sort()
+  const places = names.map(name => formatAddress(addressOfUrl(members.get(name)!)))
+  const listed = addressOfUrl(members.get(texts.name)!)
+  const isFirst = storedId === undefined && texts['initial-cluster-state'] === 'new'
+  const nodeId = storedId ?? (isFirst ? names.indexOf(texts.name) + 1 : addedNodeIdOf(listed))
+  // After `member update`, the list still has the old address.
+  const [advertised] = urlsOf(given, 'initial-advertise-peer-urls').map(addressOfUrl)
+  const bound = addressOfUrl(urlsOf(given, 'listen-peer-urls')[0]!)
+  const own = advertised ?? (bound.port === listed.port || isWildcard(bound.host) ? listed : bound)
+  return [
+    { name: 'node.id', text: String(nodeId), flag },
+    isFirst
+      ? {
+          name: 'controller.quorum.voters',
+          text: places.map((place, at) => `${at + 1}@${place}`).join(','),
+          flag,
+        }
+      : { name: 'controller.quorum.bootstrap.servers', text: places.join(','), flag },
+    {
+      name: 'advertised.listeners',
+      text: `CONTROLLER://${formatAddress(own)}`,
+      flag: originOf('initial-advertise-peer-urls'),
     },
   ]
 }
@@ -184,10 +233,4 @@ function requireUrl(text: string, flag: string): string {
 
 export function isSecure(url: string): boolean {
   return url.startsWith('https:')
-}
-
-function placeOf(url: string): { readonly host: string; readonly port: number } {
-  const { hostname, port } = new URL(url)
-  const usual = isSecure(url) ? 443 : 80
-  return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port || usual) }
 }

@@ -28,7 +28,7 @@ const VERSIONS = ['TLS1.2', 'TLS1.3']
 
 /** Returns the files of each listener whose URLs have `https://`. */
 function securePortsOf(given: GivenFlags): [listener: string, files: Files][] {
-  const isCluster = given.texts['initial-cluster'].includes(',')
+  const isCluster = given.texts['initial-cluster'].trim() !== ''
   const ports: [string, Files][] = [
     ['kv', { ...CLIENT_FILES, urls: 'listen-client-urls' }],
     ['http', { ...CLIENT_FILES, urls: 'listen-metrics-urls' }],

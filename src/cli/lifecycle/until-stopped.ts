@@ -8,8 +8,9 @@ export async function untilStopped(
   served: ServedBroker,
   lifecycle: Lifecycle,
   logger: Logger,
+  ...otherEnds: Promise<undefined>[]
 ): Promise<void> {
-  const failure = await Promise.race([lifecycle.stopRequested(logger), served.broker.failed])
+  const failure = await Promise.race([lifecycle.stopRequested(logger), served.broker.failed, ...otherEnds])
   // After a failed assertion, the state in memory may be wrong. The process exits without saving this state,
   // and the next start recovers from the files.
   if (failure instanceof AssertionError) process.exit(1)

@@ -35,7 +35,7 @@ export function raiseLevel(
       `From level ${since} on, the brokers use the topic name ${topic} themselves, but a client has created such a topic. Copy its records if you need them, and delete it first.`,
     )
   }
-  const tooOld = [...metadata.brokers].filter(([, broker]) => levelsOf(broker).newest < level)
+  const tooOld = [...metadata.registrations].filter(([, broker]) => levelsOf(broker).newest < level)
   if (tooOld.length === 0) {
     const raised = { type: 'featureLevel', name: LEVEL_FEATURE, level } as const
     const getsBalancer = featureLevel < FeatureLevel.BALANCER && level >= FeatureLevel.BALANCER

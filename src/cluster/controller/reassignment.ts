@@ -17,7 +17,9 @@
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
  * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
  *   filled.
- * - A replica that no longer votes keeps its copy until the voters have everything.
+ * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
+ *   brokers need, it stays as an observer.
+ * - An observer that is wanted becomes a learner with the copy that it has.
  */
 import { isReassigning, nodesOf } from '../metadata/metadata.ts'
 import {
@@ -41,6 +43,8 @@ export interface Progress {
   readonly isLost: (replica: ReplicaImage) => boolean
   /** Returns whether a replica still takes part, but needs a new copy. */
   readonly isDamaged?: (replica: ReplicaImage) => boolean
+  /** Whether a voter that is not wanted any more becomes an observer. */
+  readonly keepsObservers?: boolean
   /** Chooses a log directory on a broker, and returns its id. */
   readonly directoryOn: (nodeId: number) => string
 }
@@ -97,6 +101,8 @@ export function nextStep(image: PartitionImage, progress: Progress): PartitionIm
   const superfluous = voters.filter(one => isUnwanted(one) && one.nodeId !== progress.leaderId)
   // A replica that is late or away leaves first. Otherwise, the rest might lack a majority.
   const old = superfluous.find(({ nodeId }) => !progress.caughtUp.includes(nodeId)) ?? superfluous[0]
+  if (old && progress.keepsObservers)
+    return { ...withoutVoter(image, old, leaving), observers: [...image.observers, old] }
   if (old) return withoutVoter(image, old, [...leaving, old])
   if (voters.some(isUnwanted)) return null
   const missing = addLearners(image, progress.directoryOn)
@@ -126,7 +132,11 @@ export function abandonLost(
   refilled: readonly number[],
 ): PartitionImage {
   const votersVersion = image.votersVersion + FORCED_STEP
-  const alone = { ...end({ ...image, voters: [survivor], wanted: [survivor.nodeId] }), votersVersion }
+  const alone = {
+    ...end({ ...image, voters: [survivor], wanted: [survivor.nodeId] }),
+    votersVersion,
+    observers: NOBODY,
+  }
   const wanted = refilled.includes(survivor.nodeId) ? refilled : [survivor.nodeId, ...refilled]
   return wanted.length === 1 ? alone : { ...alone, wanted, previous: [survivor.nodeId] }
 }
@@ -174,16 +184,18 @@ function withoutVoter(
 
 /** Adds a learner for each wanted broker that has no replica. Returns the same object if there is none. */
 function addLearners(image: PartitionImage, directoryOn: Progress['directoryOn']): PartitionImage {
-  const { voters, learners, leaving, wanted } = image
+  const { voters, learners, leaving, observers, wanted } = image
   const present = new Set([...voters, ...learners].map(({ nodeId }) => nodeId))
   const missing = wanted.filter(id => !present.has(id))
   if (missing.length === 0) return image
   const joinedVersion = image.votersVersion + 1
-  const added = missing.map(nodeId => ({ nodeId, directoryId: directoryOn(nodeId), joinedVersion }))
+  const create = (nodeId: number) => ({ nodeId, directoryId: directoryOn(nodeId), joinedVersion })
+  const added = missing.map(id => observers.find(({ nodeId }) => nodeId === id) ?? create(id))
   return {
     ...image,
     votersVersion: joinedVersion,
     learners: [...learners, ...added],
     leaving: leaving.filter(({ nodeId }) => !missing.includes(nodeId)),
+    observers: observers.filter(({ nodeId }) => !missing.includes(nodeId)),
   }
 }

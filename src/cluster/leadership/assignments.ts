@@ -10,10 +10,12 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { Balancer } from '../balance/balancer.ts'
 import type { BalanceSettings } from '../balance/goal.ts'
 import type { Placement } from '../controller/controller.ts'
+import { MemberChanges } from '../membership/member-changes.ts'
 import { MetadataVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
+import { VoterChanges } from '../membership/voter-changes.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
-import type { Metadata, TopicImage } from '../metadata/metadata.ts'
+import { goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { findBestCopy } from '../repair/best-copy.ts'
@@ -34,8 +36,10 @@ export interface AssignmentsOptions {
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined
   firstLeaders: FirstLeaders
-  /** Returns whether all brokers need the partitions of a topic. */
-  isEverywhere?: ((topic: string) => boolean) | undefined
+  /** The names of the topics whose partitions all brokers need. */
+  everywhereTopics: readonly string[]
+  /** Returns the value of `loggerhead.metadata.voters`. */
+  chosenVoters: () => readonly string[]
   balance: () => BalanceSettings
   clock: Clock
   logger: Logger
@@ -48,6 +52,7 @@ export interface AssignmentsOptions {
 }
 
 const PARTITIONS_PER_TURN = 1_000
+const DISMISSAL_MS = 5_000
 
 export class Assignments {
   /** Undefined if this broker is alone. */
@@ -55,14 +60,34 @@ export class Assignments {
   readonly #options: AssignmentsOptions
   readonly #controller: ReplicaController
   readonly #reassignments: Reassignments | undefined
+  readonly voterChanges: VoterChanges
+  /** Undefined if this broker is alone. */
+  readonly memberChanges: MemberChanges | undefined
   #voters: MetadataVoters | undefined
+  #isClosed = false
   /** Number of partitions that this broker, as the controller, has let go on without a majority. */
   recoveredCount = 0
 
   constructor(options: AssignmentsOptions) {
     this.#options = options
-    const { quorum, metadata, placement, isEverywhere = () => false } = options
-    this.#controller = new ReplicaController(metadata, isEverywhere)
+    const { quorum, metadata, placement, everywhereTopics } = options
+    const isEverywhere = (topic: string) => everywhereTopics.includes(topic)
+    this.voterChanges = new VoterChanges({
+      ...options,
+      voters: () => this.#requireVoters(),
+      isClosed: () => this.#isClosed,
+      change: decide => options.change(() => ({ changes: decide(), result: undefined })),
+    })
+    this.memberChanges =
+      quorum &&
+      new MemberChanges({
+        ...options,
+        peers: quorum.peers,
+        voters: () => this.#requireVoters(),
+        voterChanges: this.voterChanges,
+        unregister: nodeId => this.#dismiss(nodeId),
+      })
+    this.#controller = new ReplicaController(metadata, everywhereTopics)
     this.#reassignments =
       quorum &&
       new Reassignments({
@@ -94,6 +119,19 @@ export class Assignments {
     return this.#reassignments?.ledCount ?? 0
   }
 
+  /** The ids of the nodes that vote on the metadata, or will when they run and have caught up. */
+  get wantedVoters(): readonly number[] {
+    return this.#voters?.wanted ?? [this.#options.nodeId]
+  }
+
+  /** Number of replicas with which a topic begins that all brokers need. The others get theirs afterwards. */
+  get everywhereFactor(): number {
+    const { metadata } = this.#options
+    const voters = this.#voters ? goalOf(this.#voters.image) : []
+    const areBrokers = voters.every(id => metadata.brokers.has(id) || !metadata.findBroker(id))
+    return Math.max(1, areBrokers ? voters.length : Math.min(3, metadata.brokers.size))
+  }
+
   /** Continues the moves that were in progress when this broker started. */
   start(): void {
     this.#reassignments?.watch()
@@ -111,6 +149,7 @@ export class Assignments {
 
   close(): void {
     this.balancer?.close()
+    this.#isClosed = true
     this.#reassignments?.close()
     this.#voters?.close()
   }
@@ -142,7 +181,7 @@ export class Assignments {
    * partition has a leader, or after some time. Has no effect on a partition whose majority can be reached.
    */
   async recover(topic: TopicImage, index: number, mayBeEmpty = false): Promise<void> {
-    const { change, quorum, firstLeaders, isEverywhere, placement } = this.#options
+    const { change, quorum, firstLeaders, everywhereTopics, placement } = this.#options
     const isAlive = (nodeId: number) => this.#isAlive(nodeId)
     const best = await this.#findBest(topic, index)
     const isForced = await change(() => {
@@ -158,7 +197,7 @@ export class Assignments {
     if (quorum && !quorum.replicas.leaders.of(topic.topicId, index))
       await firstLeaders.wait(topic.topicId, new Set([index]))
     // The brokers that were left out may be running again, with empty folders.
-    if (isForced && isEverywhere?.(topic.name)) await this.followBrokers()
+    if (isForced && everywhereTopics.includes(topic.name)) await this.followBrokers()
   }
 
   async #findBest(topic: TopicImage, index: number): Promise<ReplicaImage | undefined> {
@@ -197,21 +236,15 @@ export class Assignments {
     }
   }
 
-  /** Removes a broker that is gone for good from the voters on the metadata. */
-  async removeVoter(nodeId: number, directoryId: string): Promise<void> {
-    if (!this.#voters) throw new KafkaError('VOTER_NOT_FOUND', 'this broker is alone')
-    await this.#voters.remove(nodeId, directoryId)
-  }
-
   /** Forgets a broker that is drained, or gone for good. It must have no replicas any more. */
   async unregister(nodeId: number): Promise<void> {
-    const { change, quorum } = this.#options
+    const { change, metadata } = this.#options
     await change(() => {
-      const changes = this.#controller.unregister(nodeId, id => this.#isAlive(id))
-      return { changes, result: undefined }
+      const forgotten = this.#controller.unregister(nodeId, id => this.#isAlive(id))
+      const withdrawn = this.#voters ? this.voterChanges.withdraw(nodeId) : []
+      if (withdrawn.length > 0) metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
+      return { changes: [...forgotten, ...withdrawn], result: undefined }
     })
-    const isVoter = quorum?.metadataReplicas.some(one => one.nodeId === nodeId && one.isVoter)
-    if (isVoter) await this.#voters?.remove(nodeId)
     await this.followBrokers()
   }
 
@@ -227,6 +260,25 @@ export class Assignments {
       if (change.type !== 'partition' || !topic?.partitions[change.index]) return []
       return partitions.follow(topic, change.index) ?? []
     })
+  }
+
+  /**
+   * Forgets a node without partitions, even if it runs. It must first say that it will not register again.
+   */
+  async #dismiss(nodeId: number): Promise<void> {
+    const { metadata, change } = this.#options
+    await change(() => ({ changes: this.#controller.setDrained(nodeId, true), result: undefined }))
+    const agrees = () => !this.#isAlive(nodeId) || metadata.findBroker(nodeId)?.isDrained !== false
+    await this.voterChanges.until(agrees, DISMISSAL_MS, `node ${nodeId} does not answer`)
+    await this.unregister(nodeId)
+  }
+
+  #requireVoters(): MetadataVoters {
+    if (this.#voters) return this.#voters
+    throw new KafkaError(
+      'VOTER_NOT_FOUND',
+      'this broker runs alone. To let others join it, see docs/guides/cluster.md',
+    )
   }
 
   /** Gossip can only add brokers. So it may prevent a recovery or a removal, but never cause one. */

@@ -49,12 +49,12 @@ interface Recovery {
 
 export class ReplicaController {
   readonly #metadata: Metadata
-  readonly #isEverywhere: (topic: string) => boolean
+  readonly #everywhere: readonly string[]
 
-  /** `isEverywhere` returns whether all brokers have the partitions of a topic. */
-  constructor(metadata: Metadata, isEverywhere: (topic: string) => boolean) {
+  /** `everywhere` names the topics whose partitions all brokers have. */
+  constructor(metadata: Metadata, everywhere: readonly string[]) {
     this.#metadata = metadata
-    this.#isEverywhere = isEverywhere
+    this.#everywhere = everywhere
   }
 
   /**
@@ -76,15 +76,22 @@ export class ReplicaController {
     if (nodes === null && !isReassigning(image)) throw new KafkaError('NO_REASSIGNMENT_IN_PROGRESS')
     const wanted = nodes ?? image.previous
     if (nodes) requireKnownNodes(nodes, place)
-    if (this.#isEverywhere(name) && wanted.length < this.#metadata.brokers.size)
-      throw new KafkaError('INVALID_REPLICA_ASSIGNMENT', `All brokers need a replica of ${name}.`)
+    const goal = goalOf(image)
+    if (
+      this.#everywhere.includes(name) &&
+      (wanted.length !== goal.length || wanted.some(id => !goal.includes(id)))
+    )
+      throw new KafkaError(
+        'INVALID_REPLICA_ASSIGNMENT',
+        `All brokers need a replica of ${name}, and the controller chooses those that vote.`,
+      )
     const factor = (isReassigning(image) ? image.previous : nodesOf(image)).length
     if (!allowsOtherFactor && wanted.length !== factor)
       throw new KafkaError(
         'INVALID_REPLICATION_FACTOR',
         `The replication factor is changed from ${factor} to ${wanted.length}`,
       )
-    const isPresent = wanted.join() === goalOf(image).join()
+    const isPresent = wanted.join() === goal.join()
     const placed = { ...image, placedBy: placerOf(this.#metadata, isByPerson) }
     if (isPresent && placed.placedBy === image.placedBy) return []
     this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
@@ -95,7 +102,8 @@ export class ReplicaController {
   /** Returns the next steps of reassignments. `ready` is what the leader of the partitions says of them. */
   advance(leaderId: number, ready: readonly ReadyPartition[], place: Placement): MetadataChange[] {
     return ready.flatMap(({ topicId, partition: index, votersVersion, caughtUp }) => {
-      const image = this.#metadata.findTopicById(topicId)?.partitions[index]
+      const topic = this.#metadata.findTopicById(topicId)
+      const image = topic?.partitions[index]
       // The report is repeated until its leader has heard of the next version.
       if (image?.votersVersion !== votersVersion) return []
       const value = nextStep(image, {
@@ -103,6 +111,8 @@ export class ReplicaController {
         caughtUp,
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
         isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
+        keepsObservers:
+          this.#everywhere.includes(topic!.name) && this.#metadata.featureLevel >= FeatureLevel.OBSERVERS,
         directoryOn: nodeId => place.directoryOn(nodeId),
       })
       return value ? { type: 'partition' as const, topicId, index, value } : []
@@ -127,9 +137,13 @@ export class ReplicaController {
     )
   }
 
-  /** Begins to move the topics that all brokers have to new brokers, and from those that are gone. */
+  /**
+   * Begins to move the topics that all brokers have to new brokers, and from those that are gone. Once there
+   * are observers, `MetadataVoters` does that.
+   */
   spread({ directoryOn }: Placement): MetadataChange[] {
-    if (this.#metadata.featureLevel < FeatureLevel.VOTER_CHANGES) return []
+    const { featureLevel } = this.#metadata
+    if (featureLevel < FeatureLevel.VOTER_CHANGES || featureLevel >= FeatureLevel.OBSERVERS) return []
     const brokers = [...this.#metadata.brokers.keys()]
     return this.#topicsEverywhere().flatMap(({ topicId, partitions }) => {
       return partitions.flatMap((image, index) => {
@@ -196,28 +210,22 @@ export class ReplicaController {
     let count = this.#metadata.counts.byBroker.get(nodeId) ?? 0
     for (const { partitions } of this.#topicsEverywhere())
       count -= partitions.filter(image => nodesOf(image).includes(nodeId)).length
-    if (count === 0) return [{ type: 'broker', nodeId, value: null }, ...this.#forgetDrained(nodeId)]
+    if (count === 0) return [{ type: 'broker', nodeId, value: null }, ...this.setDrained(nodeId, false)]
     const text = `broker ${nodeId} still has replicas of ${count} partitions. Move them to other brokers first.`
     throw new KafkaError('INVALID_REQUEST', text)
   }
 
-  /** Returns the topics that all brokers have. They are internal, so their names begin with `__`. */
   #topicsEverywhere(): TopicImage[] {
-    const topics: TopicImage[] = []
-    for (const name of this.#metadata.topicNamesFrom('__')) {
-      if (!name.startsWith('__')) break
-      if (this.#isEverywhere(name)) topics.push(this.#metadata.findTopic(name)!)
-    }
-    return topics
+    return this.#everywhere.flatMap(name => this.#metadata.findTopic(name) ?? [])
   }
 
-  /** Returns the change after which a new broker with this id gets replicas, if one is needed. */
-  #forgetDrained(nodeId: number): MetadataChange[] {
+  /** Returns the change that drains a broker, or after which a broker with this id gets replicas again. */
+  setDrained(nodeId: number, isDrained: boolean): MetadataChange[] {
     const drained = drainedOf(this.#metadata)
-    if (!drained.includes(nodeId)) return []
+    if (drained.includes(nodeId) === isDrained) return []
     const value = new Map(this.#metadata.configsOf(ConfigResource.BROKER, ''))
-    const rest = drained.filter(id => id !== nodeId)
-    if (rest.length > 0) value.set(DRAINED_BROKERS, rest.join())
+    const ids = isDrained ? [...drained, nodeId] : drained.filter(id => id !== nodeId)
+    if (ids.length > 0) value.set(DRAINED_BROKERS, ids.join())
     else value.delete(DRAINED_BROKERS)
     return [{ type: 'config', resourceType: ConfigResource.BROKER, resourceName: '', value }]
   }

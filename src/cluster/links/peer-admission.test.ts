@@ -19,7 +19,7 @@ function firstNode() {
   const admission = new PeerAdmission({
     clusterId,
     roots: ['/data'],
-    brokers: 5,
+    brokers: () => 5,
     metadata: () => ({ id: '1.disk', voters: { version: 0, members: ['1.disk'], learners: [] } }),
     onOutvoted: text => reasons.push(text),
   })
@@ -56,7 +56,16 @@ test('an earlier build, which would stop, hears of a higher level only from a co
   const { clusterId, admission } = firstNode()
   const random = new SeededRandom(1)
   const levels = () => ({ oldestLevel: 1, newestLevel: 6, clusterLevel: 6 })
-  const own = { clusterId, admission, nodeId: 1, processId: newUuid(random), secret: 's', tls: null, levels }
+  const own = {
+    clusterId,
+    admission,
+    nodeId: 1,
+    processId: newUuid(random),
+    address: { host: 'h', port: 1 },
+    secret: 's',
+    tls: null,
+    levels,
+  }
   const frameOf = (parts: readonly Buffer[]) => openFrame(Buffer.concat(parts).subarray(4))
   const earlier = { nodeId: 2, clusterId: 'c', folder: null, newestLevel: 5, clusterLevel: 5 }
   const hello = { ...earlier, protocolVersion: PROTOCOL_VERSION, processId: ZERO_UUID, nonce: ZERO_UUID }

@@ -40,8 +40,8 @@ export interface PeerAdmissionOptions {
   clusterId: ClusterId
   /** The log directories of this broker, for messages. */
   roots: readonly string[]
-  /** Number of brokers in the settings, this one included. */
-  brokers: number
+  /** Returns the number of nodes that the settings or the metadata list, this one included. */
+  brokers: () => number
   /** Returns this broker's replica of the metadata log. */
   metadata: () => { readonly id: ReplicaId; readonly voters: Voters }
   /** Called with the text for the operator if a majority belongs to another cluster. */
@@ -165,7 +165,7 @@ export class PeerAdmission {
       claim => !this.#silent.has(claim.nodeId) && !claim.folder?.isNew && passes(claim),
     )
     const clusters = Map.groupBy(counted, claim => describeCluster(identityOf(claim)))
-    return [...clusters.values()].find(({ length }) => length * 2 > this.#options.brokers)
+    return [...clusters.values()].find(({ length }) => length * 2 > Math.max(2, this.#options.brokers()))
   }
 
   #describeOutvoted(majority: readonly PeerClaim[]): string {

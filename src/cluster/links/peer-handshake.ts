@@ -5,14 +5,15 @@
  */
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Connection } from '../../base/network.ts'
+import type { Address, Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { PeerClaim } from './peer-admission.ts'
 import { encodeMessage, type Frame, FrameKind } from './peer-frame.ts'
-import { findLevelFault, type PeerLevels } from './peer-levels.ts'
+import { admitsUnlisted, findLevelFault, type PeerLevels } from './peer-levels.ts'
 import { type OwnIdentity, PROTOCOL_VERSION } from './peer-link.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
@@ -32,6 +33,8 @@ export class Handshake {
   /** Returns the id of the process that has answered at the address of a broker. */
   readonly #processAt: (nodeId: number) => string | undefined
   #expected: { claim: PeerClaim; proof: Buffer } | undefined
+  /** Where the other broker accepts connections, if it has said so. */
+  address: Address | null = null
 
   constructor(
     options: HandshakeOptions,
@@ -74,6 +77,8 @@ export class Handshake {
     const { own, random, logger } = this.#options
     const hello = decodeFrom(frame.reader, Hello, 0)
     const refusal = this.#refusalOf(hello)
+    this.address = hello.address
+    own.address.host ||= this.#connection.local.host
     const clusterId = own.clusterId.agreeWith(hello) ?? own.clusterId.value
     const nonce = newUuid(random)
     const text = {
@@ -117,8 +122,9 @@ export class Handshake {
     const known = this.#processAt(hello.nodeId) ?? hello.processId
     if (hello.nodeId === own.nodeId || known !== hello.processId)
       return `two brokers have the node.id ${hello.nodeId}`
-    if (servers.every(({ nodeId }) => nodeId !== null && nodeId !== hello.nodeId))
-      return `node ${hello.nodeId} is not in controller.quorum.voters`
+    const isUnlisted = servers.every(({ nodeId }) => nodeId !== null && nodeId !== hello.nodeId)
+    if (isUnlisted && !(hello.address && admitsUnlisted(own.levels())))
+      return `node ${hello.nodeId} is not in controller.quorum.voters, and others can join only from feature level ${FeatureLevel.OBSERVERS} on: run loggerhead cluster upgrade`
     if (own.secret === null && !this.#isTrusted && !isLoopbackIp(host))
       return 'brokers on other machines need the same loggerhead.cluster.secret on all nodes'
     if (!hello.hasSecret && this.#needsProof)

@@ -8,6 +8,9 @@
  *
  * When the connection closes, the link dials again at once. If the other process has died, its machine
  * refuses the connection, so the link knows within milliseconds.
+ *
+ * A broker may have several addresses, because the settings, the metadata and the broker itself may each name
+ * one. The link tries them in turn, beginning with the one that worked last.
  */
 
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -17,6 +20,7 @@ import type { Random } from '../../base/random.ts'
 import { TlsError } from '../../base/tls.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
+import type { DecodedOf } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import type { ClusterId } from './cluster-id.ts'
 import { type LinkLoad, Outbox, PING } from './outbox.ts'
@@ -50,6 +54,8 @@ export interface OwnIdentity {
   readonly admission: PeerAdmission
   readonly nodeId: number
   readonly processId: string
+  /** Where others connect to this broker. The first connection fills in an empty host. */
+  readonly address: Address
   readonly secret: string | null
   /** Null if the links are not encrypted. */
   readonly tls: PeerTls | null
@@ -57,10 +63,20 @@ export interface OwnIdentity {
   readonly levels: () => PeerLevels
 }
 
+/** The sources of a broker's addresses, in the order in which these are tried. */
+const SOURCES = ['settings', 'itself', 'cluster'] as const
+export type AddressSource = (typeof SOURCES)[number]
+
+/** Returns the time until the next attempt to reach a broker, after this number of failures. */
+export function redialMs(failures: number): number {
+  return Math.min(REDIAL_MS * 2 ** failures, REDIAL_MS_MAX)
+}
+
 export interface PeerLinkOptions {
   own: OwnIdentity
-  address: Address
-  /** The id that the other broker must have, or null if it is not known yet. */
+  address: Address & { readonly ip?: string }
+  source: AddressSource
+  /** The id that the other broker must have. If it is null, the link only finds out who answers. */
   nodeId: number | null
   network: Network
   clock: Clock
@@ -68,8 +84,11 @@ export interface PeerLinkOptions {
   timeoutMs: number
   /** Returns whether all brokers know PINGs and fragments. */
   hasFlowControl: () => boolean
-  /** Called when the other broker accepts frames. */
-  onReady: (link: PeerLink) => void
+  /**
+   * Called when the other broker accepts frames, or when a link without an id has found it. It may be this
+   * one.
+   */
+  onReady: (link: PeerLink, welcome: DecodedOf<typeof Welcome>) => void
   /**
    * Called after each failed attempt to reach the other broker. `reason` is a text for the log, and
    * `isRefusal` tells whether a broker has answered.
@@ -87,10 +106,10 @@ interface Greeting {
 }
 
 export class PeerLink {
-  readonly address: Address
-  nodeId: number | null
-  /** True if the address has turned out to be that of this broker. */
-  isSelf = false
+  /** The address that has worked last, or else the first one that was known. */
+  address: Address
+  readonly nodeId: number | null
+  readonly addresses: Partial<Record<AddressSource, Address>>
   /** Number and total size of the frames that were sent. */
   sentFrames = 0
   sentBytes = 0
@@ -109,7 +128,11 @@ export class PeerLink {
   #askedAt = 0
   #processId: string | undefined
   readonly #tried = Promise.withResolvers<void>()
-  #failures = 0
+  /** Number of times in a row that all addresses have failed. */
+  failures = 0
+  /** The address of the present attempt, and those that follow it without a pause. */
+  #dialled: Address
+  #untried: Address[] = []
   /** Whether the next attempt does without TLS, because the other broker did not understand it. */
   #isPlainNext = false
   #timer: Timer | undefined
@@ -118,11 +141,18 @@ export class PeerLink {
   constructor(options: PeerLinkOptions) {
     this.#options = options
     this.address = options.address
+    this.#dialled = options.address
+    this.addresses = { [options.source]: options.address }
     this.nodeId = options.nodeId
   }
 
   get isReady(): boolean {
     return this.#outbox !== undefined
+  }
+
+  /** Whether the next attempt does without TLS. */
+  get triesPlain(): boolean {
+    return this.#isPlainNext
   }
 
   /** Undefined while there is no connection. */
@@ -189,9 +219,18 @@ export class PeerLink {
     this.sentBytes += frameBytes(parts)
   }
 
+  /** Notes an address of the other broker. An open connection stays. */
+  learn(source: AddressSource, address: Address): void {
+    const isNew = !Object.values(this.addresses).some(one => isSame(one, address))
+    this.addresses[source] = address
+    if (isNew && !this.isReady) this.#untried.unshift(address)
+  }
+
   /** Opens the connection, and keeps it open until `close`. */
   dial(): void {
-    if (this.#isClosed || this.isSelf) return
+    if (this.#isClosed) return
+    if (this.#untried.length === 0) this.#untried = this.#candidates()
+    this.#dialled = this.#untried.shift()!
     const { own, network, clock, timeoutMs } = this.#options
     const tls = this.#isPlainNext ? null : own.tls
     this.#isPlainNext = false
@@ -201,7 +240,7 @@ export class PeerLink {
     this.#timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, () => this.#abortDial(), 'peer-dial')
     network
       .connect(
-        this.address,
+        this.#dialled,
         connection => this.#begin(connection, tls !== null),
         controller.signal,
         tls?.client,
@@ -213,6 +252,14 @@ export class PeerLink {
         this.#isPlainNext = isPlain && own.tls?.isOptional === true
         this.#retry(String((error as NodeJS.ErrnoException).code ?? (error as Error).message))
       })
+  }
+
+  #candidates(): Address[] {
+    const all = SOURCES.flatMap(source => this.addresses[source] ?? [])
+    this.address = all.find(one => isSame(one, this.address)) ?? all[0]!
+    return [this.address, ...all].filter(
+      (one, at, list) => list.findIndex(other => isSame(one, other)) === at,
+    )
   }
 
   /**
@@ -247,6 +294,7 @@ export class PeerLink {
     this.#dialing = undefined
     this.#askedAt = clock.mono()
     this.#timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, () => connection.destroy(), 'peer-handshake')
+    own.address.host ||= connection.local.host
     const nonce = newUuid(random)
     let reason = 'the connection was closed'
     let refusal: string | undefined
@@ -283,6 +331,8 @@ export class PeerLink {
     const frame = openFrame(bytes)
     if (frame.kind !== FrameKind.WELCOME) return undefined
     const welcome = decodeFrom(frame.reader, Welcome, 0)
+    if (this.nodeId === null && welcome.processId === own.processId)
+      return void this.#options.onReady(this, welcome)
     const levels = own.levels()
     const misfit = findLevelFault(levels, welcome)
     const unproven = this.#problemWith(welcome, greeting)
@@ -293,17 +343,19 @@ export class PeerLink {
       connection.destroy()
       return problem
     }
+    if (this.nodeId === null) return void this.#options.onReady(this, welcome)
     const text = textOf(own, greeting.nonce, welcome)
     const proof = { proof: proofOf(own.secret, { ...text, role: 'dialer' }) }
     connection.send(encodeMessage(FrameKind.PROOF, Proof, proof))
     this.#timer?.cancel()
-    this.nodeId = welcome.nodeId
+    this.address = this.#dialled
+    this.#untried = []
     this.#processId = welcome.processId
     this.#outbox = new Outbox({ connection, clock, timeoutMs, roundTripMs: clock.mono() - this.#askedAt })
     this.#ping()
-    this.#failures = 0
+    this.failures = 0
     this.#tried.resolve()
-    this.#options.onReady(this)
+    this.#options.onReady(this, welcome)
     return undefined
   }
 
@@ -312,11 +364,8 @@ export class PeerLink {
     { nonce, isEncrypted }: Greeting,
   ): string | null {
     const { own, nodeId } = this.#options
-    if (welcome.processId === own.processId) {
-      // The name of another broker may lead here for a while, if this one has taken over its IP address.
-      this.isSelf = nodeId === null
-      return 'this is the same broker'
-    }
+    // The name of another broker may lead here for a while, if this one has taken over its IP address.
+    if (welcome.processId === own.processId) return 'this is the same broker'
     if (nodeId !== null && welcome.nodeId !== nodeId) return `node ${welcome.nodeId} answers there`
     if (!needsProof(own, isEncrypted)) return null
     const expected = proofOf(own.secret, { ...textOf(own, nonce, welcome), role: 'acceptor' })
@@ -335,13 +384,20 @@ export class PeerLink {
   }
 
   #retry(reason: string, isRefusal = false): void {
-    this.#tried.resolve()
-    if (!isRefusal && this.nodeId !== null) this.#options.own.admission.missed(this.nodeId)
-    if (this.#isClosed || this.isSelf) return
-    const delayMs = Math.min(REDIAL_MS * 2 ** this.#failures++, REDIAL_MS_MAX)
+    const isLast = this.#untried.length === 0
+    if (isLast) this.#tried.resolve()
+    // Only the address that counts says something about the broker. Another one may never have been right.
+    const counts = isSame(this.#dialled, this.address)
+    if (counts && !isRefusal && this.nodeId !== null) this.#options.own.admission.missed(this.nodeId)
+    if (this.#isClosed) return
+    const delayMs = isLast ? redialMs(this.failures++) : 0
     this.#timer = this.#options.clock.after(delayMs, () => this.dial(), 'peer-redial')
-    this.#options.onUnreachable(this, reason, isRefusal)
+    if (counts) this.#options.onUnreachable(this, reason, isRefusal)
   }
+}
+
+function isSame(one: Address, other: Address): boolean {
+  return one.host === other.host && one.port === other.port
 }
 
 type Acceptor = { clusterId: string; nodeId: number; nonce: string }

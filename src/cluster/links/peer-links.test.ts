@@ -28,7 +28,13 @@ async function openNode(simulation: Simulation, nodeId: number, options: NodeOpt
   const levels = () => ({ oldestLevel: 1, newestLevel: 1, clusterLevel: 1 })
   const clusterId = new ClusterId('c')
   const metadata = () => ({ id: `${nodeId}.disk`, voters: { version: 0, members: [], learners: [] } })
-  const admission = new PeerAdmission({ clusterId, roots: ['/data'], brokers: 2, metadata, onOutvoted() {} })
+  const admission = new PeerAdmission({
+    clusterId,
+    roots: ['/data'],
+    brokers: () => 2,
+    metadata,
+    onOutvoted() {},
+  })
   const events: string[] = []
   const links: PeerLinks = new PeerLinks(
     {
@@ -37,25 +43,33 @@ async function openNode(simulation: Simulation, nodeId: number, options: NodeOpt
         admission,
         nodeId,
         processId: newUuid(random),
+        address: { host: `node-${nodeId}`, port: 9093 },
         secret: 's',
         tls: null,
         levels,
       },
       servers: [1, 2].map(id => ({ nodeId: id, host: `node-${id}`, port: 9093 })),
       listener: { bindHosts: [''], port: 9093 },
-      network: { listen: network.listen.bind(network), connect: connect(network.connect.bind(network)) },
+      network: {
+        lookUp: network.lookUp.bind(network),
+        listen: network.listen.bind(network),
+        connect: connect(network.connect.bind(network)),
+      },
       clock,
       random,
       logger: silentLogger,
       pool: new BufferPool(),
       timeoutMs: 1_000,
       hasFlowControl: () => hasFlowControl,
+      hasController: () => true,
+      isRegistered: () => true,
       isWatched: () => options.watches ?? true,
       onBroken: error => expect.unreachable(String(error)),
       onMisfit: reason => expect.unreachable(reason),
     },
     {
       connected: other => links.send(other, frameOf('introduction')),
+      seedAsked() {},
       lost: () => events.push('lost'),
       received: (_, { kind, reader }) =>
         events.push(kind === FrameKind.LEADERS ? reader.string('') : `${kind}`),

@@ -8,6 +8,9 @@
  * That would be too many frames in a large cluster. So only a watched link has heartbeats and a timeout. The
  * others stay open, but silent. A broker answers the heartbeats of one that it does not watch itself.
  *
+ * This broker dials every node of which it has heard: from the settings, a seed, the metadata, another
+ * broker, or the node itself when it connects.
+ *
  * Invariants:
  * - A frame reaches `received` only if its sender has proved the cluster's secret, or has a certificate of a
  *   trusted authority. With neither, only brokers on this machine are accepted.
@@ -33,7 +36,15 @@ import type { LinkLoad } from './outbox.ts'
 import { PeerEventLog } from './peer-event-log.ts'
 import { encodeFrame, type Frame, FrameKind, openFrame } from './peer-frame.ts'
 import { Handshake } from './peer-handshake.ts'
-import { HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUTS, type OwnIdentity, PeerLink } from './peer-link.ts'
+import { admitsUnlisted } from './peer-levels.ts'
+import {
+  type AddressSource,
+  HANDSHAKE_BYTES_MAX,
+  HANDSHAKE_TIMEOUTS,
+  type OwnIdentity,
+  PeerLink,
+} from './peer-link.ts'
+import { nodeAt, type Seed, Seeds } from './seeds.ts'
 
 /**
  * Largest frame that another broker may send, whole or in fragments. It must have room for the largest record
@@ -42,14 +53,22 @@ import { HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUTS, type OwnIdentity, PeerLink } f
 const FRAME_BYTES_MAX = 512 << 20
 /** Number of heartbeats in the time after which a silent broker counts as lost. */
 const HEARTBEATS = 5
+/** Number of failures after which a node that nothing lists is forgotten. They take about ten seconds. */
+const STRANGER_FAILURES = 25
 const PONG = encodeFrame(FrameKind.PONG, () => {})
 
 export interface PeerLinksOptions {
   own: OwnIdentity
-  /**
-   * The brokers to connect to. The id is null if only the address is known. This broker may be one of them.
-   */
+  /** The nodes that the settings list, perhaps with this one. One without an id is a seed; see `seeds`. */
   servers: readonly { readonly nodeId: number | null; readonly host: string; readonly port: number }[]
+  /** More seeds, which found no cluster. */
+  seeds?: readonly Address[]
+  hasController: () => boolean
+  /**
+   * Returns whether the metadata lists a node. Others are not dialled for ever, unless the settings list
+   * them.
+   */
+  isRegistered: (nodeId: number) => boolean
   /** Where this broker accepts connections of the others. */
   listener: { readonly bindHosts: readonly string[]; readonly port: number }
   network: Network
@@ -73,6 +92,8 @@ export interface PeerEvents {
   connected(nodeId: number): void
   /** `isGone` tells that its machine has refused a connection, so that no process listens there. */
   lost(nodeId: number, isGone: boolean): void
+  /** Called after each attempt to reach a seed. */
+  seedAsked(): void
   /**
    * Takes in a frame. `ref` is the reference to its memory, which ends after the call unless it is retained.
    */
@@ -121,7 +142,10 @@ export class PeerLinks {
   readonly #options: PeerLinksOptions
   readonly #events: PeerEvents
   readonly #received: ReceivedBytes
-  readonly #links: PeerLink[]
+  readonly #links = new Map<number, PeerLink>()
+  readonly #seeds: Seeds
+  /** Resolves when each seed was asked once. Undefined until this broker accepts connections. */
+  #asked: Promise<void> | undefined
   readonly #peers = new Map<number, Peer>()
   readonly #listeners: Listener[] = []
   readonly #eventLog: PeerEventLog
@@ -134,25 +158,14 @@ export class PeerLinks {
     this.#events = events
     this.#received = new ReceivedBytes(options.pool)
     this.#eventLog = new PeerEventLog(options.clock, options.logger)
-    const { own, servers, network, clock, random, timeoutMs } = options
-    this.#links = servers
-      .filter(({ nodeId }) => nodeId !== own.nodeId)
-      .map(
-        ({ nodeId, host, port }) =>
-          new PeerLink({
-            own,
-            address: { host, port },
-            nodeId,
-            network,
-            clock,
-            random,
-            timeoutMs,
-            hasFlowControl: options.hasFlowControl,
-            onReady: link => this.#linked(link),
-            onMisfit: options.onMisfit,
-            onUnreachable: (link, reason, isRefusal) => this.#unreachable(link, reason, isRefusal),
-          }),
-      )
+    const { servers, seeds = [] } = options
+    for (const server of servers) if (server.nodeId !== null) this.learn(server.nodeId, 'settings', server)
+    this.#seeds = new Seeds({
+      ...options,
+      addresses: [...servers.filter(({ nodeId }) => nodeId === null), ...seeds],
+      isAlive: nodeId => this.isAlive(nodeId),
+      onAsked: (seed, problem) => this.#seedAsked(seed, problem),
+    })
   }
 
   /** Begins to accept connections, and to connect to the other brokers. */
@@ -162,13 +175,58 @@ export class PeerLinks {
     const accept = (connection: Connection) => this.#accept(connection)
     const listen = (address: Address) => network.listen(address, accept, undefined, tls)
     this.#listeners.push(...(await listenOnAll(listener.bindHosts, listener.port, listen)))
-    for (const link of this.#links) link.dial()
+    this.#options.own.address.port ||= this.#listeners[0]!.address.port
+    this.#asked = this.#seeds.open()
+    for (const link of this.#links.values()) link.dial()
     this.#watch()
   }
 
   /** Resolves when each of the other brokers has answered, or has failed to. */
   async whenTried(): Promise<void> {
-    await Promise.all(this.#links.map(link => link.tried))
+    await this.#asked
+    await Promise.all(Array.from(this.#links.values(), link => link.tried))
+  }
+
+  /** Notes an address of a node, and connects to that node if it is a new one. */
+  learn(nodeId: number, source: AddressSource, { host, port }: Address): void {
+    const { own } = this.#options
+    if (nodeId === own.nodeId || this.#isClosed) return
+    const known = this.#links.get(nodeId)
+    known?.learn(source, { host, port })
+    if (known || (source !== 'settings' && !admitsUnlisted(own.levels()))) return
+    const link = new PeerLink({
+      ...this.#options,
+      address: { host, port },
+      source,
+      nodeId,
+      onReady: link => this.#linked(link),
+      onUnreachable: (link, reason, isRefusal) => this.#unreachable(link, reason, isRefusal),
+    })
+    this.#links.set(nodeId, link)
+    if (this.#asked) link.dial()
+  }
+
+  /** The seeds that the settings list instead of nodes, and then the other seeds. */
+  get seeds(): readonly Seed[] {
+    return this.#seeds.all
+  }
+
+  /** Number of other nodes that this broker dials. */
+  get size(): number {
+    return this.#links.size
+  }
+
+  /** The other nodes that can be reached, with the addresses under which a stranger should try them. */
+  get members(): (Address & { readonly nodeId: number })[] {
+    return this.alive.map(nodeId => {
+      const { addresses, address } = this.#links.get(nodeId)!
+      return { nodeId, ...(addresses.itself ?? address) }
+    })
+  }
+
+  /** Returns whether this broker has reached a node, which has not connected in the other direction. */
+  isOneWay(nodeId: number): boolean {
+    return this.#links.get(nodeId)?.isReady === true && !this.#peers.get(nodeId)?.incoming
   }
 
   /** Closes the connections with a broker, so that the next handshake decides about it again. */
@@ -186,17 +244,18 @@ export class PeerLinks {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
-    for (const link of this.#links) link.close()
+    this.#seeds.close()
+    for (const link of this.#links.values()) link.close()
     for (const { incoming } of this.#peers.values()) incoming?.destroy()
     await Promise.all(this.#listeners.map(listener => listener.close()))
   }
 
   /** The other brokers of the cluster, as far as their ids are known. */
   get traffic(): PeerTraffic[] {
-    const ids = new Set([...this.#links.flatMap(({ nodeId }) => nodeId ?? []), ...this.#peers.keys()])
+    const ids = new Set([...this.#links.keys(), ...this.#peers.keys()])
     return [...ids].map(nodeId => {
       const peer = this.#peers.get(nodeId)
-      const link = peer?.link ?? this.#links.find(one => one.nodeId === nodeId)
+      const link = this.#links.get(nodeId)
       const {
         sentFrames = 0,
         sentBytes = 0,
@@ -227,15 +286,8 @@ export class PeerLinks {
 
   /** Returns the address under which brokers connect to a broker, or undefined if it is not known yet. */
   addressOf(nodeId: number): Address | undefined {
-    const { servers, own } = this.#options
-    const isOwn = nodeId === own.nodeId
-    const link = this.#links.find(one => (isOwn ? one.isSelf : one.nodeId === nodeId))
-    return link?.address ?? servers.find(server => server.nodeId === nodeId)
-  }
-
-  /** Addresses of the brokers that have not answered since the start. */
-  get unknown(): Address[] {
-    return this.#links.filter(link => link.nodeId === null && !link.isSelf).map(({ address }) => address)
+    const { own } = this.#options
+    return nodeId === own.nodeId ? own.address : this.#links.get(nodeId)?.address
   }
 
   /** Returns how busy the link to a broker is, or undefined while there is none. */
@@ -298,7 +350,10 @@ export class PeerLinks {
         // If this broker was busy, the heartbeats of the others may still wait to be read.
         const isLate = clock.mono() - dueAt > intervalMs && !wasLate
         if (!isLate) this.findSilent()
-        for (const link of this.#links) this.#beat(link)
+        for (const link of this.#links.values()) {
+          this.#beat(link)
+          if (link.failures > STRANGER_FAILURES) this.#forgetStranger(link)
+        }
         if (!this.#isClosed) this.#watch(isLate)
       },
       'peer-heartbeat',
@@ -317,6 +372,23 @@ export class PeerLinks {
     peer.watchedSince = Infinity
     if (peer.hasPinged) link.answerBeat()
     peer.hasPinged = false
+  }
+
+  #forgetStranger(link: PeerLink): void {
+    const nodeId = link.nodeId!
+    if (link.addresses.settings || this.#options.isRegistered(nodeId)) return
+    link.close()
+    this.#peers.get(nodeId)?.incoming?.destroy()
+    this.#links.delete(nodeId)
+    this.#peers.delete(nodeId)
+  }
+
+  #seedAsked(seed: Seed, problem?: { readonly reason: string; readonly isRefusal: boolean }): void {
+    if (problem) this.#eventLog.unreachable(null, seed.address, problem.reason, problem.isRefusal)
+    const only = nodeAt(seed)
+    if (only !== undefined) this.learn(only, 'settings', seed.address)
+    for (const { nodeId, address } of seed.found.values()) if (address) this.learn(nodeId, 'itself', address)
+    this.#events.seedAsked()
   }
 
   #peerOf(nodeId: number): Peer {
@@ -360,7 +432,7 @@ export class PeerLinks {
 
   #unreachable(link: PeerLink, reason: string, isRefusal: boolean): void {
     if (this.#isClosed) return
-    const peer = link.nodeId === null ? undefined : this.#peers.get(link.nodeId)
+    const peer = this.#peers.get(link.nodeId!)
     if (peer?.isAlive) this.#lose(peer, reason)
     else this.#eventLog.unreachable(link.nodeId, link.address, reason, isRefusal)
   }
@@ -380,7 +452,7 @@ export class PeerLinks {
     const fragments = new Reassembly(pool, 2 * FRAME_BYTES_MAX)
     const number = ++this.#acceptedCount
     const timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, () => connection.destroy(), 'peer-handshake')
-    const processAt = (nodeId: number) => this.#links.find(link => link.nodeId === nodeId)?.processId
+    const processAt = (nodeId: number) => this.#links.get(nodeId)?.processId
     const handshake = new Handshake(this.#options, connection, processAt)
     let peer: Peer | undefined
     const assembler = new FrameAssembler({
@@ -396,6 +468,7 @@ export class PeerLinks {
           if (nodeId !== undefined) {
             timer.cancel()
             assembler.frameBytesMax = FRAME_BYTES_MAX
+            if (handshake.address) this.learn(nodeId, 'itself', handshake.address)
             peer = this.#welcome(nodeId, connection, number)
           }
         }
@@ -444,7 +517,7 @@ export class PeerLinks {
     peer.incoming?.destroy()
     peer.incoming = connection
     peer.incomingNumber = number
-    for (const link of this.#links) if (link.nodeId === nodeId) link.hurry()
+    this.#links.get(nodeId)?.hurry()
     this.#meet(peer)
     return peer
   }

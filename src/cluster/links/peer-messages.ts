@@ -71,6 +71,10 @@ const folder = struct({ isNew: bool, clusterUuid: string.nullable(), metadataRep
   .nullable()
   .default(null)
 
+const address = { host: string, port: int32 }
+/** Where the sender accepts connections of other brokers. Earlier builds say nothing. */
+const ownAddress = struct(address).nullable().default(null).tagged(7)
+
 export const Hello = define('Hello', {
   ...levels,
   /** Whether the broker can prove a secret. With a certificate, it may have none. */
@@ -78,6 +82,7 @@ export const Hello = define('Hello', {
   /** Whether the broker takes over the cluster id of the other one; see `ClusterId`. */
   isProvisional: bool.default(false).tagged(4),
   folder: folder.tagged(5),
+  address: ownAddress,
   /** Version of the handshake. */
   protocolVersion: int16,
   clusterId: string,
@@ -92,6 +97,7 @@ export const Welcome = define('Welcome', {
   folder: folder.tagged(5),
   /** Whether the connection is refused because the folders are from different clusters. */
   findsForeign: bool.default(false).tagged(6),
+  address: ownAddress,
   /** The reason why the connection is refused, or null. */
   refusal: string.nullable(),
   /** The cluster id on which both brokers agree. If there is none, that of the sender. */
@@ -130,6 +136,10 @@ export const Introduction = define('Introduction', {
   folder: folder.tagged(2),
   /** The last `Positions` that the sender has heard from the receiver. */
   witnessed: arrayOf(positions).default([]).tagged(3),
+  /** The other nodes that the sender can reach. So a new broker finds the controller through any seed. */
+  members: arrayOf({ nodeId: int32, ...address })
+    .default([])
+    .tagged(4),
 })
 
 export const Leaders = define('Leaders', {
@@ -191,6 +201,13 @@ export const Damaged = define('Damaged', { groups: arrayOf(group) })
 
 /** The body of FETCH_PATCH. The response has whole batches. */
 export const PatchRequest = define('PatchRequest', { ...group, offset: int64 })
+
+/** The body of CHANGE_MEMBER. The response is the text of a `MemberOutcome`. */
+export const ChangeMember = define('ChangeMember', {
+  type: string,
+  nodeId: int32,
+  address: struct(address).nullable().default(null),
+})
 
 /** The body of SERVE_CLIENT. The response is one byte, a `Receipt` of `broker/service-clients/tunnel-end`. */
 export const TunnelMessage = define('TunnelMessage', {

@@ -47,6 +47,8 @@ export const PeerMethod = {
   SERVE_CLIENT: forClient(numbered(1, FeatureLevel.NUMBERED_CALLS)),
   /** A request for the leader of a partition of an internal topic. */
   CALL_LEADER: numbered(2, FeatureLevel.NUMBERED_CALLS),
+  /** A request of etcd's tools to change the members, for the controller; see `member-changes`. */
+  CHANGE_MEMBER: numbered(3, FeatureLevel.OBSERVERS),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

@@ -40,14 +40,29 @@ const identityOf = (nodeId: number, side: Side): OwnIdentity => {
   const levels = () => ({ oldestLevel: 1, newestLevel: 1, clusterLevel: 1 })
   const clusterId = new ClusterId('c')
   const metadata = () => ({ id: `${nodeId}.disk`, voters: { version: 0, members: [], learners: [] } })
-  const admission = new PeerAdmission({ clusterId, roots: ['/data'], brokers: 2, metadata, onOutvoted() {} })
-  return { clusterId, admission, nodeId, processId: random.bytes(16).toString('base64url'), levels, ...side }
+  const admission = new PeerAdmission({
+    clusterId,
+    roots: ['/data'],
+    brokers: () => 2,
+    metadata,
+    onOutvoted() {},
+  })
+  return {
+    clusterId,
+    admission,
+    nodeId,
+    processId: random.bytes(16).toString('base64url'),
+    address: { host: '127.0.0.1', port: 1 },
+    levels,
+    ...side,
+  }
 }
 
 /** Starts a broker that believes that all others are on other machines. */
 async function listen(side: Side, received: () => void): Promise<{ links: PeerLinks; port: number }> {
   let port = 0
   const far: Network = {
+    lookUp: host => network.lookUp(host),
     connect: () => Promise.reject(new Error('it only listens')),
     listen: async (address, accept, failed, tls) => {
       const isFar = { remote: { host: '10.0.0.1', port: 1 } }
@@ -69,10 +84,12 @@ async function listen(side: Side, received: () => void): Promise<{ links: PeerLi
       timeoutMs: 5_000,
       hasFlowControl: () => true,
       isWatched: () => true,
+      hasController: () => true,
+      isRegistered: () => true,
       onBroken: error => expect.unreachable(String(error)),
       onMisfit: reason => expect.unreachable(reason),
     },
-    { connected() {}, lost() {}, received },
+    { connected() {}, lost() {}, seedAsked() {}, received },
   )
   opened.push(links)
   await links.open()
@@ -85,6 +102,7 @@ function connect(from: Side, port: number, events: LinkEvents, hasFlowControl = 
   const link = new PeerLink({
     own: identityOf(1, from),
     address: { host: '127.0.0.1', port },
+    source: 'settings',
     nodeId: 2,
     network,
     clock,

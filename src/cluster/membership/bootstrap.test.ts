@@ -11,7 +11,13 @@ const fresh = (nodeId: number, newestLevel = 3): [number, Member] => [
   nodeId,
   { replica: `${nodeId}.disk`, voters: null, newestLevel, clusterLevel: 1, cluster: derived },
 ]
-const own = { nodeId: 1, replica: '1.disk', newestLevel: 3, cluster: { ...derived, clusterUuid: 'drawn' } }
+const own = {
+  nodeId: 1,
+  replica: '1.disk',
+  newestLevel: 3,
+  cluster: { ...derived, clusterUuid: 'drawn' },
+  founders: [1, 2, 3],
+}
 
 test('the first node founds the cluster as soon as it has heard of all others', () => {
   expect(decideBootstrap(own, new Map([fresh(2)]), ['node 3'])).toMatchObject({ type: 'wait' })
@@ -20,6 +26,12 @@ test('the first node founds the cluster as soon as it has heard of all others', 
   expect(decideBootstrap(own, others, [])).toEqual({ type: 'join', cluster: derived, voters })
   const second = { ...own, nodeId: 2, replica: '2.disk' }
   expect(decideBootstrap(second, new Map([fresh(1), fresh(3)]), [])).toMatchObject({ type: 'wait' })
+})
+
+test('a node that joins neither founds a cluster nor becomes one of its first voters', () => {
+  const all = new Map([fresh(1), fresh(2), fresh(3), fresh(0)])
+  expect(decideBootstrap({ ...own, nodeId: 0, replica: '0.disk' }, all, [])).toMatchObject({ type: 'wait' })
+  expect(decideBootstrap(own, all, [])).toMatchObject({ voters: { members: ['1.disk', '2.disk', '3.disk'] } })
 })
 
 test('a new cluster begins with the newest feature level that all nodes support', () => {

@@ -3,7 +3,8 @@
  *
  * A cluster is founded once: by the first voter of the settings, and only after all other voters have said
  * that they know no metadata. Otherwise two brokers that have lost their folders would found the cluster
- * again, and the third would have to give up its data.
+ * again, and the third would have to give up its data. A broker that the settings do not list never founds
+ * one, and no founder counts it. But if it has metadata, the founders wait.
  *
  * The names of the voters contain the ids of their log directories. So a broker that has lost its folder is a
  * stranger, and its vote does not count until the cluster has added it (`metadata-voters`).
@@ -20,6 +21,8 @@
  * clusters while it waits.
  */
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
+import type { PeerLinksOptions } from '../links/peer-links.ts'
+import { nodeAt, type Seed } from '../links/seeds.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
 
@@ -52,6 +55,8 @@ export interface Newcomer {
   readonly cluster: ClusterIdentity
   /** Whether it belonged to a cluster before; see `hasLostMetadata`. */
   readonly hasLostMetadata?: boolean
+  /** Ids of the nodes that the settings list as the first voters. */
+  readonly founders: readonly number[]
 }
 
 /**
@@ -76,15 +81,30 @@ export function decideBootstrap(
   if (own.hasLostMetadata || [...others.values()].some(({ voters }) => voters !== null))
     return { type: 'wait', reason: 'waiting for a node that has the metadata of the cluster' }
   if (missing.length > 0) return { type: 'wait', reason: `waiting for ${missing.join(' and ')}` }
-  const founder = Math.min(own.nodeId, ...others.keys())
+  if (!own.founders.includes(own.nodeId))
+    return { type: 'wait', reason: 'waiting for the first voters to found the cluster' }
+  const founder = Math.min(...own.founders)
   if (founder !== own.nodeId)
     return { type: 'wait', reason: `waiting for node ${founder} to found the cluster` }
-  const all = new Map<number, Pick<Newcomer, 'replica' | 'newestLevel'>>([...others, [own.nodeId, own]])
-  const members = [...all].sort(([a], [b]) => a - b).map(([, { replica }]) => replica)
-  const clusterLevel = Math.min(...Array.from(all.values(), ({ newestLevel }) => newestLevel))
+  const all = own.founders.toSorted((a, b) => a - b).map(id => (id === own.nodeId ? own : others.get(id)!))
+  const members = all.map(({ replica }) => replica)
+  const clusterLevel = Math.min(...all.map(({ newestLevel }) => newestLevel))
   const cluster =
     clusterLevel < FeatureLevel.CLUSTER_UUID ? { clusterId: own.cluster.clusterId } : own.cluster
   return { type: 'join', cluster, voters: { version: versionOf(clusterLevel), members, learners: [] } }
+}
+
+/**
+ * Returns the ids of the first voters. `servers` are the entries of the settings. Seeds name the first voters
+ * only if each of them leads to one node. A single seed may be a name of a whole cluster, of which only
+ * this node is running, so all its addresses must have answered.
+ */
+export function foundersOf(servers: PeerLinksOptions['servers'], seeds: readonly Seed[]): number[] {
+  const isCertain = (seed: Seed) => servers.length > 1 || seed.isComplete
+  const ids = servers.map(
+    ({ nodeId }, at) => nodeId ?? (isCertain(seeds[at]!) ? nodeAt(seeds[at]!) : undefined),
+  )
+  return ids.every(id => id !== undefined) ? [...new Set(ids)] : []
 }
 
 /**

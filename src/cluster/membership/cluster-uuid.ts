@@ -86,7 +86,7 @@ export async function followUuid(options: ClusterUuidOptions): Promise<void> {
  * the folder of that broker, and changed `node.id` in its `meta.properties`.
  */
 function requireOwnFolders({ metadata, directories, controller: { nodeId } }: ClusterUuidOptions): void {
-  for (const [otherId, { incarnationId, presentDirectories }] of metadata.brokers) {
+  for (const [otherId, { incarnationId, presentDirectories }] of metadata.registrations) {
     // A single broker may have changed its id. It has registered without an incarnation.
     if (otherId === nodeId || incarnationId === ZERO_UUID) continue
     const copy = directories.find(({ directoryId }) => presentDirectories.includes(directoryId))

@@ -1,27 +1,32 @@
 /**
- * Keeps the voters of the metadata log up to date: every broker of the cluster votes.
+ * Keeps the replicas of the logs that all brokers need in step with the nodes of the cluster. These are the
+ * metadata log, and topics such as that of the key-value store.
  *
- * A broker that the metadata does not know yet first receives the log. When it has caught up, it votes. A
- * broker that comes back with an empty disk gets another name, so its old vote ends before the new one
- * begins. The steps are those of `reassignment`. The voters are themselves a record of the metadata log, and
- * change when that is committed.
+ * A node first receives a log. If it is to vote (`observers`), it does so when it has caught up. A node that
+ * comes back with an empty disk gets another name, so its old vote ends before the new one begins. The steps
+ * are those of `reassignment`. The voters are themselves a record of the metadata log, and change when that
+ * is committed.
  *
- * Voters change only from a certain feature level on. When others join a single broker, the level is raised
- * to this one, because there is no other broker for which the user might want to wait. Otherwise the user
- * raises it.
+ * Below feature level 10, every broker votes. Below level 2, voters do not change. When others join a single
+ * broker, the level is raised to 2, because there is no other broker for which the user might want to wait.
+ * Otherwise the user raises it.
  *
- * Only the controller does this. A broker that is gone for good votes until somebody removes it.
+ * Only the controller does this. It judges nodes by its own links, and never by gossip.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
-import { KafkaError } from '../../protocol/errors.ts'
+import type { Placement } from '../controller/controller.ts'
 import { raiseLevel } from '../controller/level-change.ts'
+import { type Candidate, chooseVoters, followMembers } from '../controller/observers.ts'
 import { mustTransferLeadership, nextStep } from '../controller/reassignment.ts'
 import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
-import { isReassigning, type Metadata, nodesOf } from '../metadata/metadata.ts'
+import { goalOf, isReassigning, type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
 import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import {
+  type BrokerImage,
+  hasRole,
   type MetadataChange,
+  NodeRole,
   newPartition,
   type PartitionImage,
   type ReplicaImage,
@@ -37,6 +42,11 @@ export interface MetadataVotersOptions {
   /** This broker's replica of the metadata log. */
   replica: Replica
   quorum: Quorum
+  /** The names of the topics that all brokers need. */
+  everywhereTopics: readonly string[]
+  /** Returns the value of `loggerhead.metadata.voters`. */
+  chosenVoters: () => readonly string[]
+  placement: () => Placement
   clock: Clock
   logger: Logger
   /** Appends a change to the metadata log. Rejects if this broker is not the controller. */
@@ -45,9 +55,13 @@ export interface MetadataVotersOptions {
 
 const TOPIC_ID = METADATA_TOPIC_ID.toString('base64url')
 const INTERVAL_MS = 100
+/** Time for which the controller must have missed a voter before another node replaces it. */
+const DEAD_AFTER_MS = 5 * 60_000
 
 export class MetadataVoters {
   readonly #options: MetadataVotersOptions
+  /** Since when this controller has missed each node. */
+  readonly #awaySince = new Map<number, number>()
   #timer: Timer | undefined
   #isClosed = false
 
@@ -56,34 +70,50 @@ export class MetadataVoters {
     this.#check()
   }
 
+  /** The replicas of the metadata log. */
+  get image(): PartitionImage {
+    const { metadata, replica } = this.#options
+    const recorded = metadata.quorum
+    // No record has the first voters, nor those after a forced recovery.
+    const isRecorded = recorded && recorded.votersVersion >= replica.voters.version
+    return isRecorded ? recorded : imageOf(replica.voters)
+  }
+
+  /** The ids of the nodes that an operator wants to vote. Empty if the choice is the controller's. */
+  get chosen(): readonly number[] {
+    const { metadata, chosenVoters } = this.#options
+    const chosen = chosenVoters()
+    const ids = [...new Set([...goalOf(this.image), ...metadata.registrations.keys()])]
+    return chosen.includes('all') ? ids : ids.filter(id => chosen.includes(String(id)))
+  }
+
+  /** The ids of the nodes that vote, or will when they run and have caught up. */
+  get wanted(): readonly number[] {
+    const { chosen } = this
+    return chosen.length > 0 ? chosen : goalOf(this.image)
+  }
+
   /** Takes over the voters from the metadata. */
   replayed(): void {
     const { metadata, replica } = this.#options
     if (metadata.quorum) replica.changeVoters(votersOf(metadata.quorum))
   }
 
-  /**
-   * Begins to remove a broker that is stopped or unregistered. `directoryId` names the log directory with
-   * which it votes; if it is undefined, any will do.
-   */
-  async remove(nodeId: number, directoryId?: string): Promise<void> {
-    const { metadata, change } = this.#options
-    metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
-    await change(() => {
-      const image = this.#present
-      const isNamed = (one: ReplicaImage) =>
-        one.nodeId === nodeId && (directoryId ?? one.directoryId) === one.directoryId
-      if (!image.voters.some(isNamed))
-        throw new KafkaError('VOTER_NOT_FOUND', `broker ${nodeId} does not vote on the metadata`)
-      if (this.#nameOf(nodeId) !== undefined && metadata.findBroker(nodeId))
-        throw new KafkaError(
-          'INVALID_REQUEST',
-          `broker ${nodeId} is running, and every running broker votes. Stop it first.`,
-        )
-      const wanted = nodesOf(image).filter(id => id !== nodeId)
-      const value = { ...image, wanted, previous: nodesOf(image) }
-      return [{ type: 'partition', topicId: TOPIC_ID, index: 0, value }]
-    })
+  /** Returns the name under which a node votes or observes now. Undefined if it cannot be reached. */
+  nameOf(nodeId: number): ReplicaId | undefined {
+    const { nodeId: own, replica, quorum } = this.#options
+    return nodeId === own ? replica.id : quorum.introduced.get(nodeId)?.replica
+  }
+
+  /** Returns whether the replica of a node could vote now. Only the controller knows that. */
+  hasCaughtUp(nodeId: number): boolean {
+    const { replica, clock } = this.#options
+    return replica.followers?.caughtUp(clock.mono()).includes(nodeId) ?? false
+  }
+
+  /** Returns the id under which a node that can be reached keeps the metadata log. */
+  directoryOn(nodeId: number): string {
+    return directoryOf(this.nameOf(nodeId)!)
   }
 
   close(): void {
@@ -97,7 +127,8 @@ export class MetadataVoters {
     const again = () => {
       this.#timer = clock.after(INTERVAL_MS, () => this.#check(), 'metadata-voters')
     }
-    if (replica.isServing) this.#handOver()
+    if (!replica.isServing) this.#awaySince.clear()
+    else this.#handOver()
     if (!replica.isServing || this.#changes().length === 0) {
       again()
       return
@@ -108,20 +139,23 @@ export class MetadataVoters {
 
   /** Lets another voter lead if the controller is the last one that has to leave. */
   #handOver(): void {
-    const { nodeId, metadata, replica, quorum } = this.#options
-    const image = metadata.quorum
-    if (!image || !isReassigning(image) || !mustTransferLeadership(image, nodeId)) return
+    const { nodeId, replica, quorum } = this.#options
+    const { image } = this
+    if (!isReassigning(image) || !mustTransferLeadership(image, nodeId)) return
     const successor = image.wanted.find(id => replica.inSync.includes(id))
     const claim = quorum.replicas.leaders.find(METADATA_LOG)
     if (successor !== undefined && claim) quorum.replicas.transfers.ask([claim], successor)
   }
 
-  /** Returns the next change of the metadata, if there is one at the moment. */
+  /** Returns the next changes of the metadata, if there are any at the moment. */
   #changes(): readonly MetadataChange[] {
-    const { metadata } = this.#options
+    const { metadata, everywhereTopics } = this.#options
     if (this.#mustRaiseLevel()) return raiseLevel(metadata, FeatureLevel.VOTER_CHANGES)
-    const value = this.#next()
-    return value ? [{ type: 'partition', topicId: TOPIC_ID, index: 0, value }] : []
+    const next = this.#next()
+    if (next) return [quorumChange(next)]
+    if (metadata.featureLevel < FeatureLevel.OBSERVERS) return [] // `ReplicaController.spread` does the rest
+    const topics = everywhereTopics.flatMap(name => metadata.findTopic(name) ?? [])
+    return topics.flatMap(topic => topic.partitions.flatMap((_, index) => this.#follow(topic, index)))
   }
 
   #mustRaiseLevel(): boolean {
@@ -135,55 +169,118 @@ export class MetadataVoters {
     return Math.min(...supported) >= FeatureLevel.VOTER_CHANGES
   }
 
-  /** Returns the voters after the next step, or null if there is none at the moment. */
+  /** Returns the replicas of the metadata log after the next step, or null if there is none at the moment. */
   #next(): PartitionImage | null {
-    const { nodeId, metadata, replica, clock, logger } = this.#options
-    if (!replica.isReadyForNextVoters) return null
-    const image = this.#begin(this.#present)
-    if (image && metadata.featureLevel < FeatureLevel.VOTER_CHANGES) {
-      const text = `a broker cannot join, because the cluster has feature level ${metadata.featureLevel}. Run: loggerhead cluster upgrade`
-      logger.limited('feature level', { event: 'level-too-low', level: metadata.featureLevel }, text)
-      return null
-    }
-    if (image === null || image.votersVersion !== replica.voters.version) return null
-    return nextStep(image, {
-      leaderId: nodeId,
-      caughtUp: replica.followers?.caughtUp(clock.mono()) ?? [],
-      isLost: one => this.#isLost(one),
-      directoryOn: id => directoryOf(this.#nameOf(id)!),
+    const { nodeId, metadata, replica, clock } = this.#options
+    const present = this.image
+    if (!replica.isReadyForNextVoters || present.votersVersion !== replica.voters.version) return null
+    const keepsObservers = metadata.featureLevel >= FeatureLevel.OBSERVERS
+    const planned = keepsObservers ? this.#plan(present) : present
+    if (planned !== present) return planned
+    const image = this.#begin(present, keepsObservers ? [] : [...this.#options.quorum.introduced.keys()])
+    return (
+      image &&
+      nextStep(image, {
+        leaderId: nodeId,
+        caughtUp: replica.followers?.caughtUp(clock.mono()) ?? [],
+        isLost: one => this.#isLost(one),
+        keepsObservers,
+        directoryOn: id => this.directoryOn(id),
+      })
+    )
+  }
+
+  /** Returns the voters with a goal, if one of them is lost or if `newVoters` has another one. */
+  #begin(image: PartitionImage, newVoters: readonly number[]): PartitionImage | null {
+    const { metadata, logger } = this.#options
+    if (isReassigning(image)) return image
+    const present = nodesOf(image)
+    const added = newVoters.filter(id => !present.includes(id))
+    if (added.length === 0 && !image.voters.some(one => this.#isLost(one))) return null
+    if (metadata.featureLevel >= FeatureLevel.VOTER_CHANGES)
+      return { ...image, wanted: [...present, ...added], previous: present }
+    const text = `a broker cannot join, because the cluster has feature level ${metadata.featureLevel}. Run: loggerhead cluster upgrade`
+    logger.limited('feature level', { event: 'level-too-low', level: metadata.featureLevel }, text)
+    return null
+  }
+
+  /** Chooses the voters and the observers of the metadata log. */
+  #plan(image: PartitionImage): PartitionImage {
+    const { nodeId, metadata, quorum } = this.#options
+    const { registrations } = metadata
+    // A founder votes before it has registered.
+    const ids = new Set([...registrations.keys(), ...goalOf(image)])
+    const candidates = [...ids].flatMap(id => {
+      const registration = registrations.get(id)
+      return registration && !hasRole(registration, NodeRole.CONTROLLER)
+        ? []
+        : this.#candidateOf(id, registration)
+    })
+    return followMembers(image, {
+      voters: chooseVoters(image, { candidates, leaderId: nodeId, chosen: this.chosen }),
+      nodes: [...ids, ...[...quorum.introduced.keys()].filter(id => !ids.has(id) && isObserving(image, id))],
+      canJoin: id => this.nameOf(id) !== undefined,
+      isHurt: one => this.#isLost(one),
+      directoryOn: id => this.directoryOn(id),
     })
   }
 
-  get #present(): PartitionImage {
-    const { metadata, replica } = this.#options
-    const recorded = metadata.quorum
-    // No record has the first voters, nor those after a forced recovery.
-    const isRecorded = recorded && recorded.votersVersion >= replica.voters.version
-    return isRecorded ? recorded : imageOf(replica.voters)
+  /** Chooses the voters and the observers of a partition that all brokers need. */
+  #follow(topic: TopicImage, index: number): MetadataChange[] {
+    const { metadata, quorum, placement } = this.#options
+    const { topicId } = topic
+    const image = topic.partitions[index]!
+    const leaderId = quorum.replicas.leaders.of(topicId, index)?.nodeId
+    // Without a leader, any copy may be the one from which an operator has to recover.
+    if (leaderId === undefined) return []
+    const canJoin = (id: number) =>
+      this.nameOf(id) !== undefined && metadata.findBroker(id)!.directories.length > 0
+    const hasCopy = (id: number) => nodesOf(image).includes(id) || isObserving(image, id)
+    const brokers = [...metadata.brokers].filter(([id]) => canJoin(id) || hasCopy(id))
+    const candidates = brokers.map(([id, registration]) => this.#candidateOf(id, registration))
+    // The clients of etcd see one list of members, so the same nodes vote on both logs if they can.
+    const voters = goalOf(this.image)
+    const chosen = voters.every(id => metadata.brokers.has(id)) ? voters : []
+    const value = followMembers(image, {
+      voters: chooseVoters(image, { candidates, leaderId, chosen }),
+      nodes: brokers.map(([id]) => id),
+      canJoin,
+      isHurt: one =>
+        canJoin(one.nodeId) &&
+        (metadata.isLost(one, topicId, index) || metadata.isDamaged(one, topicId, index)),
+      directoryOn: id => placement().directoryOn(id),
+    })
+    return value === image ? [] : [{ type: 'partition', topicId, index, value }]
   }
 
-  /** Returns the voters with the goal to which they shall change. Returns null if they need no change. */
-  #begin(image: PartitionImage): PartitionImage | null {
-    if (isReassigning(image)) return image
-    const present = nodesOf(image)
-    const { introduced } = this.#options.quorum
-    const added = [...introduced.keys()].filter(
-      id => !present.includes(id) && !introduced.get(id)!.registration.isDrained,
-    )
-    if (added.length === 0 && !image.voters.some(one => this.#isLost(one))) return null
-    return { ...image, wanted: [...present, ...added], previous: present }
-  }
-
-  /** Returns the name under which a broker votes now. Undefined if it cannot be reached. */
-  #nameOf(nodeId: number): ReplicaId | undefined {
-    const { nodeId: own, replica, quorum } = this.#options
-    return nodeId === own ? replica.id : quorum.introduced.get(nodeId)?.replica
+  #candidateOf(nodeId: number, registration: BrokerImage | undefined): Candidate {
+    const now = this.#options.clock.mono()
+    const isAlive = this.nameOf(nodeId) !== undefined
+    if (isAlive) this.#awaySince.delete(nodeId)
+    else if (!this.#awaySince.has(nodeId)) this.#awaySince.set(nodeId, now)
+    const state = isAlive ? 'alive' : now - this.#awaySince.get(nodeId)! < DEAD_AFTER_MS ? 'away' : 'dead'
+    const isDedicated = registration !== undefined && !hasRole(registration, NodeRole.BROKER)
+    return { nodeId, host: registration?.host ?? '', rack: registration?.rack ?? null, state, isDedicated }
   }
 
   #isLost({ nodeId, directoryId }: ReplicaImage): boolean {
-    const name = this.#nameOf(nodeId)
+    const name = this.nameOf(nodeId)
     return name !== undefined && name !== metadataReplicaId(nodeId, directoryId)
   }
+}
+
+function isObserving({ observers }: PartitionImage, nodeId: number): boolean {
+  return observers.some(one => one.nodeId === nodeId)
+}
+
+/** Returns the record that describes the replicas of the metadata log. */
+export function quorumChange(value: PartitionImage): MetadataChange {
+  return { type: 'partition', topicId: TOPIC_ID, index: 0, value }
+}
+
+/** Returns whether a replica of the metadata log votes, or is meant only to observe. */
+export function hasItsPlace({ id, voters }: Replica, { quorum }: Metadata): boolean {
+  return voters.members.includes(id) || (quorum?.observers.some(one => nameOf(one) === id) ?? false)
 }
 
 /**
@@ -197,9 +294,12 @@ export function firstVoters(own: ReplicaId, members: readonly ReplicaId[], hasMe
   return { version: wasAlone ? 1 : -1, members: wasAlone ? [own] : [], learners: [] }
 }
 
-function votersOf({ votersVersion: version, voters, learners }: PartitionImage): Voters {
-  const name = ({ nodeId, directoryId }: ReplicaImage) => metadataReplicaId(nodeId, directoryId)
-  return { version, members: voters.map(name), learners: learners.map(name) }
+function nameOf({ nodeId, directoryId }: ReplicaImage): ReplicaId {
+  return metadataReplicaId(nodeId, directoryId)
+}
+
+function votersOf({ votersVersion: version, voters, learners, observers }: PartitionImage): Voters {
+  return { version, members: voters.map(nameOf), learners: [...learners, ...observers].map(nameOf) }
 }
 
 /** Returns the first voters, which no record describes, in the form of a record. */

@@ -66,7 +66,7 @@ test('a missing controller is reported once, and the next one as well', async ()
   leaders.claim(claim(METADATA_LOG, 3, 2))
   await clock.advance(60_000)
   expect(lines).toEqual([
-    'warn no-controller: there is no controller: this node reaches 1 of 3 nodes, itself included, and a majority is needed',
+    'warn no-controller: there is no controller: this node reaches 1 of 3 voters, and a majority is needed',
     'info controller: node 3 is the controller',
   ])
 })
@@ -76,7 +76,7 @@ test('if a majority can be reached but elects no controller, the log names the r
   state.reached = 3
   leaders.forget(1)
   await clock.advance(60_000)
-  expect(lines).toEqual([expect.stringMatching(/reaches 3 of 3 nodes, .* see loggerhead cluster recover/)])
+  expect(lines).toEqual([expect.stringMatching(/reaches 3 of 3 voters, .* see loggerhead cluster recover/)])
 })
 
 test('a cluster that is not founded within seconds says what it waits for', async () => {

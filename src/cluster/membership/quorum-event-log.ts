@@ -25,7 +25,7 @@ export interface QuorumEventLogOptions {
   leaders: Leaders
   clock: Clock
   logger: Logger
-  /** Returns how many brokers can be reached, and how many there are. Both include this one. */
+  /** Returns how many voters on the metadata can be reached, and how many there are. This node may be one. */
   reach: () => { readonly reached: number; readonly all: number }
   /** Returns whether this broker has metadata. The others can add it at any time while it waits. */
   hasJoined: () => boolean
@@ -124,7 +124,7 @@ export class QuorumEventLog {
       reached * 2 > all
         ? 'but they have not elected one. If most of them have lost their folders, see loggerhead cluster recover --help'
         : 'and a majority is needed'
-    const text = `there is no controller: this node reaches ${reached} of ${all} nodes, itself included, ${obstacle}`
+    const text = `there is no controller: this node reaches ${reached} of ${all} voters, ${obstacle}`
     this.#options.logger.warn({ event: 'no-controller', reached, all }, text)
     this.#awaitController()
   }

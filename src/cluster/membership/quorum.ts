@@ -10,7 +10,7 @@ import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Address, Network } from '../../base/network.ts'
+import { type Address, formatAddress, type Network } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
@@ -37,13 +37,19 @@ import type { CopyLimits } from '../replica/recent-records.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 import { Replicas } from '../replica/replicas.ts'
-import { decideBootstrap, firstLevelOf, type Member } from './bootstrap.ts'
+import { decideBootstrap, firstLevelOf, foundersOf, type Member } from './bootstrap.ts'
 import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
 import { QuorumEventLog } from './quorum-event-log.ts'
 import { Rollbacks } from './rollbacks.ts'
 
 export interface QuorumOptions
-  extends Pick<PeerLinksOptions, 'servers' | 'listener' | 'timeoutMs' | 'onMisfit'> {
+  extends Pick<PeerLinksOptions, 'servers' | 'seeds' | 'listener' | 'timeoutMs' | 'onMisfit'> {
+  /** Where others connect to this node. An empty host and port 0 are filled in when they are known. */
+  address: Address
+  /** False if the settings show that this node is not one of the first voters. */
+  mayFound: boolean
+  /** Returns the nodes that the metadata lists. */
+  registrations: () => ReadonlyMap<number, BrokerImage>
   peerMetadata: PeerMetadata
   /** Returns whether the metadata says that a voter of a partition no longer votes. */
   isLost: (group: LogIdentity, voter: ReplicaId) => boolean
@@ -99,6 +105,8 @@ export class Quorum {
   readonly #options: QuorumOptions
   readonly #links: PeerLinks
   readonly #introduced = new Map<number, Introduced>()
+  /** Other nodes than founders that had metadata. They prevent a founding even while they are stopped. */
+  readonly #survivors = new Set<number>()
   #metadata: Replica | undefined
   /** The name of the replica that will replace `#metadata`, if that is lost. */
   #nextName: ReplicaId | undefined
@@ -129,7 +137,7 @@ export class Quorum {
     this.admission = new PeerAdmission({
       clusterId,
       roots: options.directories.map(({ root }) => root),
-      brokers: options.servers.length,
+      brokers: () => Math.max(options.servers.length, options.registrations().size),
       metadata: () => this.#metadata!,
       onOutvoted: text => this.#giveUp(text),
     })
@@ -141,11 +149,20 @@ export class Quorum {
       tls,
       levels,
       processId: newUuid(random),
+      address: { ...options.address },
     }
     const hasFlowControl = () => levels().clusterLevel >= FeatureLevel.FLOW_CONTROL
     this.#links = new PeerLinks(
-      { ...options, own, hasFlowControl, isWatched: other => this.#isWatched(other) },
       {
+        ...options,
+        own,
+        hasFlowControl,
+        isWatched: other => this.#isWatched(other),
+        hasController: () => this.controllerId >= 0,
+        isRegistered: other => options.registrations().has(other),
+      },
+      {
+        seedAsked: () => this.#found(),
         connected: other => this.#connected(other),
         lost: (other, isGone) => this.#lost(other, isGone),
         received: (other, frame, ref) => this.#received(other, frame, ref),
@@ -187,7 +204,7 @@ export class Quorum {
     )
     // With a foreign folder, they would begin a term, and this broker would become ready.
     void this.replicas.campaigns.holdSoleVoters(this.#heard.promise)
-    const reach = () => ({ reached: 1 + this.#links.alive.length, all: options.servers.length })
+    const reach = () => this.#reach()
     const hasJoined = () => (this.#metadata?.voters.members.length ?? 0) > 0
     this.events = new QuorumEventLog({ ...options, leaders: this.replicas.leaders, reach, hasJoined })
   }
@@ -207,6 +224,7 @@ export class Quorum {
     )
     const hasMetadata = hasLost || metadata.voters.members.length > 0 || metadata.log.endOffset > 0
     if (!hasMetadata && !hasPartitions) this.admission.beginNew()
+    for (const [nodeId, image] of this.#options.registrations()) this.follow(nodeId, image)
     await this.#links.open()
     void this.#links.whenTried().then(() => {
       this.#heard.resolve()
@@ -221,8 +239,8 @@ export class Quorum {
    * that knows of a rollback may be a little slower than one that asks for a vote.
    */
   awaitWitnesses(): void {
-    const { clock, timeoutMs, servers } = this.#options
-    if (servers.length < 2) return
+    const { clock, timeoutMs, servers, registrations } = this.#options
+    if (Math.max(servers.length, registrations().size) < 2) return
     this.replicas.abstains = true
     this.#abstention = clock.after(timeoutMs / 2, () => this.#endAbstention(), 'witnesses')
   }
@@ -248,6 +266,11 @@ export class Quorum {
     this.#metadata = metadata
     this.#nextName = undefined
     this.replicas.add(metadata)
+  }
+
+  /** Connects to a node at the address that the metadata has for it. */
+  follow(nodeId: number, { peerAddress }: BrokerImage): void {
+    if (peerAddress) this.#links.learn(nodeId, 'cluster', peerAddress)
   }
 
   /** Changes how this broker registers itself. */
@@ -291,7 +314,13 @@ export class Quorum {
 
   /** Returns where the other nodes reach a node, or undefined if that is not known yet. */
   addressOf(nodeId: number): Address | undefined {
-    return this.#links.addressOf(nodeId)
+    return this.#options.registrations().get(nodeId)?.peerAddress ?? this.#links.addressOf(nodeId)
+  }
+
+  /** Where the other nodes connect to this one. Null until it is known. */
+  get ownAddress(): Address | null {
+    const { host, port } = this.#links.addressOf(this.#options.nodeId)!
+    return host === '' || port === 0 ? null : { host, port }
   }
 
   /** Id of the controller, or −1 if none is known. */
@@ -318,7 +347,7 @@ export class Quorum {
         heardAt: wall(heardAt),
         // The leader counts a follower that lacks nothing as complete, even while its broker is away.
         caughtUpAt: wall(matchEnd >= log.endOffset ? heardAt : Math.min(caughtUpAt, heardAt)),
-        address: this.#links.addressOf(nodeId),
+        address: this.addressOf(nodeId),
       }
     })
   }
@@ -406,7 +435,8 @@ export class Quorum {
       metadataReplica: this.#nextName ?? metadata.id,
       witnessed: this.rollbacks.witnessedOf(nodeId),
       metadataVoters: knowsCluster ? metadata.voters : null,
-      registration: encode(BrokerMetadataValue, 0, this.#registration!),
+      registration: encode(BrokerMetadataValue, 0, { ...this.#registration!, peerAddress: this.ownAddress }),
+      members: this.#links.members,
       clusterLevel: this.#options.levels().clusterLevel || firstLevelOf(metadata.voters),
       clusterId: this.#options.clusterId.value,
       folder: this.admission.claim,
@@ -423,7 +453,11 @@ export class Quorum {
     const { newest: newestLevel } = levelsOf(registration)
     this.#introduced.set(nodeId, { replica, voters, registration, newestLevel, clusterLevel, cluster })
     this.rollbacks.compare(nodeId, introduction.witnessed)
-    if (this.#abstention && this.#introduced.size >= this.#options.servers.length - 1) this.#endAbstention()
+    const { servers, registrations } = this.#options
+    for (const member of introduction.members)
+      if (!registrations().has(member.nodeId)) this.#links.learn(member.nodeId, 'cluster', member)
+    if (this.#abstention && this.#introduced.size >= Math.max(servers.length - 1, this.#links.size))
+      this.#endAbstention()
     this.replicas.checkVoters()
     this.#found()
     this.onIntroduced.notify(nodeId, registration)
@@ -446,24 +480,61 @@ export class Quorum {
   #found(): void {
     const metadata = this.#metadata!
     if (metadata.voters.members.length > 0 || metadata.isSuspended || this.#isWaiting) return
-    const { nodeId, servers, clusterId } = this.#options
-    const missing = servers
-      .filter(
-        server => server.nodeId !== null && server.nodeId !== nodeId && !this.#introduced.has(server.nodeId),
-      )
-      .map(server => `node ${server.nodeId} (${server.host}:${server.port})`)
-      .concat(this.#links.unknown.map(({ host, port }) => `${host}:${port}`))
+    const { nodeId, servers, clusterId, mayFound } = this.#options
+    const founders = mayFound ? foundersOf(servers, this.#links.seeds) : []
+    for (const [other, { voters }] of this.#introduced)
+      if (voters && founders.length > 0 && !founders.includes(other)) this.#survivors.add(other)
     const { newestLevel } = this.#options.levels()
     const { admission } = this
     const cluster = { clusterId: clusterId.value, clusterUuid: this.#drawnUuid }
-    const own = { nodeId, replica: metadata.id, newestLevel, cluster, hasLostMetadata: this.#hasLostMetadata }
+    const own = {
+      nodeId,
+      replica: metadata.id,
+      newestLevel,
+      cluster,
+      hasLostMetadata: this.#hasLostMetadata,
+      founders,
+    }
     const outvoted = [...this.#introduced.keys()].filter(other => admission.isOutvoted(other))
     const others = new Map([...this.#introduced].filter(([other]) => !outvoted.includes(other)))
-    const decision = decideBootstrap(own, others, [...missing, ...outvoted.map(other => `node ${other}`)])
+    const decision = decideBootstrap(own, others, [
+      ...this.#findMissing(),
+      ...outvoted.map(other => `node ${other}`),
+    ])
     this.events.waitsFor(decision.type === 'wait' ? decision.reason : undefined)
     if (decision.type === 'wait') return
     if (admission.isNew && !clusterId.is(decision.cluster)) this.#storeIdentity(decision.cluster)
     else this.#join(decision.voters)
+  }
+
+  /** Names the nodes of the settings that have not introduced themselves. Any of them may have metadata. */
+  #findMissing(): string[] {
+    const { nodeId: own, servers } = this.#options
+    const { seeds } = this.#links
+    const listed = servers.flatMap(({ nodeId }) => nodeId ?? [])
+    const found = seeds.flatMap(seed => Array.from(seed.found.values(), ({ nodeId }) => nodeId))
+    const nodes = [...new Set([...listed, ...found, ...this.#survivors])].filter(
+      id => id !== own && !this.#introduced.has(id),
+    )
+    const silent = servers.filter(({ nodeId }, at) => nodeId === null && seeds[at]!.found.size === 0)
+    const describe = (nodeId: number) => {
+      const address = this.#links.addressOf(nodeId)
+      const name = address ? `node ${nodeId} (${formatAddress(address)})` : `node ${nodeId}`
+      if (!this.#links.isOneWay(nodeId)) return name
+      return `${name}, which must be able to reach this node at ${formatAddress(this.ownAddress!)} (advertised.listeners)`
+    }
+    return [...nodes.map(describe), ...silent.map(formatAddress)]
+  }
+
+  /** Returns how many voters on the metadata can be reached, and how many there are. */
+  #reach(): { reached: number; all: number } {
+    const members = this.#metadata?.voters.members ?? []
+    if (members.length === 0)
+      return {
+        reached: 1 + this.#links.alive.length,
+        all: Math.max(this.#options.servers.length, 1 + this.#links.size),
+      }
+    return { reached: members.filter(id => this.#links.isAlive(nodeOf(id))).length, all: members.length }
   }
 
   /** Stores the identity of a cluster, and then decides again, because the others may have changed. */

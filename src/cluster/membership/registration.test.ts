@@ -6,7 +6,9 @@ test('a broker registers its addresses in the metadata, and again only if they h
   let disk = new MemoryDisk({ folders: ['/a', '/b'] })
   const startOn = async (host: string) => {
     const listeners = [{ name: 'PLAINTEXT', host, port: 9092, securityProtocol: 'PLAINTEXT' }]
-    const node = await openOneNode(disk, { registration: { listeners, rack: null, host: 'here' } })
+    const node = await openOneNode(disk, {
+      registration: { listeners, rack: null, host: 'here', roles: 3, name: '' },
+    })
     disk = node.disk.crash()
     const { metadata, metadataLog } = node.cluster
     return { host: metadata.findBroker(1)?.listeners[0]?.host, records: metadataLog.endOffset }

@@ -18,7 +18,13 @@ import type { Quorum } from './quorum.ts'
 /** The part of a registration that follows from the settings and the listeners. */
 export type OwnRegistration = Omit<
   BrokerImage,
-  'directories' | 'features' | 'incarnationId' | 'presentDirectories' | 'lostReplicas' | 'isDrained'
+  | 'directories'
+  | 'features'
+  | 'incarnationId'
+  | 'presentDirectories'
+  | 'lostReplicas'
+  | 'isDrained'
+  | 'peerAddress'
 >
 
 export interface RegistrationOptions {
@@ -88,6 +94,7 @@ export class Registration {
       presentDirectories: online.length === directories.length ? ids(directories) : [],
       lostReplicas: this.#options.lostReplicas(),
       isDrained: this.#isDrained,
+      peerAddress: quorum?.ownAddress ?? null,
     }
   }
 
@@ -98,7 +105,8 @@ export class Registration {
   }
 
   /** Called when the metadata has a new registration of some broker. */
-  replayed(value: BrokerImage | null): void {
+  replayed(nodeId: number, value: BrokerImage | null): void {
+    if (value) this.#options.quorum?.follow(nodeId, value)
     if (value?.incarnationId !== this.#incarnationId) return
     this.#registered.resolve()
     this.#isAwaited = false
@@ -162,8 +170,11 @@ function registerBrokers(
   const changes: MetadataChange[] = []
   if (metadata.place === undefined && firstLevel > metadata.featureLevel)
     changes.push({ type: 'featureLevel', name: LEVEL_FEATURE, level: firstLevel })
-  for (const [nodeId, value] of brokers) {
+  for (const [nodeId, image] of brokers) {
     const known = metadata.findBroker(nodeId)
+    // An operator may have announced the address that the next process of this node will have.
+    const kept = known?.incarnationId === image.incarnationId ? known.peerAddress : null
+    const value = { ...image, peerAddress: kept ?? image.peerAddress }
     const isKnown = known !== undefined && bytesOf(known).equals(bytesOf(value))
     // A broker that is too old for the cluster notices that itself, and stops.
     const fits = levelsOf(value).newest >= metadata.featureLevel

@@ -60,6 +60,8 @@ export interface PartitionImage {
   readonly wanted: readonly number[]
   /** Ids of the brokers that had it before. */
   readonly previous: readonly number[]
+  /** Replicas that are not meant to vote. Raft treats them as learners; see `observers`. */
+  readonly observers: readonly ReplicaImage[]
   /** One of `PlacedBy`. */
   readonly placedBy: number
 }
@@ -76,7 +78,7 @@ export const PlacedBy = {
 /** Shared by all partitions, because there can be very many of them. */
 export const NOBODY: readonly ReplicaImage[] = []
 export const NO_IDS: readonly number[] = []
-const STABLE = { learners: NOBODY, leaving: NOBODY, wanted: NO_IDS, previous: NO_IDS }
+const STABLE = { learners: NOBODY, leaving: NOBODY, wanted: NO_IDS, previous: NO_IDS, observers: NOBODY }
 
 /** Returns a partition whose replicas have all joined in the first version of its voters. */
 export function newPartition(
@@ -90,15 +92,25 @@ export function newPartition(
 /** A broker of the cluster, as it has registered itself. */
 export type BrokerImage = DecodedOf<typeof BrokerMetadataValue>
 
+/** The values of `process.roles`, as bits. */
+export const NodeRole = { BROKER: 1, CONTROLLER: 2 } as const
+
+/** Returns whether a node has registered itself with a `NodeRole`. */
+export function hasRole({ roles }: Pick<BrokerImage, 'roles'>, role: number): boolean {
+  return (roles & role) !== 0
+}
+
 const VERSION = 0
 /** Version in which topics are written. Version 0 has the partitions in the record of the topic. */
 const TOPIC_VERSION = 1
 /** Version in which partitions are written while their replicas are replaced. */
 const REASSIGNED_VERSION = 1
+/** Version in which partitions with observers are written. */
+const OBSERVED_VERSION = 2
 /** Newest known version of each type of record. */
 const versions: Readonly<Partial<Record<number, number>>> = {
   [MetadataRecordType.TOPIC]: TOPIC_VERSION,
-  [MetadataRecordType.PARTITION]: REASSIGNED_VERSION,
+  [MetadataRecordType.PARTITION]: OBSERVED_VERSION,
 }
 
 export function encodeChange(change: MetadataChange): KeyedBytes {
@@ -114,7 +126,7 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
     case 'partition': {
       const { topicId, index: partitionIndex, value } = change
       const key = encode(PartitionMetadataKey, VERSION, { topicId, partitionIndex })
-      const version = value && value.wanted.length > 0 ? REASSIGNED_VERSION : VERSION
+      const version = value ? versionOf(value) : VERSION
       return {
         key: tagged(MetadataRecordType.PARTITION, key),
         value: value && tagged(version, encode(PartitionMetadataValue, version, value)),
@@ -157,6 +169,14 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
     default:
       return encodeAccessChange(change)
   }
+}
+
+/**
+ * Returns the oldest version that can describe a partition, so that earlier builds read all that they can.
+ */
+function versionOf({ wanted, observers }: PartitionImage): number {
+  if (observers.length > 0) return OBSERVED_VERSION
+  return wanted.length > 0 ? REASSIGNED_VERSION : VERSION
 }
 
 /**

@@ -19,7 +19,14 @@ import type { AccessChange } from './access-records.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { FeatureLevel, LEVEL_FEATURE, UPGRADED_FEATURE } from './feature-level.ts'
 import { METADATA_TOPIC_ID } from './metadata-log.ts'
-import type { BrokerImage, MetadataChange, PartitionImage, ReplicaImage } from './metadata-records.ts'
+import {
+  type BrokerImage,
+  hasRole,
+  type MetadataChange,
+  NodeRole,
+  type PartitionImage,
+  type ReplicaImage,
+} from './metadata-records.ts'
 import { partitionInterner } from './partition-image.ts'
 import { ReplicaCounts } from './replica-counts.ts'
 
@@ -74,6 +81,7 @@ export class Metadata {
   readonly acls = new Acls()
   readonly tokens = new DelegationTokens()
   readonly storeAccess = new StoreAccess()
+  readonly #registrations = new Map<number, BrokerImage>()
   readonly #brokers = new Map<number, BrokerImage>()
   /** The `lostReplicas` of the brokers that have any, by `reportKey`. */
   readonly #reported = new Map<number, ReadonlyMap<string, 'lost' | 'damaged'>>()
@@ -128,14 +136,19 @@ export class Metadata {
     throw new KafkaError('UNSUPPORTED_VERSION', text)
   }
 
-  /** The registered brokers, by id. */
+  /** All registered nodes by id, whatever their roles. */
+  get registrations(): ReadonlyMap<number, BrokerImage> {
+    return this.#registrations
+  }
+
+  /** The registered nodes that serve clients and hold partitions, by id. */
   get brokers(): ReadonlyMap<number, BrokerImage> {
     return this.#brokers
   }
 
-  /** Returns how a broker has registered itself. Undefined if it is not a member of the cluster. */
+  /** Returns how a node has registered itself. Undefined if it is not a member of the cluster. */
   findBroker(nodeId: number): BrokerImage | undefined {
-    return this.#brokers.get(nodeId)
+    return this.#registrations.get(nodeId)
   }
 
   /**
@@ -259,7 +272,9 @@ export class Metadata {
 
   #replayBroker(nodeId: number, value: BrokerImage | null): void {
     this.brokersRevision++
-    if (value) this.#brokers.set(nodeId, value)
+    if (value) this.#registrations.set(nodeId, value)
+    else this.#registrations.delete(nodeId)
+    if (value && hasRole(value, NodeRole.BROKER)) this.#brokers.set(nodeId, value)
     else this.#brokers.delete(nodeId)
     const reported = (value?.lostReplicas ?? []).map(
       one => [reportKey(one.topicId, one.partition, one), one.isVoting ? 'damaged' : 'lost'] as const,

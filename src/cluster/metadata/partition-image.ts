@@ -14,11 +14,12 @@ export function isReassigning({ wanted }: PartitionImage): boolean {
 
 /**
  * Returns the ids of the brokers that have a replica of the partition, or shall have one. The preferred
- * leader is the first.
+ * leader is the first. Observers are left out, because clients would take them for replicas that lag.
  */
 export function nodesOf(image: PartitionImage): number[] {
-  const present = replicasOf(image).map(({ nodeId }) => nodeId)
-  return isReassigning(image) ? [...new Set([...image.wanted, ...present])] : present
+  const { voters, learners, leaving, wanted } = image
+  if (!isReassigning(image)) return voters.map(({ nodeId }) => nodeId)
+  return [...new Set([...wanted, ...[...voters, ...learners, ...leaving].map(({ nodeId }) => nodeId)])]
 }
 
 /** Returns the ids of the brokers that have the partition when no move is in progress any more. */
@@ -28,8 +29,10 @@ export function goalOf(image: PartitionImage): readonly number[] {
 
 /** Returns all copies of a partition, also those of brokers that do not vote. */
 export function replicasOf(image: PartitionImage): readonly ReplicaImage[] {
-  const { voters, learners, leaving } = image
-  return isReassigning(image) ? [...voters, ...learners, ...leaving] : voters
+  const { voters, learners, leaving, observers } = image
+  return isReassigning(image) || observers.length > 0
+    ? [...voters, ...learners, ...leaving, ...observers]
+    : voters
 }
 
 /** Returns a table in which equal partitions share one object, and the others at least their replicas. */

@@ -527,8 +527,8 @@ function isAbandoned(version: number, { joinedVersion }: ReplicaImage): boolean 
   return isForcedBetween(version, joinedVersion)
 }
 
-function votersOf({ votersVersion: version, voters, learners }: PartitionImage): Voters {
-  return { version, members: voters.map(replicaIdOf), learners: learners.map(replicaIdOf) }
+function votersOf({ votersVersion: version, voters, learners, observers }: PartitionImage): Voters {
+  return { version, members: voters.map(replicaIdOf), learners: [...learners, ...observers].map(replicaIdOf) }
 }
 
 /** Returns the identity of a partition's log. */

@@ -41,7 +41,8 @@ export async function findBestCopy(
     }),
   )
   const found = copies.filter(
-    ({ replica, endOffset }) => endOffset >= (image.learners.includes(replica) ? 1 : 0),
+    ({ replica, endOffset }) =>
+      endOffset >= ([...image.learners, ...image.observers].includes(replica) ? 1 : 0),
   )
   return found.sort((a, b) => b.term - a.term || b.endOffset - a.endOffset)[0]?.replica
 }

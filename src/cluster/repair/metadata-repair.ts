@@ -23,7 +23,9 @@ import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { isDamaged } from '../../storage/directory/offline-log.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { NO_HARD_STATE } from '../../storage/log/replica-checkpoint.ts'
+import { hasItsPlace } from '../membership/metadata-voters.ts'
 import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import { METADATA_LOG, METADATA_TOPIC, type MetadataLog } from '../metadata/metadata-log.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
@@ -33,6 +35,7 @@ export interface MetadataRepairOptions {
   /** The directory with the metadata log. */
   holder: LogDirectory
   quorum: Quorum
+  metadata: Metadata
   clock: Clock
   random: Random
   logger: Logger
@@ -65,10 +68,15 @@ export class MetadataRepair {
     return this.#nextId !== undefined
   }
 
-  /** Whether the copy is intact and votes. */
+  /** Whether the copy is intact, and votes or observes. */
   get isWhole(): boolean {
     const replica = this.#replica
-    return !this.isLost && !this.#isDamaged && replica?.voters.members.includes(replica.id) === true
+    return (
+      !this.isLost &&
+      !this.#isDamaged &&
+      replica !== undefined &&
+      hasItsPlace(replica, this.#options.metadata)
+    )
   }
 
   /**

@@ -8,6 +8,7 @@ import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { firstVoters } from '../membership/metadata-voters.ts'
 import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import { checkHistory, hasLostMetadata } from '../metadata/metadata-folder.ts'
 import { METADATA_LOG, METADATA_TOPIC, MetadataLog, type Replay } from '../metadata/metadata-log.ts'
 import { Replica } from '../replica/replica.ts'
@@ -21,6 +22,7 @@ export interface MetadataStartOptions {
   metadataLog: LogSettings
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined
+  metadata: Metadata
   clock: Clock
   random: Random
   logger: Logger
@@ -45,7 +47,7 @@ export interface OpenMetadata {
 
 /** Throws if the log belongs to another kind of cluster, or if it is damaged and nobody else has it. */
 export async function openMetadata(options: MetadataStartOptions): Promise<OpenMetadata> {
-  const { nodeId, holder, directories, quorum, clock, random, logger, replay, onFailure = () => {} } = options
+  const { holder, directories, quorum, clock, logger, replay, onFailure = () => {} } = options
   const first = await holder.openLog(METADATA_LOG, METADATA_TOPIC, options.metadataLog)
   if (!quorum) checkHistory(holder, first, directories, logger)
   const onNewLog = (next: PartitionLog) => {
@@ -54,8 +56,7 @@ export async function openMetadata(options: MetadataStartOptions): Promise<OpenM
     quorum!.rejoin(replica)
     options.onReplaced(replica)
   }
-  const repair =
-    quorum && new MetadataRepair({ nodeId, holder, quorum, clock, random, logger, onNewLog, onFailure })
+  const repair = quorum && new MetadataRepair({ ...options, quorum, onNewLog, onFailure })
   // With metadata that is older than its partitions, this node would open deleted topics again, and take
   // their folders from newer topics with the same names.
   const isLate = () => quorum !== undefined && hasLostMetadata(holder, directories)
@@ -74,9 +75,9 @@ function replicaOf(
 ): Replica {
   // The metadata log accepts records even if the disk is full, so that topics can still be deleted.
   log.ignoreFullDisk()
-  const { members } = holder.hardStateOf(log.identity).voters
+  const { members, learners } = holder.hardStateOf(log.identity).voters
   if (!quorum) {
-    requireSingle(holder.root, members.length)
+    requireSingle(holder.root, members.length + learners.length)
     return Replica.alone(nodeId, holder, log)
   }
   const id = metadataReplicaId(nodeId, holder.rollback.voterId ?? holder.directoryId)

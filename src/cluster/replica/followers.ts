@@ -286,9 +286,11 @@ export class Followers {
     await this.#until(() => this.#lacking(endOffset).length === 0)
   }
 
-  /** Waits no longer for the replicas that lack records below an offset, until they answer again. */
-  giveUpOnLate(endOffset: number): void {
-    for (const id of this.#lacking(endOffset)) this.#deaf.add(id)
+  /**
+   * Waits no longer for those of some replicas that lack records below an offset, until they answer again.
+   */
+  giveUpOnLate(endOffset: number, among: readonly ReplicaId[]): void {
+    for (const id of this.#lacking(endOffset)) if (among.includes(id)) this.#deaf.add(id)
     this.settle()
   }
 

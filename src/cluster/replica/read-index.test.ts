@@ -14,7 +14,7 @@ import { ReadLeases } from './read-leases.ts'
 import type { Replica } from './replica.ts'
 
 const LATEST = -1
-const VOTING = { id: '1.0', voters: { members: ['1.0', '2.0'] }, majorityRound: -1 }
+const VOTING = { id: '1.0', voters: { members: ['1.0', '2.0'], learners: [] }, majorityRound: -1 }
 const LINKED = { alive: [2], isAlive: () => true, roundTripMs: 0 }
 
 /** Asks a broker where a partition ends. */

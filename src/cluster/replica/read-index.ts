@@ -18,6 +18,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { encodeMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
 import { Confirm, Confirmed, groupFields, namedGroup } from '../links/peer-messages.ts'
+import type { ReplicaId } from '../raft/voters.ts'
 import type { ReadLeases } from './read-leases.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
@@ -44,8 +45,15 @@ interface Read {
   readonly wantsLease: boolean
   /** Whether to wait for all brokers that can be reached, and not only for a majority. */
   readonly needsAll: boolean
+  /** Set when a read that needs all brokers has waited long enough for those that do not vote. */
+  needsVotersOnly?: boolean
   readonly promise: PromiseWithResolvers<void>
 }
+
+type NewRead = Omit<Read, 'term' | 'promise'>
+
+/** Time, plus two round trips, for which a change of the metadata waits for observers. */
+const OBSERVER_MS = 100
 
 /** Reads that wait for the answers to one question. */
 interface Round {
@@ -82,21 +90,36 @@ export class ReadIndex {
   }
 
   /**
-   * Resolves when all brokers that can be reached have heard of everything that this leader has committed, or
-   * after some time.
+   * Resolves when all voters that can be reached have heard of everything that this leader has committed, or
+   * after some time. The other replicas get only `OBSERVER_MS`, because one of a hundred is always slow.
    */
   async tellAll(replica: Replica): Promise<void> {
     const { committedEnd } = replica.log
-    const { clock } = this.#options
+    const { clock, links } = this.#options
+    const read: NewRead = { replica, wantsLease: false, needsAll: true }
+    // A broker commits a record only when the record is durable there. One that has lost its disk never does.
+    const giveUp = (late: readonly ReplicaId[]) => replica.followers?.giveUpOnLate(committedEnd, late)
+    const excuse = () => {
+      read.needsVotersOnly = true
+      giveUp(replica.voters.learners)
+      for (const round of [...this.#rounds]) this.#settle(round)
+    }
+    const timers = [
+      clock.after(
+        this.#patienceMs,
+        () => giveUp([...replica.voters.members, ...replica.voters.learners]),
+        'tell-all',
+      ),
+    ]
+    if (replica.voters.learners.length > 0)
+      timers.push(clock.after(OBSERVER_MS + 2 * links.roundTripMs, excuse, 'tell-all'))
     try {
-      // A broker commits a record only when the record is durable there. One that has lost its disk never
-      // does.
-      const giveUp = () => replica.followers?.giveUpOnLate(committedEnd)
-      const timer = clock.after(this.#patienceMs, giveUp, 'tell-all')
-      await replica.followers?.whenHeldByAll(committedEnd).finally(() => timer.cancel())
-      await this.#add({ replica, wantsLease: false, needsAll: true })
+      await replica.followers?.whenHeldByAll(committedEnd)
+      await this.#add(read)
     } catch {
       // The replica no longer leads. Its successor tells the others.
+    } finally {
+      for (const timer of timers) timer.cancel()
     }
   }
 
@@ -104,12 +127,12 @@ export class ReadIndex {
     return this.#options.timeoutMs + 2 * this.#options.links.roundTripMs
   }
 
-  async #add(read: Omit<Read, 'term' | 'promise'>): Promise<void> {
+  async #add(read: NewRead): Promise<void> {
     const { replica } = read
     replica.requireServing()
     const promise = Promise.withResolvers<void>()
     if (this.#next.length === 0) this.#options.clock.soon(() => this.#askNext())
-    this.#next.push({ ...read, term: replica.term, promise })
+    this.#next.push(Object.assign(read, { term: replica.term, promise }))
     await promise.promise
   }
 
@@ -210,16 +233,24 @@ export class ReadIndex {
 
   /** Ends the reads of a round that are confirmed by a majority, or whose replica has resigned. */
   #settle(round: Round): void {
-    const waiting = round.reads.filter(({ replica, term, needsAll, wantsLease, promise }) => {
-      if (replica.term !== term || !replica.isServing) {
-        promise.reject(new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader has changed'))
+    const waiting = round.reads.filter(
+      ({ replica, term, needsAll, needsVotersOnly, wantsLease, promise }) => {
+        if (replica.term !== term || !replica.isServing) {
+          promise.reject(new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader has changed'))
+          return false
+        }
+        const lacksVoter = () => replica.voters.members.some(id => round.missing.has(nodeOf(id)))
+        if (
+          needsAll
+            ? round.missing.size > 0 && (!needsVotersOnly || lacksVoter())
+            : replica.majorityRound < round.number
+        )
+          return true
+        if (wantsLease) this.#options.leases.grant(replica, round.askedAt)
+        promise.resolve()
         return false
-      }
-      if (needsAll ? round.missing.size > 0 : replica.majorityRound < round.number) return true
-      if (wantsLease) this.#options.leases.grant(replica, round.askedAt)
-      promise.resolve()
-      return false
-    })
+      },
+    )
     round.reads.splice(0, Infinity, ...waiting)
     if (waiting.length > 0) return
     round.timer.cancel()

@@ -332,7 +332,8 @@ export class Replica {
     this.#jumpIfForced(this.voters, message.voters)
     this.#step(() => this.#group.receive(message), { message, bytes, ref })
     const isNew = message.type === 'append response' && !this.inSync.includes(nodeOf(message.from))
-    if (isNew && this.#group.isLeader) this.followers?.findInSync(this.#network!.lagLimit)
+    if (isNew && this.#group.isLeader && this.voters.members.includes(message.from))
+      this.followers?.findInSync(this.#network!.lagLimit)
   }
 
   /**

@@ -12,6 +12,7 @@ async function startWithPort() {
   const { broker } = await startLiveBroker({ topics: ['orders'] })
   const world = nodeWorld()
   const network: Network = {
+    lookUp: host => world.network.lookUp(host),
     connect: (...args) => world.network.connect(...args),
     async listen(...args) {
       listeners.push(await world.network.listen(...args))

@@ -8,6 +8,7 @@ import {
   int64,
   message,
   string,
+  struct,
   uuid,
   ZERO_UUID,
 } from '../schema.ts'
@@ -75,7 +76,7 @@ const replica = {
 
 /** Version 1 is written only while replicas are replaced. */
 export const PartitionMetadataValue = message('PartitionMetadataValue', {
-  versions: [0, 1],
+  versions: [0, 2],
   flexibleSince: 0,
   fields: {
     /**
@@ -94,6 +95,8 @@ export const PartitionMetadataValue = message('PartitionMetadataValue', {
     wanted: arrayOf(int32).since(1).default([]),
     /** Ids of the brokers that had the partition before. */
     previous: arrayOf(int32).since(1).default([]),
+    /** Replicas that receive the log, and are not meant to vote. Only logs that all brokers need have any. */
+    observers: arrayOf(replica).since(2).default([]),
     /** The chooser of the brokers: 0 for the cluster, 1 for a person, 2 while the balancer moves it. */
     placedBy: int8.default(0).tagged(0),
   },
@@ -131,6 +134,12 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
       .tagged(2),
     /** The machine on which the broker runs. Empty if it is not known. */
     host: string.default('').tagged(3),
+    /** Where the other nodes connect to this one. Null if it has no others, or is of an earlier build. */
+    peerAddress: struct({ host: string, port: int32 }).nullable().default(null).tagged(4),
+    /** A sum of `NodeRole`s. It is 0 for a node that an operator has announced, and that has never run. */
+    roles: int8.default(3).tagged(5),
+    /** The value of `loggerhead.node.name`. */
+    name: string.default('').tagged(9),
     /** Whether the process knows that it is drained. Once it is unregistered, it is not registered again. */
     isDrained: bool.default(false).tagged(6),
   },

@@ -29,14 +29,19 @@ export function storeNodeOf(replica: KvReplica, host: Host): StoreNode {
     },
     transferLeadership: successor => replica.transferLeadership(nodeIdOf(successor)),
     members: () => membersOf(host),
+    changeMember: host.settings.value('loggerhead.kv.member.changes')
+      ? host.membership.changeMember
+      : undefined,
   }
 }
 
 function membersOf({ membership, settings }: Host): StoreMember[] {
   const names = settings.value('loggerhead.kv.member.names')
-  return membership.members().map(({ nodeId, endpoints, peerEndpoints }) => ({
+  return membership.members().map(({ nodeId, name, hasStarted, isObserver, endpoints, peerEndpoints }) => ({
     id: memberIdOf(nodeId),
-    name: names[nodeId - 1] ?? `broker-${nodeId}`,
+    // etcdctl recognizes a member that has not started by its empty name.
+    name: hasStarted ? name || (names[nodeId - 1] ?? `broker-${nodeId}`) : '',
+    isLearner: isObserver,
     peerUrls: peerEndpoints?.map(formatEndpoint) ?? settings.value('loggerhead.kv.member.peer.urls'),
     clientUrls: endpoints.map(formatEndpoint),
   }))

@@ -1,5 +1,5 @@
 /** The settings of etcd's API. Like `definition`, this file is loaded by every start. */
-import { int, list, long } from '../../broker/settings/setting.ts'
+import { boolean, int, list, long } from '../../broker/settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {
@@ -24,6 +24,9 @@ export const settings = {
       'Where the key-value store listens for clients of etcd. https:// needs a certificate in ' +
       'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere. ' +
       'The image of Loggerhead listens on all addresses (http://:2379).',
+  }),
+  'loggerhead.kv.member.changes': boolean(false, {
+    doc: 'Lets clients of etcd add, promote, update and remove the nodes of the cluster. True in `loggerhead etcd`, which has no topics.',
   }),
   'loggerhead.kv.member.names': list('', {
     doc: 'Names of the brokers 1, 2, 3 and so on, as clients of etcd see them. The default is broker-1 and so on.',

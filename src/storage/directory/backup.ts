@@ -290,7 +290,10 @@ async function finish(
   done.damaged.push(...damaged)
   const { replicas } = (await readCheckpoint(disk, root))!
   const metadata = replicas.find(({ topic }) => topic === METADATA)
-  done.brokers = Math.max(done.brokers, metadata?.voters.members.length ?? 0)
+  done.brokers = Math.max(
+    done.brokers,
+    metadata ? metadata.voters.members.length + metadata.voters.learners.length : 0,
+  )
 }
 
 /**

@@ -366,7 +366,7 @@ export class LogDirectory {
       entries,
       settings,
       isTaken,
-      isAlone: replica.voters.members.length <= 1,
+      isAlone: replica.voters.members.length + replica.voters.learners.length <= 1,
     })
     const { state, damage, known: knownPlace } = recovered
     const log = new PartitionLog(this.#environment, identity, { topic, folder }, settings, state)

@@ -1,11 +1,14 @@
 /**
- * etcd's service `Cluster`. The brokers of the cluster are the members, so they cannot be changed here.
- * Invalid requests are refused first, with the errors of etcd.
+ * etcd's service `Cluster`. The brokers of the cluster are the members, and only `loggerhead etcd` lets
+ * clients change them. Invalid requests are refused first, with the errors of etcd.
  */
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import { KvError } from '../../../kv/errors.ts'
+import { addedNodeIdOf, addressOfUrl, nodeIdOf } from '../../../kv/member-id.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
 import { bool, message, repeated, string, unsignedId64 } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { MemberChange } from '../../service.ts'
 import { type EtcdMethods, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
 
@@ -26,37 +29,72 @@ const MemberAddRequest = { peerUrls: repeated(string(1, peerUrls)), isLearner: b
 const MemberAddResponse = { header, member: message(2, Member), members: repeated(message(3, Member)) }
 const MemberUpdateRequest = { id, peerUrls: repeated(string(2, peerUrls)) }
 
+const REFUSALS = {
+  'not found': 'MEMBER_NOT_FOUND',
+  'id exists': 'MEMBER_EXISTS',
+  'address exists': 'MEMBER_URLS_EXIST',
+  'not a learner': 'MEMBER_NOT_LEARNER',
+  'not in sync': 'MEMBER_NOT_IN_SYNC',
+  'no majority': 'MEMBERS_TOO_FEW',
+} as const
+
 export function clusterMethods(node: StoreNode): EtcdMethods {
   const requireMember = (id: bigint) => {
-    if (!node.members().some(member => BigInt(member.id) === id)) throw new KvError('MEMBER_NOT_FOUND')
+    const member = node.members().find(member => BigInt(member.id) === id)
+    if (!member) throw new KvError('MEMBER_NOT_FOUND')
+    return { ...member, nodeId: nodeIdOf(member.id) }
+  }
+  const list = (headers: RpcHeaders) => {
+    const members = node.members().map(({ id, clientUrls, ...member }) => ({
+      id: BigInt(id),
+      ...member,
+      clientUrls: clientUrls.map(url => (url.startsWith('http://:') ? reachedUrl(headers, url) : url)),
+    }))
+    return { header: headerOf(node, 0), members }
   }
   return {
-    MemberList: unary(MemberListRequest, MemberListResponse, async (_, headers) => {
-      const members = node.members().map(({ id, clientUrls, ...member }) => ({
-        id: BigInt(id),
-        ...member,
-        clientUrls: clientUrls.map(url => (url.startsWith('http://:') ? reachedUrl(headers, url) : url)),
-      }))
-      return { header: headerOf(node, 0), members }
+    MemberList: unary(MemberListRequest, MemberListResponse, async (_, headers) => list(headers)),
+    MemberAdd: unary(MemberAddRequest, MemberAddResponse, async ({ peerUrls, isLearner }, headers) => {
+      const address = peerAddressOf(node, peerUrls)
+      const nodeId = addedNodeIdOf(address)
+      await change(node, { type: isLearner ? 'add learner' : 'add', nodeId, address })
+      const response = list(headers)
+      return { ...response, member: response.members.find(({ id }) => id === BigInt(nodeId)) }
     }),
-    MemberAdd: unary(MemberAddRequest, MemberAddResponse, async request => {
-      checkUrls(request.peerUrls)
-      throw new KvError('MEMBERS_ARE_BROKERS')
+    MemberRemove: unary({ id }, MemberListResponse, async (request, headers) => {
+      await change(node, { type: 'remove', nodeId: requireMember(request.id).nodeId })
+      return list(headers)
     }),
-    MemberRemove: unary({ id }, MemberListResponse, async request => {
-      requireMember(request.id)
-      throw new KvError('MEMBERS_ARE_BROKERS')
+    MemberUpdate: unary(MemberUpdateRequest, MemberListResponse, async (request, headers) => {
+      const { nodeId } = requireMember(request.id)
+      await change(node, { type: 'update', nodeId, address: peerAddressOf(node, request.peerUrls) })
+      return list(headers)
     }),
-    MemberUpdate: unary(MemberUpdateRequest, MemberListResponse, async request => {
-      requireMember(request.id)
-      checkUrls(request.peerUrls)
-      throw new KvError('MEMBERS_ARE_BROKERS')
-    }),
-    MemberPromote: unary({ id }, MemberListResponse, async request => {
-      requireMember(request.id)
-      throw new KvError('MEMBER_NOT_LEARNER')
+    MemberPromote: unary({ id }, MemberListResponse, async (request, headers) => {
+      const { nodeId, isLearner } = requireMember(request.id)
+      if (!isLearner) throw new KvError('MEMBER_NOT_LEARNER')
+      await change(node, { type: 'promote', nodeId })
+      return list(headers)
     }),
   }
+}
+
+async function change({ changeMember }: StoreNode, request: MemberChange): Promise<void> {
+  if (!changeMember) throw new KvError('MEMBERS_ARE_BROKERS')
+  const outcome = await changeMember(request).catch(error => {
+    if (!(error instanceof KafkaError)) throw error
+    if (error.error === 'UNSUPPORTED_VERSION') throw new KvError('MEMBERS_NEED_UPGRADE')
+    throw new KvError(error.error === 'NOT_CONTROLLER' ? 'NO_LEADER' : 'TIMED_OUT')
+  })
+  if (outcome !== 'done') throw new KvError(REFUSALS[outcome])
+}
+
+/** Returns the address of the first URL. A member has only one. */
+function peerAddressOf({ changeMember }: StoreNode, urls: readonly string[]) {
+  checkUrls(urls)
+  if (!changeMember) throw new KvError('MEMBERS_ARE_BROKERS')
+  if (!urls[0]!.trim().startsWith('http')) throw new KvError('MEMBER_URLS_INVALID')
+  return addressOfUrl(urls[0]!)
 }
 
 /** Returns the address to which a client has connected. `url` is the same without the host. */

@@ -3,11 +3,13 @@
 import type { ResponseHeader } from '../../../kv/messages.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import type { EncodableMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { Membership } from '../../service.ts'
 
 /** A broker of the cluster, as clients of etcd see it. */
 export interface StoreMember {
   readonly id: number
   readonly name: string
+  readonly isLearner?: boolean
   /** Where the other brokers reach it. */
   readonly peerUrls: readonly string[]
   /** Where it serves the store. A URL without a host means the address to which the client has connected. */
@@ -36,6 +38,8 @@ export interface StoreNode extends NodeIdentity {
   /** Asks the leader to let another member lead the region. It does so only if that one is in sync. */
   readonly transferLeadership: (successor: number) => void
   readonly members: () => readonly StoreMember[]
+  /** Undefined if clients of etcd cannot change the members. */
+  readonly changeMember?: Membership['changeMember']
   readonly readiness: NodeReadiness
 }
 

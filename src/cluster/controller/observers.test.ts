@@ -1,0 +1,98 @@
+import { expect, test } from 'vitest'
+import { goalOf } from '../metadata/metadata.ts'
+import { newPartition, type PartitionImage } from '../metadata/metadata-records.ts'
+import { type Candidate, chooseVoters, followMembers } from './observers.ts'
+import { nextStep } from './reassignment.ts'
+
+const directoryOn = (nodeId: number) => `disk-${nodeId}`
+const imageOf = (ids: readonly number[]) =>
+  newPartition(ids.map(nodeId => ({ nodeId, directoryId: directoryOn(nodeId) })))
+const upTo = (count: number) => Array.from({ length: count }, (_, at) => at + 1)
+
+/** Returns live nodes on hosts of their own, except for what `others` says. */
+function nodes(count: number, others: Record<number, Partial<Candidate>> = {}): Candidate[] {
+  return upTo(count).map(nodeId => ({
+    nodeId,
+    host: '',
+    rack: null,
+    state: 'alive',
+    isDedicated: false,
+    ...others[nodeId],
+  }))
+}
+
+const choose = (
+  present: readonly number[],
+  candidates: readonly Candidate[],
+  leaderId = 1,
+  chosen: number[] = [],
+) => chooseVoters(imageOf(present), { candidates, leaderId, chosen })
+
+test.each([
+  [1, 2, 2],
+  [3, 6, 3],
+  [4, 4, 3],
+  [3, 7, 5],
+  [5, 5, 5],
+  [9, 100, 5],
+])('%i voters among %i nodes become %i', (voters, count, expected) => {
+  expect(choose(upTo(voters), nodes(count))).toEqual(upTo(expected))
+})
+
+test('the controller keeps its vote when the voters become fewer', () => {
+  expect(choose(upTo(9), nodes(9), 8)).toEqual([1, 2, 3, 4, 8])
+})
+
+test('eight workers on one host have three voters, and give votes to other hosts', () => {
+  const workers = Object.fromEntries(upTo(8).map(id => [id, { host: 'a' }]))
+  expect(choose([1, 2, 3], nodes(8, workers))).toEqual([1, 2, 3])
+  expect(choose([1, 2, 3], nodes(10, workers), 2)).toEqual([2, 9, 10])
+})
+
+test('voters move to a rack that has none', () => {
+  expect(
+    choose([1, 2, 3], nodes(4, { 1: { rack: 'a' }, 2: { rack: 'a' }, 3: { rack: 'b' }, 4: { rack: 'c' } })),
+  ).toEqual([1, 3, 4])
+})
+
+test('a voter stays while it is away, and goes when it is dead and another node can follow', () => {
+  expect(choose([1, 2, 3], nodes(4, { 3: { state: 'away' } }))).toEqual([1, 2, 3])
+  expect(choose([1, 2, 3], nodes(4, { 3: { state: 'dead' } }))).toEqual([1, 2, 4])
+  expect(choose([1, 2, 3], nodes(4, { 3: { state: 'dead' }, 4: { state: 'away' } }))).toEqual([1, 2, 3])
+})
+
+test('nodes that are only controllers vote before others', () => {
+  expect(choose([1, 2, 3], nodes(5, { 4: { isDedicated: true }, 5: { isDedicated: true } }))).toEqual([
+    1, 4, 5,
+  ])
+})
+
+test("an operator's choice counts, unless a majority of it could not be reached", () => {
+  const away = { 2: { state: 'away' }, 3: { state: 'away' } } as const
+  expect(choose(upTo(5), nodes(6), 1, [2, 3, 4, 6])).toEqual([2, 3, 4, 6])
+  expect(choose(upTo(5), nodes(6, away), 1, [1, 2, 3])).toEqual(upTo(5))
+})
+
+test('a voter and an observer change places one step at a time, and both keep their copies', () => {
+  const members = { nodes: upTo(4), canJoin: () => true, isHurt: () => false, directoryOn }
+  const before = followMembers(imageOf([1, 2, 3]), { ...members, voters: [1, 2, 3] })
+  const progress = { leaderId: 1, caughtUp: upTo(4), isLost: () => false, keepsObservers: true, directoryOn }
+  const steps: PartitionImage[] = [followMembers(before, { ...members, voters: [1, 2, 4] })]
+  for (let next = nextStep(steps[0]!, progress); next; next = nextStep(next, progress)) steps.push(next)
+  expect(steps.map(({ voters }) => voters.map(({ nodeId }) => nodeId).join(''))).toEqual([
+    '123',
+    '1234',
+    '124',
+    '124',
+  ])
+  const after = steps.at(-1)!
+  expect([after.voters[2], ...after.observers]).toEqual([before.observers[0], before.voters[2]])
+  expect(followMembers(after, { ...members, voters: goalOf(after) })).toBe(after)
+})
+
+test('an observer that has lost its copy gets one with another name, and that of a removed node goes', () => {
+  const members = { voters: [1], nodes: upTo(3), canJoin: () => true, isHurt: () => false, directoryOn }
+  const before = followMembers(imageOf([1]), members)
+  const after = followMembers(before, { ...members, nodes: [1, 2], isHurt: () => true })
+  expect(after.observers).toEqual([{ nodeId: 2, directoryId: 'disk-2', joinedVersion: 2 }])
+})

@@ -1,0 +1,119 @@
+/**
+ * Decides who votes on a log that all brokers need, such as the metadata, and who only observes it. Pure.
+ *
+ * Each voter makes a commit slower and dearer, and more than five add no safety that anybody needs. So three
+ * nodes vote, or five from seven hosts on. The others get the same log as learners that stay learners.
+ *
+ * Invariants:
+ * - Voters change only for a reason: their number is wrong, one is dead, or another node adds a host or a
+ * rack.
+ * - A node gets a vote only while it can be reached, and a dead voter goes only if there is a successor.
+ * - A majority of the chosen voters can be reached. Otherwise the voters stay as they are.
+ */
+import { goalOf, replicasOf } from '../metadata/metadata.ts'
+import type { PartitionImage, ReplicaImage } from '../metadata/metadata-records.ts'
+import { type Progress, reassign } from './reassignment.ts'
+
+/** A node that may vote. */
+export interface Candidate {
+  readonly nodeId: number
+  /** Empty if the node has not said it. It then counts as a host of its own. */
+  readonly host: string
+  readonly rack: string | null
+  /** A node that cannot be reached is `away` at first, and `dead` after some minutes. */
+  readonly state: 'alive' | 'away' | 'dead'
+  /** Whether the node is only a controller. */
+  readonly isDedicated: boolean
+}
+
+/** The facts on which the choice of voters depends. */
+export interface Election {
+  readonly candidates: readonly Candidate[]
+  /** The leader stays if that is as good as any other choice. */
+  readonly leaderId: number
+  /** The voters that an operator has chosen. Empty if the choice is automatic. */
+  readonly chosen: readonly number[]
+}
+
+const HOSTS_FOR_FIVE = 7
+
+/** Returns the ids of the nodes that shall vote. Those that vote already come first, in their order. */
+export function chooseVoters(
+  image: PartitionImage,
+  { candidates, leaderId, chosen }: Election,
+): readonly number[] {
+  const goal = goalOf(image)
+  const hasVoted = (id: number) => image.previous.includes(id) || image.voters.some(one => one.nodeId === id)
+  const pool = candidates.filter(
+    ({ nodeId, state }) => state === 'alive' || (goal.includes(nodeId) && hasVoted(nodeId)),
+  )
+  const named = pool.filter(({ nodeId }) => chosen.includes(nodeId))
+  const hosts = new Set(candidates.map(hostOf)).size
+  // Five voters stay five, because their operator counts on surviving two failures.
+  const count = pool.length >= 5 && (hosts >= HOSTS_FOR_FIVE || goal.length >= 5) ? 5 : 3
+  const voters = named.length > 0 ? named : spread(pool, count, goal, leaderId)
+  const ids = voters.map(({ nodeId }) => nodeId)
+  if (voters.filter(({ state }) => state === 'alive').length * 2 <= voters.length) return goal
+  return [...goal.filter(id => ids.includes(id)), ...ids.filter(id => !goal.includes(id))]
+}
+
+/** Takes the best candidate, again and again. */
+function spread(
+  pool: readonly Candidate[],
+  count: number,
+  goal: readonly number[],
+  leaderId: number,
+): Candidate[] {
+  const voters: Candidate[] = []
+  const virtues: readonly ((one: Candidate) => boolean)[] = [
+    ({ state }) => state !== 'dead',
+    ({ isDedicated }) => isDedicated,
+    one => voters.every(other => hostOf(other) !== hostOf(one)),
+    ({ rack }) => voters.every(other => other.rack !== rack),
+    ({ nodeId }) => goal.includes(nodeId),
+    ({ nodeId }) => nodeId === leaderId,
+    ({ state }) => state === 'alive',
+  ]
+  while (voters.length < Math.min(count, pool.length)) {
+    let best = pool.filter(one => !voters.includes(one))
+    for (const virtue of virtues) if (best.some(virtue)) best = best.filter(virtue)
+    voters.push(best.reduce((a, b) => (b.nodeId < a.nodeId ? b : a)))
+  }
+  return voters
+}
+
+function hostOf({ host, nodeId }: Candidate): string | number {
+  return host || nodeId
+}
+
+/** The replicas that a log shall have. */
+export interface Members extends Pick<Progress, 'directoryOn'> {
+  readonly voters: readonly number[]
+  /** Ids of all nodes that need a copy. */
+  readonly nodes: readonly number[]
+  /** Returns whether a node that has no copy can get one now. */
+  readonly canJoin: (nodeId: number) => boolean
+  /** Returns whether an observer needs a new copy. */
+  readonly isHurt: (observer: ReplicaImage) => boolean
+}
+
+/**
+ * Begins to change the voters, and adds an observer on all other nodes. Returns the same object if nothing
+ * has to change. `nextStep` of `reassignment` goes on from there.
+ */
+export function followMembers(image: PartitionImage, members: Members): PartitionImage {
+  const { voters, nodes, canJoin, isHurt, directoryOn } = members
+  const next = voters.join() === goalOf(image).join() ? image : reassign(image, voters, directoryOn)
+  const needed = new Set(nodes)
+  const kept = next.observers.filter(one => needed.has(one.nodeId) && !isHurt(one))
+  const present = new Set(replicasOf({ ...next, observers: kept }).map(({ nodeId }) => nodeId))
+  const missing = nodes.filter(id => !present.has(id) && !voters.includes(id) && canJoin(id))
+  if (missing.length === 0 && kept.length === next.observers.length) return next
+  const votersVersion = next.votersVersion + 1
+  const added = missing.map(nodeId => ({
+    nodeId,
+    directoryId: directoryOn(nodeId),
+    joinedVersion: votersVersion,
+  }))
+  return { ...next, votersVersion, observers: [...kept, ...added] }
+}

@@ -1,0 +1,129 @@
+/**
+ * Changes the nodes of a cluster as the operators of etcd do: they announce a member before they start it,
+ * and say for each one whether it votes.
+ *
+ * An announced node is a registration without roles. It votes only when it runs and has caught up, so unlike
+ * in etcd, announcing a member never costs a cluster its majority.
+ */
+
+import type { Address } from '../../base/network.ts'
+import { formatAddress } from '../../base/network.ts'
+import { decode, encode } from '../../protocol/codec.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
+import { ChangeMember } from '../links/peer-messages.ts'
+import { PeerMethod } from '../links/peer-methods.ts'
+import type { Peers } from '../links/peers.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataChange } from '../metadata/metadata-records.ts'
+import type { MetadataVoters } from './metadata-voters.ts'
+import type { VoterChanges } from './voter-changes.ts'
+
+export type MemberChange =
+  | { readonly type: 'add' | 'add learner' | 'update'; readonly nodeId: number; readonly address: Address }
+  | { readonly type: 'promote' | 'remove'; readonly nodeId: number }
+
+/** How a change has ended. All but `done` mean that nothing has changed. */
+export type MemberOutcome =
+  | 'done'
+  | 'not found'
+  | 'id exists'
+  | 'address exists'
+  | 'not a learner'
+  | 'not in sync'
+  | 'no majority'
+
+export interface MemberChangesOptions {
+  nodeId: number
+  metadata: Metadata
+  peers: Peers
+  voters: () => MetadataVoters
+  voterChanges: VoterChanges
+  /** Lets a running node agree to its removal, and then forgets the node. */
+  unregister: (nodeId: number) => Promise<void>
+  /** Appends changes to the metadata log. Rejects if this broker is not the controller. */
+  change: <T>(decide: () => { changes: readonly MetadataChange[]; result: T }) => Promise<T>
+}
+
+const TIMEOUT_MS = 10_000
+
+export class MemberChanges {
+  readonly #options: MemberChangesOptions
+
+  constructor(options: MemberChangesOptions) {
+    this.#options = options
+    options.peers.handle(PeerMethod.CHANGE_MEMBER, async ({ body }) =>
+      Buffer.from(await this.#serve(decode(ChangeMember, 0, body) as MemberChange)),
+    )
+  }
+
+  /**
+   * Lets the controller make a change. Resolves when this node knows it. Rejects as `Peers.callController`
+   * does.
+   */
+  async request(change: MemberChange): Promise<MemberOutcome> {
+    const body = encode(ChangeMember, 0, change)
+    return String(
+      await this.#options.peers.callController(PeerMethod.CHANGE_MEMBER, body, TIMEOUT_MS),
+    ) as MemberOutcome
+  }
+
+  async #serve(request: MemberChange): Promise<MemberOutcome> {
+    const outcome = await this.#options.change(() => {
+      const decided = this.#decide(request)
+      return typeof decided === 'string'
+        ? { changes: [], result: decided }
+        : { changes: decided, result: 'done' as const }
+    })
+    if (outcome === 'done' && request.type === 'remove') await this.#options.unregister(request.nodeId)
+    return outcome
+  }
+
+  #decide(request: MemberChange): MemberOutcome | MetadataChange[] {
+    const { metadata, voters, voterChanges } = this.#options
+    const { nodeId } = request
+    const node = metadata.findBroker(nodeId)
+    if (request.type === 'add' || request.type === 'add learner') {
+      if (this.#isTaken(request.address)) return 'address exists'
+      if (node) return 'id exists'
+      const wanted = request.type === 'add' ? [...voters().wanted, nodeId] : voters().wanted
+      return [this.#announce(nodeId, request.address), voterChanges.choose(wanted)]
+    }
+    if (!node) return 'not found'
+    if (request.type === 'update') {
+      if (this.#isTaken(request.address, nodeId)) return 'address exists'
+      return [{ type: 'broker', nodeId, value: { ...node, peerAddress: request.address } }]
+    }
+    if (request.type === 'remove') return this.#canGoOnWithout(nodeId) ? [] : 'no majority'
+    if (voters().wanted.includes(nodeId)) return 'not a learner'
+    return voters().hasCaughtUp(nodeId) ? [voterChanges.choose([...voters().wanted, nodeId])] : 'not in sync'
+  }
+
+  #announce(nodeId: number, peerAddress: Address): MetadataChange {
+    // With the features of the controller, the node does not keep the cluster from a higher level.
+    const { features } = this.#options.metadata.findBroker(this.#options.nodeId)!
+    const fields = { directories: [], listeners: [], rack: null, features, peerAddress, roles: 0 }
+    return {
+      type: 'broker',
+      nodeId,
+      value: decode(BrokerMetadataValue, 0, encode(BrokerMetadataValue, 0, fields)),
+    }
+  }
+
+  #isTaken(address: Address, except?: number): boolean {
+    return [...this.#options.metadata.registrations].some(
+      ([id, { peerAddress }]) =>
+        id !== except && peerAddress && formatAddress(peerAddress) === formatAddress(address),
+    )
+  }
+
+  #canGoOnWithout(nodeId: number): boolean {
+    try {
+      this.#options.voterChanges.withdraw(nodeId)
+      return true
+    } catch (error) {
+      if (error instanceof KafkaError) return false
+      throw error
+    }
+  }
+}
