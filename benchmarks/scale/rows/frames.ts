@@ -12,11 +12,13 @@ const TOPICS = 16
 
 export const frames: Scenario = async ({ brokers }) => {
   const rows: Row[] = []
-  await SimulatedCluster.playOn({ brokers, settings: QUIET }, async cluster => {
+  await SimulatedCluster.playOn({ brokers, listed: 3, settings: QUIET }, async cluster => {
     const sentBy = (nodeId: number) =>
       cluster.brokers
         .get(nodeId)!
         .context.cluster.quorum!.traffic.reduce((sum, one) => sum + one.sentFrames, 0)
+    // The cluster is idle only when the controller has chosen its voters.
+    await cluster.until(() => controllerOf(cluster).metadataReplicas.filter(one => one.isVoter).length === 5)
     await createSpread(cluster)
     await cluster.pause(IDLE_MS)
     const before = new Map(cluster.nodes.map(id => [id, sentBy(id)]))

@@ -14,7 +14,7 @@ const SLOW_BROKERS_MAX = 12
 
 export const cut: Scenario = async ({ brokers }) => {
   const rows: Row[] = []
-  await SimulatedCluster.playOn({ brokers, settings: QUIET }, async cluster => {
+  await SimulatedCluster.playOn({ brokers, listed: 3, settings: QUIET }, async cluster => {
     const lists = await createSpread(cluster)
     const pair = lists.find(nodes => !nodes.includes(controllerOf(cluster).nodeId))!.slice(0, 2)
     cluster.simulation.network.cut(`broker-${pair[0]}`, `broker-${pair[1]}`)
@@ -38,7 +38,7 @@ export const cut: Scenario = async ({ brokers }) => {
 export const slow: Scenario = async size => {
   const rows: Row[] = []
   const brokers = Math.min(size.brokers, SLOW_BROKERS_MAX)
-  await SimulatedCluster.playOn({ brokers, settings: QUIET }, async cluster => {
+  await SimulatedCluster.playOn({ brokers, listed: 3, settings: QUIET }, async cluster => {
     await createSpread(cluster)
     const victim = controllerOf(cluster).nodeId // it has the most to do
     cluster.chargeCpuTime()
