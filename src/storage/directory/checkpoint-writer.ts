@@ -275,7 +275,7 @@ export class CheckpointWriter {
     snapshotPath: string,
     snapshot: Buffer,
   ): Promise<void> {
-    await segment.writeIndexes({ final: true, sync: true })
+    await segment.writeIndexes({ final: true })
     if (!log.isClosed) await log.aborted.write()
     if (!log.isClosed) await replaceFile(this.#disk, snapshotPath, snapshot)
   }
@@ -316,7 +316,7 @@ export class CheckpointWriter {
     await this.#inTurn(log, async () => {
       const mayWait = !isFinal && active !== undefined && active.unindexedBytes < UNINDEXED_BYTES_MAX
       if (mayWait) this.#behind.add(log)
-      else if (log.hasFolder && !active?.isDeleted) await active?.writeIndexes({ final: true, sync: true })
+      else if (log.hasFolder && !active?.isDeleted) await active?.writeIndexes({ final: true })
       await log.aborted.write()
     })
     if (log.hasFolder) await log.epochsFile.write()

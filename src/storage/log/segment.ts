@@ -376,8 +376,8 @@ export class Segment {
    * Writes both index files. If `final` is set, first adds an entry for the largest timestamp to the time
    * index. Kafka also does this when a segment is sealed or closed.
    */
-  async writeIndexes(options: { final: boolean; sync: boolean; stage?: SegmentStage | '' }): Promise<void> {
-    const { final, sync, stage = '' } = options
+  async writeIndexes(options: { final: boolean; stage?: SegmentStage | '' }): Promise<void> {
+    const { final, stage = '' } = options
     if (this.#indexDamage) return this.#removeIndexFiles()
     if (!this.#offsets || !this.#times) return
     if (final && this.maxTimestamp >= 0) this.#times.maybeAppend(this.maxTimestamp, this.maxTimestampOffset)
@@ -385,9 +385,10 @@ export class Segment {
     const { sizeBytes } = this
     const truncations = this.#truncations
     this.#indexedBytes = -Infinity
-    await writeIndexFile(this.#environment.disk, this.file('.index') + stage, offsets, sync)
-    await writeIndexFile(this.#environment.disk, this.file('.timeindex') + stage, times, sync)
-    if (sync && stage === '' && truncations === this.#truncations) this.#indexedBytes = sizeBytes
+    // The time index is first. A start looks for later times only after the last entry of the offset index.
+    await writeIndexFile(this.#environment.disk, this.file('.timeindex') + stage, times)
+    await writeIndexFile(this.#environment.disk, this.file('.index') + stage, offsets)
+    if (stage === '' && truncations === this.#truncations) this.#indexedBytes = sizeBytes
   }
 
   /** Number of bytes that the index files do not cover. Infinity unless the files certainly fit the rest. */
@@ -601,7 +602,7 @@ export class Segment {
     const { logger } = this.#environment
     if (reason) logger.warn({ event: 'index-rebuilt', segment: this.path, reason }, 'rebuilding the indexes')
     await this.rebuildIndexes(end)
-    if (!this.isDeleted) await this.writeIndexes({ final: true, sync: false })
+    if (!this.isDeleted) await this.writeIndexes({ final: true })
   }
 
   /**
@@ -654,12 +655,12 @@ function jitterMs({ segmentJitterMs }: LogSettings, folder: string, active: Segm
  * Overwrites an index file. If a crash leaves the file incomplete, the next load detects this, and rebuilds
  * the index.
  */
-async function writeIndexFile(disk: Disk, path: string, bytes: Buffer, sync: boolean): Promise<void> {
+async function writeIndexFile(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   const file = await disk.open(path, { mode: 'create' })
   try {
     await file.write(0, [bytes])
     await file.truncate(bytes.length)
-    if (sync) await file.sync()
+    await file.sync()
   } finally {
     await file.close()
   }

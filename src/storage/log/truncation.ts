@@ -59,7 +59,7 @@ export async function truncateLog(
   const position = endOffset === old.baseOffset ? 0 : await findCut(log, old, endOffset)
   const place = { segment: old.baseOffset, position, offset: endOffset, epoch: log.term }
   // The new object loads them. A full disk must fail here, while the truncation can still be repeated.
-  await old.writeIndexes({ final: false, sync: false })
+  await old.writeIndexes({ final: false })
   await journal.write(log.identity, { ...place, kind: EntryKind.CUT })
   await log.whileReplacing(() => truncateFiles(log, environment, old, position, endOffset))
 }

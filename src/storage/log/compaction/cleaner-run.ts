@@ -194,7 +194,7 @@ class CleaningRound {
     } finally {
       await file.close()
     }
-    await cleaned.writeIndexes({ final: true, sync: true, stage: '.cleaned' })
+    await cleaned.writeIndexes({ final: true, stage: '.cleaned' })
     cleaned.endOffset = group.at(-1)!.endOffset
     const bytes = guard.format(this.#options.hasOldGuards ? undefined : cleaned.endOffset)
     await this.#writeSynced(`${cleaned.file('.guard')}.cleaned`, bytes)

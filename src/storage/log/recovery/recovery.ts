@@ -473,7 +473,7 @@ class Recovery {
   async #beginSegment(): Promise<void> {
     const last = this.#segments.at(-1)!
     last.endOffset = this.#endOffset
-    await last.writeIndexes({ final: true, sync: true })
+    await last.writeIndexes({ final: true })
     this.#segments.push(Segment.create(this.#environment, this.path, this.#endOffset))
   }
 
@@ -554,8 +554,7 @@ class Recovery {
    * outdated.
    */
   async #completeScanned(indexOfFirst: number): Promise<void> {
-    for (const segment of this.#segments.slice(indexOfFirst, -1))
-      await segment.writeIndexes({ final: true, sync: true })
+    for (const segment of this.#segments.slice(indexOfFirst, -1)) await segment.writeIndexes({ final: true })
   }
 
   /** Rewrites the bytes that recovery has read, and syncs them. The comment on `rewrite` explains why. */
