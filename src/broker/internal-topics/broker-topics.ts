@@ -15,9 +15,9 @@ export const offsetsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  create: (config, brokers) => ({
+  create: (config, hosts) => ({
     partitions: config.value('offsets.topic.num.partitions'),
-    replicationFactor: factorOf(config, 'offsets.topic.replication.factor', brokers),
+    replicationFactor: factorOf(config, 'offsets.topic.replication.factor', hosts),
     configs: {
       'cleanup.policy': 'compact',
       'compression.type': 'producer',
@@ -31,9 +31,9 @@ export const transactionsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  create: (config, brokers) => ({
+  create: (config, hosts) => ({
     partitions: config.value('transaction.state.log.num.partitions'),
-    replicationFactor: factorOf(config, 'transaction.state.log.replication.factor', brokers),
+    replicationFactor: factorOf(config, 'transaction.state.log.replication.factor', hosts),
     configs: {
       'cleanup.policy': 'compact',
       'compression.type': 'uncompressed',
@@ -75,8 +75,8 @@ type FactorSetting = 'offsets.topic.replication.factor' | 'transaction.state.log
  * Returns a replication factor. Its default follows the settings' list of nodes, and a cluster can outgrow
  * that.
  */
-function factorOf(config: Config, setting: FactorSetting, brokers: number): number {
+function factorOf(config: Config, setting: FactorSetting, hosts: number): number {
   return config.isChosen(setting)
     ? config.value(setting)
-    : Math.max(config.value(setting), Math.min(3, brokers))
+    : Math.max(config.value(setting), Math.min(3, hosts))
 }

@@ -119,10 +119,8 @@ export class InternalTopics {
   async #create(topic: InternalTopic): Promise<TopicImage> {
     const { config, cluster, topicCreation } = this.#options
     if (!topic.create) return topicCreation.createOnUse(topic.name)
-    const { partitions, replicationFactor = -1 } = topic.create(
-      config,
-      cluster.hasOthers ? cluster.metadata.brokers.size : 1,
-    )
+    const hosts = new Set(Array.from(cluster.metadata.brokers, ([nodeId, { host }]) => host || nodeId))
+    const { partitions, replicationFactor = -1 } = topic.create(config, cluster.hasOthers ? hosts.size : 1)
     return topicCreation.createOnUse(topic.name, {
       partitions,
       replicationFactor:

@@ -260,7 +260,8 @@ test('workers share a host and a port for metrics, and one can go after it was r
   const { samples } = metrics.get('process_resident_memory_bytes')!
   expect(samples.map(({ labels }) => labels.worker)).toEqual(['11', '12', '13'])
 
-  expect(await cli('cluster remove 13 --yes')).toMatchObject({ code: 0 })
+  const removal = await cli('cluster remove 13 --yes')
+  expect(removal.code, removal.notes.join()).toBe(0)
   expect(await stop(three)).toEqual([0, null])
   const two = start(2)
   const again = cliOf(await two.find('ready'))
