@@ -245,7 +245,8 @@ export class Assignments {
       if (withdrawn.length > 0) metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
       return { changes: [...forgotten, ...withdrawn], result: undefined }
     })
-    await this.followBrokers()
+    // A controller that has unregistered itself hands over, and its successor does this.
+    await this.followBrokers().catch(() => {})
   }
 
   /** Adapts the replicas of this broker to changes of the metadata. Returns the work that takes time. */
