@@ -28,3 +28,22 @@ test('a broker that stops knows the new leaders before it goes, so that it can t
       expect(cluster.leadersOf('t', nodeId).filter(id => id === nodeId || id === -1)).toEqual([])
     }
   }))
+
+test('a leader whose successor has not taken over makes itself known again', () =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [[1, 2, 3]])
+    const [leader] = cluster.leadersOf('t', 1) as [number]
+    const { partitions, quorum } = cluster.brokers.get(leader)!.context.cluster
+    const { replica } = partitions.find('t', 0)!
+    await cluster.until(() => replica.inSync.length === 3)
+    const others = [1, 2, 3].filter(id => id !== leader)
+    for (const id of others) cluster.hosts.get(id)!.clock.pause()
+    replica.transferLeadership(others[0]!)
+    // Any change during the hand-over, such as one of the voters, withdraws the claim to lead.
+    quorum!.replicas.changed(replica)
+    await cluster.pause(10)
+    expect(cluster.leadersOf('t', leader)).toEqual([-1])
+    replica.keepLeading()
+    await cluster.pause(10)
+    expect(cluster.leadersOf('t', leader)).toEqual([leader])
+  }))

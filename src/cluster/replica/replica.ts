@@ -294,6 +294,8 @@ export class Replica {
   keepLeading(): void {
     this.#isHandingOver = false
     this.#step(() => this.#group.transferTo(this.id))
+    // A change during the hand-over has told the other brokers that this replica no longer serves.
+    this.#network?.changed(this)
   }
 
   /**
