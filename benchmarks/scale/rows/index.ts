@@ -4,6 +4,7 @@ import { hang, kill } from './failover.ts'
 import { frames } from './frames.ts'
 import { cut, slow } from './gossip.ts'
 import { plans } from './plans.ts'
+import { growth, workers } from './processes.ts'
 import { turns } from './turns.ts'
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -14,4 +15,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   plans,
   cut,
   slow,
+  growth,
+  workers,
 }
