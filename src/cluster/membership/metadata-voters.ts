@@ -150,6 +150,8 @@ export class MetadataVoters {
   /** Returns the next changes of the metadata, if there are any at the moment. */
   #changes(): readonly MetadataChange[] {
     const { metadata, everywhereTopics } = this.#options
+    // The level of a new cluster is known only with its first records.
+    if (metadata.place === undefined) return []
     if (this.#mustRaiseLevel()) return raiseLevel(metadata, FeatureLevel.VOTER_CHANGES)
     const next = this.#next()
     if (next) return [quorumChange(next)]
