@@ -252,7 +252,7 @@ describeDocker('docker run', () => {
     const { stdout } = await runContainer({
       command: ['ls', '/opt/loggerhead', '/opt/loggerhead/node_modules'],
     })
-    expect(stdout).toContain('pino')
+    expect(stdout).toContain('commander')
     expect(stdout).not.toMatch(/^(typescript|vitest|src|test)$/m)
     expect((await docker(['inspect', '--format', '{{json .Config.ExposedPorts}}', image])).trim()).toBe(
       '{"2379/tcp":{},"9092/tcp":{},"9644/tcp":{}}',

@@ -40,10 +40,8 @@ test('writes the event and the text if a value cannot be converted', () => {
       throw new Error('closed')
     },
   }
-  for (const error of [unreadable, Object.freeze(new Error('frozen'))])
-    logger.error({ event: 'failed', error }, 'it failed')
-  const line = { level: 'error', event: 'failed', text: 'it failed' }
-  expect(lines.map(one => JSON.parse(one))).toMatchObject([line, line])
+  logger.error({ event: 'failed', error: unreadable }, 'it failed')
+  expect(JSON.parse(lines[0]!)).toMatchObject({ level: 'error', event: 'failed', text: 'it failed' })
 })
 
 test('skips lines below its level', () => {
@@ -108,4 +106,16 @@ test('writes a value that refers to itself, and an error with its cause', () => 
   error.peer.self = error.peer
   logger.error({ event: 'failed', error }, 'failed')
   expect(JSON.parse(lines[0]!).error).toMatchObject({ message: 'outer: inner', peer: { self: '[Circular]' } })
+})
+
+test('writes each error of an aggregate, and causes that form a cycle', () => {
+  const { logger, lines } = captured()
+  const error = new AggregateError([new Error('no IPv4'), new Error('no IPv6')], 'no address')
+  error.cause = new Error('inner', { cause: error })
+  logger.error({ event: 'failed', error }, 'failed')
+  expect(JSON.parse(lines[0]!).error).toMatchObject({
+    type: 'AggregateError',
+    message: 'no address: inner',
+    aggregateErrors: ['Error: no IPv4', 'Error: no IPv6'],
+  })
 })

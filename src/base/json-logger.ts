@@ -1,9 +1,8 @@
 /**
- * Writes log lines, either as JSON or as plain text for people. A line has the format of pino, and two of
- * pino's libraries convert its values: errors, bigints and cycles. pino itself would add 2 MB to each process
+ * Writes log lines, either as JSON or as plain text for people. A line has the format of pino, and pino's
+ * library converts bigints and cycles. pino itself would add 2 MB to each process
  * (docs/decisions/0005-log-library-on-demand.md).
  */
-import { err as describeError } from 'pino-std-serializers'
 import { configure } from 'safe-stable-stringify'
 import { isError } from './built-ins.ts'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
@@ -78,8 +77,22 @@ function jsonLine(level: LogLevel, fields: LogFields, text: string): string {
     for (const [name, value] of Object.entries(fields)) if (isError(value)) line[name] = describeError(value)
     return stringify(line)
   } catch {
-    // A getter has thrown, or an error is frozen. Many callers are handling a failure, and expect no other.
+    // A getter has thrown. Many callers are handling a failure, and expect no other.
     return JSON.stringify({ level, time, event: fields.event, text })
+  }
+}
+
+/** Returns an error as a plain object. Its message and its stack go on with those of its causes. */
+function describeError(error: Error): object {
+  // A set also ends the walk if causes form a cycle.
+  const chain = new Set([error])
+  for (const { cause } of chain) if (isError(cause)) chain.add(cause)
+  return {
+    ...error,
+    type: error.constructor.name,
+    message: Array.from(chain, one => one.message).join(': '),
+    stack: Array.from(chain, one => one.stack).join('\ncaused by: '),
+    aggregateErrors: (error as Partial<AggregateError>).errors?.map?.(String),
   }
 }
 
