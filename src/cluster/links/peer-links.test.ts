@@ -143,6 +143,25 @@ test('a link that nobody watches is silent, and only a check finds that it is cu
     expect(one.links.alive).toEqual([])
   }))
 
+test.each([0, 50, 100, 150])(
+  'a broker is lost as soon as it has been silent for the timeout (%i ms)',
+  offsetMs =>
+    play(async simulation => {
+      const one = await openNode(simulation, 1)
+      await one.pause(offsetMs)
+      const two = await openNode(simulation, 2)
+      await one.pause(2_000)
+      simulation.network.cut('node-1', 'node-2')
+      await one.pause(100)
+      const heardAt = one.links.heardAt(2)!
+      await one.pause(heardAt + 995 - one.clock.mono())
+      expect(one.links.alive).toEqual([2])
+      await one.pause(10)
+      expect(one.links.alive).toEqual([])
+      await two.links.close()
+    }),
+)
+
 test('a broker answers the heartbeats of one that it does not watch', () =>
   play(async simulation => {
     const one = await openNode(simulation, 1)

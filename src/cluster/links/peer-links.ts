@@ -55,6 +55,8 @@ const FRAME_BYTES_MAX = 512 << 20
 const HEARTBEATS = 5
 /** Number of failures after which a node that nothing lists is forgotten. They take about ten seconds. */
 const STRANGER_FAILURES = 25
+/** A timer that is late by this share of the timeout shows that heartbeats may still wait to be read. */
+const LATE_SHARE = 0.02
 const PONG = encodeFrame(FrameKind.PONG, () => {})
 
 export interface PeerLinksOptions {
@@ -122,6 +124,8 @@ interface Peer {
   timesLost: number
 }
 
+const silentSince = ({ heardAt, watchedSince }: Peer) => Math.max(heardAt, watchedSince)
+
 /** The connection with another broker, for metrics. The numbers count since the start. */
 export interface PeerTraffic {
   readonly nodeId: number
@@ -151,6 +155,7 @@ export class PeerLinks {
   readonly #eventLog: PeerEventLog
   #acceptedCount = 0
   #timer: Timer | undefined
+  #silenceTimer: Timer | undefined
   #isClosed = false
 
   constructor(options: PeerLinksOptions, events: PeerEvents) {
@@ -244,6 +249,7 @@ export class PeerLinks {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#silenceTimer?.cancel()
     this.#seeds.close()
     for (const link of this.#links.values()) link.close()
     for (const { incoming } of this.#peers.values()) incoming?.destroy()
@@ -333,7 +339,7 @@ export class PeerLinks {
     const { clock, timeoutMs } = this.#options
     const limit = clock.mono() - timeoutMs
     for (const peer of this.#peers.values()) {
-      if (!peer.isAlive || Math.max(peer.heardAt, peer.watchedSince) > limit) continue
+      if (!peer.isAlive || silentSince(peer) > limit) continue
       this.#lose(peer, `no message from it for ${timeoutMs} ms`)
       // A new connection works as soon as the network does. An old one would first wait for a retransmission.
       this.disconnect(peer.nodeId)
@@ -349,7 +355,7 @@ export class PeerLinks {
       () => {
         // If this broker was busy, the heartbeats of the others may still wait to be read.
         const isLate = clock.mono() - dueAt > intervalMs && !wasLate
-        if (!isLate) this.findSilent()
+        if (!isLate) this.#findSilentUntil(clock.mono() + intervalMs)
         for (const link of this.#links.values()) {
           this.#beat(link)
           if (link.failures > STRANGER_FAILURES) this.#forgetStranger(link)
@@ -358,6 +364,24 @@ export class PeerLinks {
       },
       'peer-heartbeat',
     )
+  }
+
+  /**
+   * Finds silent brokers now, and at each moment before `endAt` at which one has been silent for the timeout.
+   * So all partners of a broker miss it together, and none refuses the first campaign of another.
+   */
+  #findSilentUntil(endAt: number): void {
+    const { clock, timeoutMs } = this.#options
+    this.findSilent()
+    let dueAt = endAt
+    for (const peer of this.#peers.values())
+      if (peer.isAlive) dueAt = Math.min(dueAt, silentSince(peer) + timeoutMs)
+    this.#silenceTimer?.cancel()
+    if (dueAt === endAt || this.#isClosed) return
+    const look = () => {
+      if (clock.mono() - dueAt < timeoutMs * LATE_SHARE) this.#findSilentUntil(endAt)
+    }
+    this.#silenceTimer = clock.after(Math.ceil(dueAt - clock.mono()), look, 'peer-silence')
   }
 
   #beat(link: PeerLink): void {
