@@ -24,6 +24,7 @@ import { Producer } from '../client/producer.ts'
 import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'
 import { findEnds } from '../cluster/backup/append-pauses.ts'
+import { findMoment } from '../cluster/backup/consistent-cut.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../storage/directory/cut-files.ts'
 import { repairPartition } from '../storage/directory/repair.ts'
@@ -390,6 +391,17 @@ describe('a cluster', () => {
       const { flaws } = await backUpHost(cluster.hosts.get(1)!, ROOTS)
       expect(flaws).toEqual(['t-0 is being opened, moved or replaced'])
     }, settingsFor(3)))
+
+  test('a backup counts the replicas that are listed, but not open yet', () =>
+    playAlone(async cluster => {
+      const { context } = cluster.brokers.get(1)!
+      const options = { ...context, newId: () => '', isPinned: () => true }
+      const moments: ReturnType<typeof findMoment>[] = []
+      context.cluster.metadata.onPartitionChange.subscribe(() => void moments.push(findMoment(options)))
+      await cluster.createTopic('t', [[1]])
+      expect((await moments[0]!).flaws).toEqual(['this broker has not opened 1 of its replicas yet'])
+      expect((await findMoment(options)).flaws).toEqual([])
+    }))
 
   test('a backup names the partitions that have no leader', () =>
     SimulatedCluster.play(async cluster => {

@@ -23,7 +23,7 @@ export interface CutNode extends AskingNode {
   readonly hasOthers: boolean
   readonly metadata: Metadata
   readonly metadataLog: MetadataLog
-  readonly partitions: Pick<Partitions, 'findById' | 'isListed'>
+  readonly partitions: Pick<Partitions, typeof Symbol.iterator | 'isListed'>
 }
 
 export interface CutOptions {
@@ -97,19 +97,21 @@ function ownMoment({ cluster, directories, isPinned }: CutOptions): Moment {
   }
   const holderOf = (log: PartitionLog) => directories.find(one => one.findLog(log.identity) === log)
   add(metadataLog.replica.log, holderOf(metadataLog.replica.log)!, metadataLog.replayedEnd, false)
-  for (const { name, topicId, partitions: images } of metadata.topics) {
-    for (const [index, image] of images.entries()) {
-      // A replica that is still being filled counts too. Otherwise the backup would silently lack records.
-      const isWanted = nodesOf(image).includes(nodeId)
-      const log = partitions.findById(topicId, index)?.log
-      const directory = log && holderOf(log)
-      const isListed = directory && (log.damage || partitions.isListed(log.identity, directory))
-      if (isListed) add(log, directory, log.committedEnd, true)
-      // A lost replica may have records that were never committed, and so it can seem to have caught up.
-      const isSettled = isListed && isPinned(log) && (log.damage || !directory.lossOf(log.identity))
-      if (isWanted && !isSettled) flaws.push(`${name}-${index} is being opened, moved or replaced`)
-    }
+  let closed = metadata.counts.byBroker.get(nodeId) ?? 0
+  for (const { topic, topicId, index, log } of partitions) {
+    const image = metadata.findTopicById(topicId)?.partitions[index]
+    if (!image) continue
+    const directory = holderOf(log)
+    const isListed = directory && (log.damage || partitions.isListed(log.identity, directory))
+    if (isListed) add(log, directory, log.committedEnd, true)
+    // A replica that is still being filled counts too. Otherwise the backup would silently lack records.
+    if (!nodesOf(image).includes(nodeId)) continue
+    closed--
+    // A lost replica may have records that were never committed, and so it can seem to have caught up.
+    const isSettled = isListed && isPinned(log) && (log.damage || !directory.lossOf(log.identity))
+    if (!isSettled) flaws.push(`${topic}-${index} is being opened, moved or replaced`)
   }
+  if (closed > 0) flaws.push(`this broker has not opened ${closed} of its replicas yet`)
   return { entries, followedTo: directories.map(({ followedTo }) => followedTo), flaws }
 }
 
