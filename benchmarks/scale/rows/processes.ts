@@ -24,7 +24,7 @@ import type { Row, Scenario } from '../scenario.ts'
 const COMMAND = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 const PARTITIONS = 48
 const PATIENCE_MS = 180_000
-const ROUNDS = 5
+const ROUNDS = 11
 
 const loggerhead = (...args: string[]) =>
   runOrThrow(process.execPath, [COMMAND, ...args], { timeoutMs: PATIENCE_MS })
@@ -210,19 +210,31 @@ export const workers: Scenario = () =>
       )
       await client.close()
       return async () => {
-        const shape = { connections: 10, 'in-flight': 5, records: 1, bytes: 100, seconds: 2 }
+        const shape = { connections: 4, 'in-flight': 50, records: 1, bytes: 100, seconds: 2 }
         const reports = await Promise.all(
           targets.map(({ topic, target }) => load('produce', target, { ...shape, topic })),
         )
         const requests = reports.reduce((sum, report) => sum + report.requests, 0)
-        return Math.max(...reports.map(({ cpuSeconds }) => cpuSeconds)) / requests
+        const seconds = Math.max(...reports.map(({ cpuSeconds }) => cpuSeconds))
+        return { perRequest: seconds / requests, busyShare: seconds / shape.seconds }
       }
     }
     const [one, two] = [await prepare(1), await prepare(2)]
-    const ratios: number[] = []
-    // The first round warms both sides.
-    for (let round = 0; round <= ROUNDS; round++) ratios.push((await two()) / (await one()))
-    const median = ratios.slice(1).sort((a, b) => a - b)[ROUNDS >> 1]!
-    const what = 'real processes, `--workers 2` against 1: CPU time of the busiest process for each request'
-    return [{ what, value: 100 * median, unit: '%', max: 60 }]
+    const rounds: { ratio: number; busyShare: number }[] = []
+    for (let round = 0; round <= ROUNDS; round++) {
+      const [ofTwo, { perRequest, busyShare }] = [await two(), await one()]
+      // The first round warms both sides.
+      if (round > 0) rounds.push({ ratio: ofTwo.perRequest / perRequest, busyShare })
+    }
+    const percentOf = (key: keyof (typeof rounds)[0]) =>
+      100 * rounds.map(round => round[key]).sort((a, b) => a - b)[ROUNDS >> 1]!
+    const busiest = '`--workers 2` against 1: CPU time of the busiest process for each request'
+    return [
+      {
+        what: 'real processes, `--workers 1`: busy share of a core',
+        value: percentOf('busyShare'),
+        unit: '%',
+      },
+      { what: `real processes, ${busiest}`, value: percentOf('ratio'), unit: '%', max: 60 },
+    ]
   })

@@ -12,6 +12,7 @@ import { DescribeTopicPartitions } from '../../../src/protocol/messages/describe
 import { ElectLeaders } from '../../../src/protocol/messages/elect-leaders.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
+import { requestCut } from '../../../src/storage/directory/cut-files.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
 import { figure, type Row, type Scenario, type Size } from '../scenario.ts'
@@ -35,23 +36,25 @@ export const turns: Scenario = async size => {
   await SimulatedCluster.playOn({ brokers: FACTOR, settings }, async cluster => {
     rows.push(await fill(cluster, size))
     cluster.chargeCpuTime()
-    for (const [event, cause] of eventsOf(cluster)) {
+    const subject = `longest turn at ${figure(size.partitions)} partitions`
+    const lost = cluster.nodes.find(id => id !== controllerOf(cluster).nodeId)!
+    for (const [event, cause] of eventsOf(cluster, lost)) {
       const clocks = [...cluster.hosts.values()].map(({ clock }) => clock)
       globalThis.gc!() // otherwise a broker would pay for the garbage of the client
       for (const clock of clocks) clock.longestTurnMs = 0
       await cause()
       const value = Math.max(...clocks.map(({ longestTurnMs }) => longestTurnMs))
-      const what = `longest turn at ${figure(size.partitions)} partitions: ${event}`
-      rows.push({ what, value, unit: 'ms', max: TURN_MS_MAX })
+      rows.push({ what: `${subject}: ${event}`, value, unit: 'ms', max: TURN_MS_MAX })
     }
+    const value = cluster.hosts.get(lost)!.clock.longestTurnMs
+    rows.push({ what: `${subject}: the start of that broker`, value, unit: 'ms' })
   })
   return rows
 }
 
 /** Returns what happens to the cluster, in this order. */
-function eventsOf(cluster: SimulatedCluster): [string, () => Promise<unknown>][] {
+function eventsOf(cluster: SimulatedCluster, lost: number): [string, () => Promise<unknown>][] {
   const asked = controllerOf(cluster).nodeId
-  const lost = cluster.nodes.find(id => id !== asked)!
   const get = async (path: string) => {
     const { status } = await cluster.portOf(asked, HTTP_PORT).fetch(`GET ${path}`)
     if (status !== 200) throw new Error(`${path} has the status ${status}`)
@@ -62,6 +65,14 @@ function eventsOf(cluster: SimulatedCluster): [string, () => Promise<unknown>][]
     const topics = [{ ...topic, assignments: [], configs: [] }]
     const [created] = (await cluster.ask(asked, CreateTopics, { topics, timeoutMs: 5_000 })).topics
     if (created!.errorCode !== 0) throw new Error(created!.errorMessage!)
+  }
+  const cut = async () => {
+    const { release } = await requestCut(cluster.hosts.get(asked)!.disk, cluster.client.clock, '/data', 'id')
+    await release()
+  }
+  const restart = async () => {
+    await cluster.start(lost)
+    await cluster.pause(5_000)
   }
   const lose = async () => {
     cluster.hosts.get(lost)!.kill()
@@ -78,7 +89,9 @@ function eventsOf(cluster: SimulatedCluster): [string, () => Promise<unknown>][]
     ],
     ['ElectLeaders for all', () => cluster.ask(asked, ElectLeaders, { topicPartitions: null })],
     ['new topic', create],
+    ['the cut for a backup', cut],
     ['lost broker', lose],
+    ['its return, on the other brokers', restart],
   ]
 }
 
