@@ -33,7 +33,7 @@ export const loggerheadSettings = {
   'loggerhead.balance.rebuild.ms': long(900_000, {
     min: 1000,
     dynamic: true,
-    doc: 'Time after which the balancer rebuilds the replicas of a dead broker on other brokers.',
+    doc: 'Time after which other brokers get the replicas of a dead one. Its vote waits five minutes at most.',
   }),
   'loggerhead.cluster.id': string(null, {
     pattern: { test: /^[\w.:+/=-]{1,200}$/, allowed: '1 to 200 letters, digits, or any of -_.:+/=' },

@@ -46,6 +46,8 @@ export interface MetadataVotersOptions {
   everywhereTopics: readonly string[]
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters: () => readonly string[]
+  /** Returns the value of `loggerhead.balance.rebuild.ms`. */
+  balance: () => { readonly rebuildMs: number }
   placement: () => Placement
   clock: Clock
   logger: Logger
@@ -55,7 +57,10 @@ export interface MetadataVotersOptions {
 
 const TOPIC_ID = METADATA_TOPIC_ID.toString('base64url')
 const INTERVAL_MS = 100
-/** Time for which the controller must have missed a voter before another node replaces it. */
+/**
+ * Time for which the controller must have missed a voter before another node replaces it. If the balancer
+ * gives up a broker sooner, so does this.
+ */
 const DEAD_AFTER_MS = 5 * 60_000
 
 export class MetadataVoters {
@@ -260,7 +265,8 @@ export class MetadataVoters {
     const isAlive = this.nameOf(nodeId) !== undefined
     if (isAlive) this.#awaySince.delete(nodeId)
     else if (!this.#awaySince.has(nodeId)) this.#awaySince.set(nodeId, now)
-    const state = isAlive ? 'alive' : now - this.#awaySince.get(nodeId)! < DEAD_AFTER_MS ? 'away' : 'dead'
+    const deadAfterMs = Math.min(DEAD_AFTER_MS, this.#options.balance().rebuildMs)
+    const state = isAlive ? 'alive' : now - this.#awaySince.get(nodeId)! < deadAfterMs ? 'away' : 'dead'
     const isDedicated = registration !== undefined && !hasRole(registration, NodeRole.BROKER)
     return { nodeId, host: registration?.host ?? '', rack: registration?.rack ?? null, state, isDedicated }
   }
