@@ -8,7 +8,7 @@
  */
 
 import { isError } from '../../base/built-ins.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -44,6 +44,7 @@ import { StoreAccounts } from './store-accounts.ts'
 import { retentionOf, storeLimitsOf } from './store-limits.ts'
 
 const SYNC_MS = 60_000
+const POLL_MS = 20
 
 export interface KeyValueStoreOptions {
   config: Config
@@ -110,7 +111,17 @@ export class RunningStore implements KvNode {
 
   async open(): Promise<KvReplica> {
     await this.#options.internalTopics.require(kvTopic)
+    if (!this.#opening) await this.#awaitReplica()
     return (await this.#open()).replica
+  }
+
+  /** An observer gets its replica a moment after the topic was created, or after its broker has joined. */
+  async #awaitReplica(): Promise<void> {
+    const { cluster, clock } = this.#options
+    const deadline = clock.mono() + TIMEOUT_MS
+    const isDue = () => !cluster.partitions.find(KV_TOPIC, 0) && cluster.metadata.brokers.has(cluster.nodeId)
+    while (isDue() && clock.mono() < deadline && !this.#closing.signal.aborted)
+      await pause(clock, POLL_MS, 'kv-replica')
   }
 
   /** Opens the store, whose topic exists, so that leases end although no client asks this broker. */

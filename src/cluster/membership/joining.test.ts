@@ -81,6 +81,14 @@ test('brokers join through any one node, observe, and two more vote from seven o
   }),
 )
 
+test('a broker answers the first request to the store, although it does not observe the store yet', () =>
+  SimulatedCluster.play(async cluster => {
+    await join(cluster, [4])
+    await put(cluster, 4, 'first')
+    await join(cluster, [5])
+    expect(await get(cluster, 5)).toBe('first')
+  }))
+
 test('observers do not make a majority', () =>
   SimulatedCluster.play(async cluster => {
     await join(cluster, [4, 5, 6])
