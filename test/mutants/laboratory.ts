@@ -125,6 +125,7 @@ const testsByFolder = {
   'src/storage/lsm/': ['src/storage/lsm'],
   'src/storage/btree/': ['src/storage/btree'],
   'src/storage/log/producers/': ['src/storage/log/producers'],
+  'src/storage/log/recovery/recovery.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/storage/log/segment.ts': ['src/storage/directory/cleaner.test.ts'],
   'src/storage/log/': [
     'src/storage/log/truncation.test.ts',

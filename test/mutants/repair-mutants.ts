@@ -9,6 +9,12 @@ export const repairMutants: readonly Mutant[] = [
     instead: ') return true',
   },
   {
+    breaks: 'a damaged replica truncates its log, and votes',
+    file: 'src/storage/log/recovery/recovery.ts',
+    text: 'if (isKnown) throw new CorruptionError',
+    instead: 'if (isKnown && this.#input.isAlone) throw new CorruptionError',
+  },
+  {
     breaks: 'a lost replica goes on alone although others have the partition',
     file: 'src/cluster/repair/lost-replicas.ts',
     text: 'replicasOf(image).length === 1 && ',

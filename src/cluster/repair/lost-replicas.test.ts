@@ -48,6 +48,21 @@ describe('a replica does not help to elect a leader that lacks its records', () 
         if (name !== 'meta.properties') world.host(2).disk.lose(`/data/${name}`)
     }))
 
+  test('after a bit has flipped in a batch that the start has to read', () =>
+    OperatedCluster.play(async world => {
+      await world.stop(3)
+      await world.append('t', 'too large for the journal'.padEnd(200_000))
+      await world.append('t', 'marks the batch before it as synced')
+      const { path, sizeBytes } = world.node(2).partitions.require('t', 0).log.segments.at(-1)!
+      world.kill(1, 2)
+      world.host(2).disk.flip(path, sizeBytes - 100_000)
+      const started = world.start(2, 3)
+      await world.cluster.pause(5_000)
+      await Promise.all([started, world.start(1)])
+      await world.whenWhole()
+      for (const id of [1, 2, 3]) expect(await world.countOn(id)).toBe(3)
+    }))
+
   test('after the journal of a killed broker was removed', () =>
     OperatedCluster.play(async world => {
       await world.stop(3)
