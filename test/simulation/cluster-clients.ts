@@ -12,7 +12,7 @@ import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../src/client/topics.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
 import { addressOf, nameOf } from './cluster-nodes.ts'
-import { NODES } from './fault-plan.ts'
+import { FOUNDERS } from './fault-plan.ts'
 import { contentOf, type History, keyOfValue, textOf } from './history.ts'
 import { movePartitions } from './mover.ts'
 import { SimulatedHost, type Simulation } from './simulation.ts'
@@ -44,6 +44,7 @@ const LARGE = [{ key: 'padding', value: Buffer.alloc(140_000, 'large') }]
 export class ClusterClients {
   readonly #simulation: Simulation
   readonly #random: Random
+  readonly #brokers: number
   readonly #history: History
   readonly #fail: (text: string) => void
   /** The machines of the clients that run. */
@@ -55,16 +56,17 @@ export class ClusterClients {
   #committed = 0
   #committing = 0
   readonly #forMoves: Random
-  /** Whether partitions move between the nodes, and may be on fewer than three for a while. */
+  /** Whether partitions move between the nodes; see `mover`. */
   readonly movesPartitions: boolean
   /** The topics whose partitions move. */
   readonly moved = ['kept', 'compacted', '__consumer_offsets']
   /** Names of the short-lived topics: whether they exist, or undefined if nobody knows. */
   readonly topics = new Map<string, boolean | undefined>()
 
-  constructor(simulation: Simulation, history: History, fail: (text: string) => void) {
+  constructor(simulation: Simulation, brokers: number, history: History, fail: (text: string) => void) {
     this.#simulation = simulation
     this.#random = simulation.random.fork('clients')
+    this.#brokers = brokers
     this.#history = history
     this.#fail = fail
     this.#forMoves = this.#random.fork('moves')
@@ -113,8 +115,8 @@ export class ClusterClients {
   async connect(name: string, clientId = 'loggerhead'): Promise<KafkaClient> {
     const host = new SimulatedHost(this.#simulation, `client ${name} ${++this.#clients}`)
     const world = host.boot()
-    const first = this.#random.below(NODES.length)
-    const bootstrap = NODES.map((_, index) => addressOf(NODES[(first + index) % NODES.length]!))
+    const first = this.#random.below(FOUNDERS.length)
+    const bootstrap = FOUNDERS.map((_, index) => addressOf(FOUNDERS[(first + index) % FOUNDERS.length]!))
     for (;;) {
       const client = new KafkaClient({ bootstrap, world, clientId, timeoutMs: PATIENCE_MS })
       try {
@@ -197,7 +199,7 @@ export class ClusterClients {
     await this.find(client, topic)
     const positions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition, offset: 0 }))
     // Most readers are in the rack of a broker. They read from it, as long as it has a replica in sync.
-    const rackId = ['', ...NODES.map(nameOf)][this.#random.below(NODES.length + 1)]!
+    const rackId = ['', ...FOUNDERS.map(nameOf)][this.#random.below(FOUNDERS.length + 1)]!
     const reader = new Reader(client, positions, { rackId })
     const next = positions.map(({ offset }) => offset)
     const follow = async () => {
@@ -318,7 +320,7 @@ export class ClusterClients {
       Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition })),
     )
     const note = (text: string) => this.#simulation.note(text)
-    const options = { random: this.#forMoves, partitions, note }
+    const options = { random: this.#forMoves, brokers: this.#brokers, partitions, note }
     // The balancer moves the partitions further, unless they count as placed by a person.
     const clientId = this.#forMoves.below(4) === 0 ? undefined : PLANNER_CLIENT_ID
     await movePartitions(await this.connect('mover', clientId), () => this.#isStopped, options)

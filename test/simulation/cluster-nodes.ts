@@ -1,5 +1,6 @@
 /**
- * Three simulated machines, each with a broker, and the faults that befall them.
+ * Simulated machines, each with a broker, and the faults that befall them. Three found the cluster, and each
+ * of the others knows the address of one member.
  *
  * A supervisor starts a broker again after its process has ended. A broker that ends by itself is an error,
  * unless its disk was full.
@@ -12,8 +13,9 @@ import { RACK_AWARE_SELECTOR } from '../../src/broker/settings/broker-settings.t
 import { loadConfig } from '../../src/broker/settings/load.ts'
 import { startServedBroker } from '../../src/server/served-broker.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
+import { ambush } from './ambush.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
-import { type Fault, NODES } from './fault-plan.ts'
+import { describeFault, type Fault, FOUNDERS, type MemberChange } from './fault-plan.ts'
 import { FlippedBits } from './flipped-bits.ts'
 import { ForeignCluster } from './foreign-cluster.ts'
 import { makeMistake } from './mistakes.ts'
@@ -26,6 +28,7 @@ const CLIENT_PORT = 9092
 const PEER_PORT = 9093
 const STORE_PORT = 2379
 const RESTART_MS = 300
+const RACKS = 4
 /** Maximum additional delay of a message on a slow way, and of an operation on a slow disk. */
 const SLOW_NETWORK_MS = 400
 const SLOW_DISK_MS = 150
@@ -43,12 +46,17 @@ export const storeAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port:
 
 export type Settings = Readonly<Record<string, string | number>>
 
+type Breakdown = Exclude<Fault['kind'], MemberChange>
+
 export class ClusterNode {
   readonly id: number
   readonly host: SimulatedHost
   /** Undefined while the broker is down or starts. Closing it also closes its ports. */
   broker: Broker | undefined
   isUp = false
+  /** False before the machine is set up, and after it was taken away. Nothing starts it then. */
+  isPresent = true
+  peerPort = PEER_PORT
   /** Number of starts and ends of the process. What an earlier process reports does not count. */
   change = 0
 
@@ -59,7 +67,8 @@ export class ClusterNode {
 }
 
 export class ClusterNodes {
-  readonly all: readonly ClusterNode[]
+  /** The nodes in the order of their ids, including those that are not present. */
+  readonly machines: readonly ClusterNode[]
   readonly clock: VirtualClock
   readonly flippedBits: FlippedBits
   /** Resolves when the rollout has ended, which depends on the brokers. Undefined if none has begun. */
@@ -68,6 +77,8 @@ export class ClusterNodes {
   mistake: Promise<void> | undefined
   /** Called when the frames of a link are about to be delayed. */
   onStall: (stall: Stall) => void = () => {}
+  /** The ids of the nodes whose address a new one may get. */
+  seeds: readonly number[] = FOUNDERS
   onStarted: (broker: Broker) => void = () => {}
   readonly foreign: ForeignCluster
   readonly #simulation: Simulation
@@ -76,28 +87,36 @@ export class ClusterNodes {
   readonly #fail: (text: string) => void
 
   /** `fail` is called if a broker does something that it never may. */
-  constructor(simulation: Simulation, settings: Settings, fail: (text: string) => void) {
+  constructor(simulation: Simulation, brokers: number, settings: Settings, fail: (text: string) => void) {
     this.#simulation = simulation
     this.#random = simulation.random.fork('disks')
     this.#settings = settings
     this.#fail = fail
     this.clock = new VirtualClock(simulation.schedule, 'supervisor')
-    this.all = NODES.map(id => new ClusterNode(id, new SimulatedHost(simulation, nameOf(id))))
-    this.flippedBits = new FlippedBits(simulation, this.all)
+    this.machines = Array.from(
+      { length: brokers },
+      (_, at) => new ClusterNode(at + 1, new SimulatedHost(simulation, nameOf(at + 1))),
+    )
+    this.flippedBits = new FlippedBits(simulation, this.machines)
     const configOf = (id: number) =>
       loadConfig({ table: allSettings(), overrides: { ...settingsOf(id), ...settings } })
-    this.foreign = new ForeignCluster(simulation, new Map(NODES.map(id => [id, nameOf(id)])), configOf)
+    this.foreign = new ForeignCluster(simulation, new Map(FOUNDERS.map(id => [id, nameOf(id)])), configOf)
+  }
+
+  /** The nodes that are present. */
+  get all(): ClusterNode[] {
+    return this.machines.filter(({ isPresent }) => isPresent)
   }
 
   start(node: ClusterNode): void {
-    if (node.isUp) return
+    if (node.isUp || !node.isPresent) return
     this.foreign.leave(node.id)
     node.isUp = true
     const change = ++node.change
     const isPresent = () => node.change === change
     const config = loadConfig({
       table: allSettings(),
-      overrides: { ...settingsOf(node.id), ...this.#settings },
+      overrides: { ...settingsOf(node.id, node.peerPort), ...this.#seedOf(node), ...this.#settings },
     })
     const options = { ...node.host.boot(), config, logger: this.#loggerOf(node, isPresent) }
     startServedBroker(options).then(
@@ -110,6 +129,16 @@ export class ClusterNodes {
       },
       error => isPresent() && this.#ended(node, error),
     )
+  }
+
+  #seedOf({ id }: ClusterNode): Settings {
+    if (id <= FOUNDERS.length) return {}
+    const seeds = this.seeds.filter(seed => seed < id)
+    const seed = this.machines[seeds[this.#random.below(seeds.length)]! - 1]!
+    return {
+      'controller.quorum.voters': '',
+      'controller.quorum.bootstrap.servers': `${seed.host.name}:${seed.peerPort}`,
+    }
   }
 
   /** Ends the processes of some nodes in the same moment, and starts them again later. */
@@ -126,16 +155,17 @@ export class ClusterNodes {
   }
 
   /** Causes a fault, which ends by itself. */
-  cause(fault: Fault): void {
-    this.#causes[fault.kind](this.all[fault.node - 1]!, fault)
+  cause(kind: Breakdown, fault: Fault): void {
+    this.#simulation.note(`FAULT ${describeFault(fault)}`)
+    this.#causes[kind](this.machines[fault.node - 1]!, fault)
   }
 
-  readonly #causes: Record<Fault['kind'], (node: ClusterNode, fault: Fault) => void> = {
+  readonly #causes: Record<Breakdown, (node: ClusterNode, fault: Fault) => void> = {
     kill: (node, { forMs }) => this.stop([node], true, forMs),
     'clean restart': (node, { forMs }) => void this.#restart(node, forMs),
     'power cut': (node, { forMs }) => this.#cutPowerAtChange(node, [node], forMs),
     'power cut of two': (node, { other, forMs }) =>
-      this.#cutPowerAtChange(node, [node, this.all[other - 1]!], forMs),
+      this.#cutPowerAtChange(node, [node, this.machines[other - 1]!], forMs),
     'power cut of all': (node, { forMs }) => this.#cutPowerAtChange(node, this.all, forMs),
     'lost disk': (node, { forMs }) => {
       this.stop([node], true, forMs)
@@ -166,19 +196,41 @@ export class ClusterNodes {
     'slow network': (node, { forMs }) => this.#slowNetwork(node, forMs),
     'delayed frames': (_, fault) => this.onStall(delayFrames(this.#simulation, this, fault)),
     'slow link': ({ id }, { forMs }) => {
-      const others = NODES.filter(one => one !== id).map(nameOf)
+      const others = this.#othersThan(id).map(nameOf)
       this.clock.after(forMs * 2, slowDown(this.#simulation, nameOf(id), others, NARROW_LINK).heal, 'heal')
     },
     cut: ({ id }, { other, forMs }) => this.#cut([[id, other]], forMs, false),
     'one-way cut': ({ id }, { other, forMs }) => this.#cut([[id, other]], forMs, true),
     isolation: ({ id }, { forMs }) => {
-      const others = NODES.filter(one => one !== id)
+      const others = this.#othersThan(id)
       this.#cut(
         others.map(one => [id, one]),
         forMs,
         false,
       )
     },
+    split: ({ id }, { forMs }) => {
+      const apart = this.#othersThan(id).filter(() => this.#random.below(2) === 0)
+      const pairs = this.machines.flatMap(one =>
+        apart.includes(one.id) ? [] : apart.map(other => [one.id, other] as const),
+      )
+      this.#simulation.note(`the nodes ${apart} are apart from the others`)
+      this.#cut(pairs, forMs * 2, false)
+    },
+    ambush: (_, fault) => void ambush(this, fault, this.#random),
+    // The cleaner takes only closed segments. Nodes that join or return then get a log with gaps.
+    'compaction of the metadata': () => {
+      for (const node of this.all) node.host.clock.soon(() => rollMetadata(node))
+    },
+    'long absence': (node, { forMs }) => this.stop([node], true, forMs),
+    'new address': (node, { forMs }) => {
+      this.stop([node], true, forMs)
+      node.peerPort++
+    },
+  }
+
+  #othersThan(nodeId: number): number[] {
+    return this.machines.map(({ id }) => id).filter(id => id !== nodeId)
   }
 
   #makeMistake(fault: Fault): void {
@@ -282,17 +334,22 @@ export class ClusterNodes {
   }
 }
 
-function settingsOf(nodeId: number): Settings {
+function rollMetadata({ broker }: ClusterNode): void {
+  const log = broker?.context.cluster.metadataLog.replica.log
+  if (log?.isWritable) log.roll()
+}
+
+function settingsOf(nodeId: number, peerPort = PEER_PORT): Settings {
   return {
     'node.id': nodeId,
     'process.roles': 'broker,controller',
-    listeners: `PLAINTEXT://${nameOf(nodeId)}:${CLIENT_PORT},CONTROLLER://${nameOf(nodeId)}:${PEER_PORT}`,
+    listeners: `PLAINTEXT://${nameOf(nodeId)}:${CLIENT_PORT},CONTROLLER://${nameOf(nodeId)}:${peerPort}`,
     'controller.listener.names': 'CONTROLLER',
-    'controller.quorum.voters': NODES.map(id => `${id}@${nameOf(id)}:${PEER_PORT}`).join(','),
+    'controller.quorum.voters': FOUNDERS.map(id => `${id}@${nameOf(id)}:${PEER_PORT}`).join(','),
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
     'log.dirs': DIRECTORIES.join(),
     'loggerhead.cluster.secret': 'a secret of the simulation',
-    'broker.rack': nameOf(nodeId),
+    'broker.rack': nameOf(1 + ((nodeId - 1) % RACKS)),
     'replica.selector.class': RACK_AWARE_SELECTOR,
     'loggerhead.http.port': -1,
     'loggerhead.kv.listeners': `http://${nameOf(nodeId)}:${STORE_PORT}`,

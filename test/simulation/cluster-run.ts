@@ -1,5 +1,5 @@
 /**
- * One run of three whole brokers with their clients, while faults happen. The seed determines everything.
+ * One run of whole brokers with their clients, while faults happen. The seed determines everything.
  *
  *     start ─► faults ─► quiet: all leaders are there, all replicas vote and are equal, nothing is lost
  *                    ├─► all clients end, and the brokers keep nothing for them
@@ -9,13 +9,14 @@
 import { pause } from '../../src/base/clock.ts'
 import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
 import { BackupOperator } from './backup-operator.ts'
-import { ClusterClients, PARTITIONS, TOPICS } from './cluster-clients.ts'
+import { ClusterClients, TOPICS } from './cluster-clients.ts'
 import { ClusterNodes } from './cluster-nodes.ts'
-import { describeFault, FAULTS_MS, type Fault, planFaults } from './fault-plan.ts'
+import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange, planFaults } from './fault-plan.ts'
 import { settingsForFlips } from './flipped-bits.ts'
 import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from './gossip-faults.ts'
 import { GroupClients, SETTLE_MS } from './group-clients.ts'
 import { History } from './history.ts'
+import { MemberChanges } from './member-changes.ts'
 import { findExcess, remainsOf } from './remains.ts'
 import { entriesOf, ReplicaWatch } from './replica-watch.ts'
 import { findUnready } from './rollout.ts'
@@ -32,6 +33,8 @@ const LEADERS_MS = 10 * ELECTION_MS
 const EQUAL_MS = 30_000
 /** Time in which a broker must notice that its clients have gone, and end what it did for them. */
 const REMAINS_MS = 10_000
+/** Time in which brokers must have been removed, and in which the balancer must have come to rest. */
+const MEMBERS_MS = 60_000
 const WATCH_MS = 25
 const RUN_MS_MAX = 300_000
 
@@ -57,6 +60,14 @@ export class ViolationError extends Error {
   override name = 'ViolationError'
 }
 
+export interface RunOptions {
+  /** Number of machines. The default is three. */
+  brokers?: number | undefined
+  /** By default, the seed decides these two. */
+  faults?: readonly Fault[]
+  gossip?: GossipFault | undefined
+}
+
 export class ClusterRun {
   readonly simulation: Simulation
   readonly history: History
@@ -64,6 +75,8 @@ export class ClusterRun {
   readonly #nodes: ClusterNodes
   readonly #clients: ClusterClients
   readonly #watch: ReplicaWatch
+  /** Undefined if there are only the founders. */
+  readonly #members: MemberChanges | undefined
   /** In some runs, there are clients of the key-value store, too. */
   readonly store: StoreClients | undefined
   /** In some runs, there are clients with transactions. */
@@ -80,18 +93,26 @@ export class ClusterRun {
   readonly #violated = Promise.withResolvers<never>()
   #isEnded = false
 
-  /** `faults` and `gossipFault` replace those of the seed. */
-  constructor(seed: number, faults?: readonly Fault[], gossipFault?: GossipFault) {
+  constructor(seed: number, { brokers = FOUNDERS.length, faults, gossip }: RunOptions = {}) {
+    const isLarge = brokers > FOUNDERS.length
     this.simulation = new Simulation(seed)
     const { random } = this.simulation
     const fail = (text: string) => this.#fail(text)
     this.history = new History(fail)
-    this.#clients = new ClusterClients(this.simulation, this.history, fail)
-    this.faults = faults ?? planFaults(random.fork('faults'), !this.#clients.movesPartitions)
-    this.#nodes = new ClusterNodes(this.simulation, { ...SETTINGS, ...settingsForFlips(this.faults) }, fail)
-    this.#watch = new ReplicaWatch(this.#nodes.all, fail)
+    this.#clients = new ClusterClients(this.simulation, brokers, this.history, fail)
+    this.faults =
+      faults ?? planFaults(random.fork('faults'), isLarge || !this.#clients.movesPartitions, brokers)
+    this.#nodes = new ClusterNodes(
+      this.simulation,
+      brokers,
+      { ...SETTINGS, ...settingsForFlips(this.faults) },
+      fail,
+    )
+    this.#watch = new ReplicaWatch(this.#nodes, fail)
+    if (isLarge)
+      this.#members = new MemberChanges(this.simulation, this.#nodes, this.#clients, this.faults, fail)
     const forStore = random.fork('store')
-    if (forStore.below(3) === 0)
+    if (forStore.below(3) === 0 || isLarge)
       this.store = new StoreClients(
         this.#nodes,
         this.simulation.network.host('store-clients'),
@@ -109,11 +130,11 @@ export class ClusterRun {
     const forBackup = random.fork('backup')
     // A backup has the flipped bits of its node, and lacks the partitions that have moved away.
     const isWhole = !this.#clients.movesPartitions && this.faults.every(({ kind }) => kind !== 'flipped bit')
-    if (forBackup.below(4) === 0 && isWhole)
+    if (forBackup.below(4) === 0 && isWhole && !isLarge)
       this.#backups = new BackupOperator(this.#nodes, this.#clients, forBackup, fail)
     this.#hasFinalCut = random.fork('end').below(2) === 0
     const forGossip = random.fork('gossip')
-    this.#gossipFault = gossipFault ?? GOSSIP_FAULTS[forGossip.below(3 * GOSSIP_FAULTS.length)]
+    this.#gossipFault = gossip ?? GOSSIP_FAULTS[forGossip.below(3 * GOSSIP_FAULTS.length)]
     this.#nodes.onStarted = ({ context }) =>
       this.#gossipFault && spoilGossip(context.cluster, this.#gossipFault, forGossip)
     this.#violated.promise.catch(() => {})
@@ -130,7 +151,7 @@ export class ClusterRun {
       this.#isEnded = true
       process.off('uncaughtException', broken)
       process.off('unhandledRejection', broken)
-      for (const { host } of this.#nodes.all) host.clock.stop()
+      for (const { host } of this.#nodes.machines) host.clock.stop()
     }
   }
 
@@ -202,28 +223,31 @@ export class ClusterRun {
     let end = FAULTS_MS / 4
     for (const fault of this.faults) {
       await this.#pause(begin + fault.at - this.#nodes.clock.mono())
-      this.simulation.note(`FAULT ${describeFault(fault)}`)
-      this.#nodes.cause(fault)
+      if (isMemberChange(fault.kind)) this.#members!.begin(fault.kind, fault)
+      else this.#nodes.cause(fault.kind, fault)
       // A paused process stays paused twice as long; see `ClusterNodes`.
       end = Math.max(end, fault.at + fault.forMs * 2)
     }
     await this.#pause(begin + end - this.#nodes.clock.mono())
     await this.#nodes.rollout
     await this.#nodes.mistake
+    await this.#until(MEMBERS_MS, () => this.#members?.findUnfinished())
   }
 
   /** Checks that all replicas are equal, that all brokers answer, and that nothing is lost. */
   async #check(): Promise<void> {
     if (this.transactions) await this.#until(this.transactions.openMsMax, () => this.transactions!.findOpen())
+    await this.#until(MEMBERS_MS, () => this.#members?.findUnsettled())
     await this.#until(EQUAL_MS, () => this.#nodes.flippedBits.findDamage())
     await this.#until(EQUAL_MS, () => this.#watch.findDifference())
+    await this.#until(LEADERS_MS, () => this.#watch.findMisinformed())
     await this.#until(EQUAL_MS, () => this.store?.findSilent())
     await this.#until(EQUAL_MS, () => this.#nodes.all.map(findUnready).find(Boolean))
     for (const { broker, id } of this.#nodes.all) {
       const { partitions, metadata } = broker!.context.cluster
       for (const topic of TOPICS.keys()) {
-        for (let index = 0; index < PARTITIONS; index++) {
-          const partition = partitions.require(topic, index)
+        for (const partition of partitions.ofTopic(topic)) {
+          const { index } = partition
           const log = await entriesOf(partition)
           const start = partition.logStartOffset // retention may have moved it during the read
           const history = this.history.of(topic, index)

@@ -10,7 +10,7 @@
 import { pause } from '../../src/base/clock.ts'
 import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
-import { type Fault, NODES } from './fault-plan.ts'
+import { type Fault, FOUNDERS } from './fault-plan.ts'
 import type { Simulation } from './simulation.ts'
 
 /** Times of the steps, from the beginning of the fault. */
@@ -34,9 +34,9 @@ export interface Stall {
 export function delayFrames({ stalls }: Simulation, nodes: ClusterNodes, fault: Fault): Stall {
   const { clock } = nodes
   const endsAt = 2 * fault.forMs
-  const sender = nodes.all[fault.node - 1]!
-  const receiver = nodes.all[fault.other - 1]!
-  const third = nodes.all[NODES.findIndex(id => id !== sender.id && id !== receiver.id)]!
+  const sender = nodes.machines[fault.node - 1]!
+  const receiver = nodes.machines[fault.other - 1]!
+  const third = nodes.machines[FOUNDERS.findIndex(id => id !== sender.id && id !== receiver.id)]!
   const at = (ms: number, run: () => void) => clock.after(ms, run, 'delayed frames')
   for (const node of nodes.all) transferLeadership(node, { coordinators: sender, others: receiver })
   at(STALL_AT, () => stalls.begin(sender.host.name, receiver.host.name, endsAt - STALL_AT))

@@ -1,7 +1,7 @@
 /**
- * Plays a run of three brokers. If it fails, looks for fewer faults with which it still fails, and reports.
+ * Plays a run of a cluster. If it fails, looks for fewer faults with which it still fails, and reports.
  */
-import { ClusterRun } from './cluster-run.ts'
+import { ClusterRun, type RunOptions } from './cluster-run.ts'
 import { describeFault, type Fault } from './fault-plan.ts'
 import type { GossipFault } from './gossip-faults.ts'
 
@@ -9,6 +9,7 @@ export interface FailureOptions {
   /** Indexes of the faults that happen. By default, all of the seed's do. */
   faults?: readonly number[] | undefined
   shrinks?: boolean
+  brokers?: number | undefined
   /** By default, the seed decides what happens to gossip. */
   gossip?: GossipFault | undefined
 }
@@ -24,25 +25,26 @@ export interface RunResult {
 
 export async function findFailure(
   seed: number,
-  { faults, shrinks = true, gossip }: FailureOptions = {},
+  { faults, shrinks = true, ...options }: FailureOptions = {},
 ): Promise<RunResult> {
-  const { faults: all } = new ClusterRun(seed)
+  const { faults: all } = new ClusterRun(seed, options)
   let kept = faults ?? all.map((_, index) => index)
-  let { run, error } = await play(seed, all, kept, gossip)
+  let { run, error } = await play(seed, all, kept, options)
   const { count: events, traceHash: trace } = run.simulation.schedule
   const { acknowledged } = run.history
   if (!error) return { events, trace, acknowledged, report: undefined }
   for (const index of shrinks ? kept : []) {
     const fewer = kept.filter(one => one !== index)
-    const next = await play(seed, all, fewer, gossip)
+    const next = await play(seed, all, fewer, options)
     if (!next.error) continue
     kept = fewer
     run = next.run
     error = next.error
   }
+  const flags = Object.entries(options).flatMap(([name, value]) => (value ? ` --${name} ${value}` : []))
   const lines = [
     `seed ${seed}: ${error.message.split('\n').slice(0, 12).join('\n')}`,
-    `repeat it with: npm run simulate -- --seed ${seed} --faults=${kept.join()}${gossip ? ` --gossip ${gossip}` : ''}`,
+    `repeat it with: npm run simulate -- --seed ${seed} --faults=${kept.join()}${flags.join('')}`,
     ...kept.map(index => `  fault ${index} at ${describeFault(all[index]!)}`),
     ...run.simulation.notes,
   ]
@@ -53,13 +55,9 @@ async function play(
   seed: number,
   all: readonly Fault[],
   kept: readonly number[],
-  gossip: GossipFault | undefined,
+  options: RunOptions,
 ): Promise<{ run: ClusterRun; error: Error | undefined }> {
-  const run = new ClusterRun(
-    seed,
-    kept.map(index => all[index]!),
-    gossip,
-  )
+  const run = new ClusterRun(seed, { ...options, faults: kept.map(index => all[index]!) })
   try {
     await run.play()
     return { run, error: undefined }

@@ -1,5 +1,5 @@
 /**
- * Decides from a seed what goes wrong in a run of three brokers, and when.
+ * Decides from a seed what goes wrong in a run of a cluster, and when.
  *
  * The plan is a plain list, so a failed run can be repeated with fewer faults. Each run uses only some kinds
  * of faults. Otherwise the frequent ones would hide what the others cause.
@@ -9,11 +9,15 @@
  * change this, because synced data survives them. So nothing that was acknowledged may be missing in the end.
  * In other runs, an operator lets one folder forget something instead (`mistakes`).
  * Some of the rest have a rollout, in which each node loses its disk when the one before it is ready.
+ *
+ * A cluster of more than three brokers also changes its members (`member-changes`). A broker that dies for
+ * good counts as the one lost disk.
  */
 import type { Random } from '../../src/base/random.ts'
 import { MISTAKES } from './mistakes.ts'
 
-export const NODES = [1, 2, 3] as const
+/** The nodes that found the cluster. All others join by a seed. */
+export const FOUNDERS = [1, 2, 3] as const
 
 const KINDS = [
   'kill',
@@ -37,6 +41,15 @@ type LostDisk = 'lost disk' | 'lost directory'
 /** The first kind damages a log that can always be patched. With the second, a replica may be replaced. */
 type FlippedBit = 'flipped bit' | 'flipped bit in any log'
 
+/** After each of these, the node is no longer a member, at least for a while. */
+export const DEPARTURES = ['removal', 'removal and return', 'death'] as const
+const MEMBER_CHANGES = [...DEPARTURES, 'join', 'exchange of voters'] as const
+export type MemberChange = (typeof MEMBER_CHANGES)[number]
+
+export function isMemberChange(kind: Fault['kind']): kind is MemberChange {
+  return MEMBER_CHANGES.some(one => one === kind)
+}
+
 export interface Fault {
   readonly kind:
     | (typeof KINDS)[number]
@@ -47,6 +60,12 @@ export interface Fault {
     | 'foreign folder'
     | FlippedBit
     | 'slow link'
+    | MemberChange
+    | 'long absence'
+    | 'new address'
+    | 'split'
+    | 'ambush'
+    | 'compaction of the metadata'
   /** Milliseconds from the beginning of the faults. */
   readonly at: number
   /** After this time, the broker starts again, or what was broken works again. */
@@ -62,9 +81,29 @@ const FAULTS_MAX = 16
 /** Time in which a node with a foreign folder would join, if the others let it. */
 const FOREIGN_MS_MIN = 1_000
 const FLIPS_MAX = 8
+/** The faults that take a copy of something. */
+const LOSSES: readonly Fault['kind'][] = [
+  'lost disk',
+  'lost directory',
+  'rollout',
+  'flipped bit',
+  'flipped bit in any log',
+  ...MISTAKES,
+]
+/** Time after which the controller has surely begun to replace a broker. */
+const ABSENCE_MS_MIN = 2_500
+/** Time for which an ambush waits for a change of the voters. */
+const AMBUSH_MS = 4_000
 
-/** `mayLoseDisk` tells whether each partition is on all nodes during the whole run. */
-export function planFaults(random: Random, mayLoseDisk: boolean): Fault[] {
+/** `mayLoseDisk` tells whether each partition is on three nodes during the whole run. */
+export function planFaults(random: Random, mayLoseDisk: boolean, brokers: number): Fault[] {
+  const faults = planBreakdowns(random, mayLoseDisk)
+  const all = brokers > FOUNDERS.length ? enlarge(random.fork('members'), faults, brokers) : faults
+  return all.sort((a, b) => a.at - b.at)
+}
+
+/** Plans the faults of the founders. */
+function planBreakdowns(random: Random, mayLoseDisk: boolean): Fault[] {
   const kinds = KINDS.filter(() => random.below(2) === 0)
   if (kinds.length === 0) kinds.push('kill')
   const count = 2 + random.below(FAULTS_MAX - 1)
@@ -91,7 +130,59 @@ export function planFaults(random: Random, mayLoseDisk: boolean): Fault[] {
   if (mayLoseDisk) faults.push(...planFlippedBits(random.fork('flipped bits'), faults))
   const forLink = random.fork('slow link')
   if (forLink.below(4) === 0) faults.push(planFault(forLink, () => 'slow link'))
-  return faults.sort((a, b) => a.at - b.at)
+  return faults
+}
+
+/** Spreads the faults of the founders over more brokers, and adds those that only a larger cluster has. */
+function enlarge(random: Random, faults: readonly Fault[], brokers: number): Fault[] {
+  const ids = Array.from({ length: brokers }, (_, index) => index + 1)
+  // The lowest ids vote at first, so they get more than their share.
+  const anyOf = (some: readonly number[]) =>
+    some[random.below(random.below(2) === 0 ? Math.min(5, some.length) : some.length)]!
+  const on = (fault: Fault, node = anyOf(ids)) => ({
+    ...fault,
+    node,
+    other: anyOf(ids.filter(id => id !== node)),
+  })
+  const plan = (kind: Fault['kind'], node?: number) =>
+    on(
+      planFault(random, () => kind),
+      node,
+    )
+  const some = (most: number, make: () => Fault) => Array.from({ length: random.below(most + 1) }, make)
+  const joiners = ids.slice(FOUNDERS.length)
+  const joins = joiners.slice(random.below(joiners.length)).map(id => plan('join', id))
+  const keepsCopies = faults.every(({ kind }) => !LOSSES.includes(kind))
+  const departures: Fault[] = []
+  let staying = ids
+  for (let count = random.below(Math.min(2, joiners.length) + 1); count > 0; count--) {
+    const mayDie = keepsCopies && departures.every(({ kind }) => kind !== 'death')
+    const fault = plan(DEPARTURES[random.below(mayDie ? 3 : 2)]!, anyOf(staying))
+    departures.push(fault)
+    staying = staying.filter(id => id !== fault.node)
+  }
+  const place = (fault: Fault) => {
+    if (fault.kind === 'foreign folder') return fault
+    return on(fault, anyOf(MISTAKES.some(kind => kind === fault.kind) ? staying : ids))
+  }
+  const losesNothing = keepsCopies && departures.every(({ kind }) => kind !== 'death')
+  const changes = [
+    ...departures,
+    ...some(losesNothing ? 2 : 0, () => plan('exchange of voters')),
+    ...some(2, () => ({ ...plan('long absence'), forMs: ABSENCE_MS_MIN + random.below(ABSENCE_MS_MIN) })),
+  ]
+  const ambushes = [...changes, joins.at(-1)!].flatMap(({ at }) =>
+    some(2, () => ({ ...plan('ambush'), at, forMs: AMBUSH_MS })),
+  )
+  return [
+    ...faults.map(place),
+    ...joins,
+    ...changes,
+    ...ambushes,
+    ...some(1, () => plan('new address', anyOf(joiners))),
+    ...some(2, () => plan('split')),
+    ...some(3, () => plan('compaction of the metadata')),
+  ]
 }
 
 /** While a replica is replaced, the partition needs both others. So no other fault may then take a copy. */
@@ -114,13 +205,13 @@ function planDelayedFrames(random: Random, others: readonly Fault[]): Fault[] {
 }
 
 function planFault(random: Random, chooseKind: () => Fault['kind']): Fault {
-  const node = 1 + random.below(NODES.length)
+  const node = 1 + random.below(FOUNDERS.length)
   return {
     kind: chooseKind(),
     at: random.below(FAULTS_MS),
     forMs: durationOf(random),
     node,
-    other: 1 + ((node + random.below(2)) % NODES.length),
+    other: 1 + ((node + random.below(2)) % FOUNDERS.length),
   }
 }
 
@@ -131,6 +222,8 @@ function durationOf(random: Random): number {
 }
 
 export function describeFault({ kind, at, forMs, node, other }: Fault): string {
-  const isPair = ['cut', 'one-way cut', 'power cut of two', 'delayed frames'].includes(kind)
+  const isPair = ['cut', 'one-way cut', 'power cut of two', 'delayed frames', 'exchange of voters'].includes(
+    kind,
+  )
   return `${at} ms: ${kind}, node ${node}${isPair ? ` and ${other}` : ''}, for ${forMs} ms`
 }

@@ -1,12 +1,13 @@
 /**
  * Flips bits in the segments of a simulated cluster, and checks that the brokers repair them.
  *
- * A bit flips only in a batch that all nodes have committed, and that is whole on the others. So a good copy
- * remains even if a disk is lost too. In compacted logs, only one node gets damage: its replica is replaced,
- * and that needs a healthy majority.
+ * A bit flips only in a batch that all replicas have committed, and that is whole on the others. So a good
+ * copy remains even if a disk is lost too. In compacted logs, only one node gets damage: its replica is
+ * replaced, and that needs a healthy majority.
  */
 import type { Random } from '../../src/base/random.ts'
 import type { Broker } from '../../src/broker/broker.ts'
+import { nodesOf } from '../../src/cluster/metadata/metadata.ts'
 import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf } from '../../src/protocol/record-batch.ts'
 import type { PartitionLog } from '../../src/storage/log/partition-log.ts'
 import { isNeeded, landedEndOf, verifySegment } from '../../src/storage/log/segment-verification.ts'
@@ -47,7 +48,8 @@ export class FlippedBits {
       .filter(log => log.topic === (topic ?? log.topic))
       .filter(
         log =>
-          this.#sharedEnd(log) > log.startOffset && (!log.settings.isCompacted || node === this.#compactedOn),
+          this.#sharedEnd(node, log) > log.startOffset &&
+          (!log.settings.isCompacted || node === this.#compactedOn),
       )
     if (logs.length === 0) return
     await this.#flipIn(node, logs[this.#random.below(logs.length)]!).catch(() => {})
@@ -55,7 +57,7 @@ export class FlippedBits {
 
   async #flipIn(node: Node, log: PartitionLog): Promise<void> {
     const { broker } = node
-    const offset = log.startOffset + this.#random.below(this.#sharedEnd(log) - log.startOffset)
+    const offset = log.startOffset + this.#random.below(this.#sharedEnd(node, log) - log.startOffset)
     // After the checkpoint, a start would have to give up the replica, and two lost ones stop a partition.
     log.markDirty() // a checkpoint skips a log of which only the committed end has moved
     await directoryOf(node, log).checkpoint()
@@ -77,10 +79,14 @@ export class FlippedBits {
     }
   }
 
-  /** Returns the end of what all nodes have committed. It is 0 while one of them is down. */
-  #sharedEnd({ folder }: PartitionLog): number {
-    const ends = this.#nodes.map(node => logsOf(node).find(log => log.folder === folder)?.committedEnd ?? 0)
-    return Math.min(...ends)
+  /**
+   * Returns the end of what all replicas of a node's log have committed. It is 0 while one of them is down.
+   */
+  #sharedEnd({ broker }: Node, { folder, topic, identity }: PartitionLog): number {
+    const image = broker?.context.cluster.metadata.findTopic(topic)?.partitions[identity.partition]
+    const endOn = (id: number) =>
+      logsOf(this.#nodes[id - 1]!).find(log => log.folder === folder)?.committedEnd
+    return image ? Math.min(...nodesOf(image).map(id => endOn(id) ?? 0)) : 0
   }
 
   /** Returns damage that is left, or undefined if there is none. The brokers must find it themselves. */

@@ -24,7 +24,7 @@ export async function makeMistake(
   roots: readonly string[],
   random: Random,
 ) {
-  const node = nodes.all[fault.node - 1]!
+  const node = nodes.machines[fault.node - 1]!
   const pick = <T>(all: readonly T[]) => all[random.below(all.length)]!
   while (!node.broker) await pause(nodes.clock, PROBE_MS)
   const snapshot = fault.kind === 'old snapshot' ? takeSnapshot(node.host) : undefined
@@ -49,7 +49,7 @@ export async function makeMistake(
 }
 
 /**
- * Starts a node again, and waits until the others have stored a position of its new run. A rollback is then
+ * Starts a node again, and waits until its partners have stored a position of its new run. A rollback is then
  * noticed whatever happens to them; see "What a node cannot know" in `docs/reference/failures.md`.
  */
 async function restartAndBeSeen(nodes: ClusterNodes, node: ClusterNode, root: string): Promise<void> {
@@ -59,6 +59,7 @@ async function restartAndBeSeen(nodes: ClusterNodes, node: ClusterNode, root: st
       await pause(nodes.clock, PROBE_MS)
       const processId = node.broker?.context.cluster.quorum?.rollbacks.processId
       if (!processId) continue
+      if (!other.isPresent || !node.broker!.context.cluster.quorum!.replicas.partners.has(other.id)) break
       // If the other node is killed meanwhile, its disk never answers.
       const stored = hasStored(other, `${root}/peer-positions`, processId)
       if (await Promise.race([stored, pause(nodes.clock, 1_000)])) break

@@ -4,13 +4,18 @@
  * While the cluster runs, no two replicas may lead in the same term, and no term and no commit may go back in
  * a running broker. In the end, all replicas must be equal.
  */
+
+import { METADATA_TOPIC } from '../../src/cluster/metadata/metadata-log.ts'
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import type { Replica } from '../../src/cluster/replica/replica.ts'
+import { nodeOf } from '../../src/cluster/replica/replica-id.ts'
 import { readRecords } from '../../src/protocol/record.ts'
 import { batchBytesOf, isControl, producerIdOf } from '../../src/protocol/record-batch.ts'
 import type { PartitionLog } from '../../src/storage/log/partition-log.ts'
-import type { ClusterNode } from './cluster-nodes.ts'
+import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import { type Entry, textOf } from './history.ts'
+
+const EVERYWHERE = [METADATA_TOPIC, '__kv']
 
 interface Seen {
   term: number
@@ -18,20 +23,20 @@ interface Seen {
 }
 
 export class ReplicaWatch {
-  readonly #nodes: readonly ClusterNode[]
+  readonly #nodes: ClusterNodes
   readonly #fail: (text: string) => void
   /** The node that leads a group in a term. */
   readonly #leaders = new Map<string, number>()
   readonly #seen = new WeakMap<Replica, Seen>()
 
-  constructor(nodes: readonly ClusterNode[], fail: (text: string) => void) {
+  constructor(nodes: ClusterNodes, fail: (text: string) => void) {
     this.#nodes = nodes
     this.#fail = fail
   }
 
   /** Checks what must hold at any time. */
   check(): void {
-    for (const node of this.#nodes) for (const replica of replicasOf(node)) this.#checkOne(node, replica)
+    for (const node of this.#nodes.all) for (const replica of replicasOf(node)) this.#checkOne(node, replica)
   }
 
   #checkOne(node: ClusterNode, replica: Replica): void {
@@ -53,11 +58,11 @@ export class ReplicaWatch {
 
   /** Returns the first reason why the cluster does not serve clients, or undefined if it does. */
   findLeaderless(): string | undefined {
-    const down = this.#nodes.find(({ broker }) => !broker)
+    const down = this.#nodes.all.find(({ broker }) => !broker)
     if (down) return `node ${down.id} has not started`
     const served = new Set<string>()
     const all = new Map<string, string>()
-    for (const node of this.#nodes) {
+    for (const node of this.#nodes.all) {
       for (const replica of replicasOf(node)) {
         all.set(keyOfReplica(replica), replica.log.folder)
         if (replica.isServing) served.add(keyOfReplica(replica))
@@ -67,26 +72,82 @@ export class ReplicaWatch {
     return missing && `${missing[1]} has no leader`
   }
 
+  /**
+   * Returns what a broker would tell its clients wrongly, or undefined if each knows all brokers and leaders.
+   */
+  findMisinformed(): string | undefined {
+    const { all } = this.#nodes
+    for (const { id, broker } of all) {
+      if (!broker) return `node ${id} has not started`
+      const { cluster } = broker.context
+      const missed = all.find(other => other.id !== id && !cluster.quorum!.gossip.isUp(other.id))
+      if (missed) return `node ${id} misses node ${missed.id}`
+      for (const topic of cluster.metadata.topics) {
+        for (const index of topic.partitions.keys()) {
+          const { leaderId } = cluster.leadershipOf(topic, index)
+          const led = this.#nodes.machines[leaderId - 1]?.broker?.context.cluster.partitions.find(
+            topic.name,
+            index,
+          )
+          if (!led?.replica.isServing) return `node ${id} says that ${leaderId} leads ${topic.name}-${index}`
+        }
+      }
+    }
+    return undefined
+  }
+
   /** Returns the first difference between the replicas of the nodes, or undefined if there is none. */
   async findDifference(): Promise<string | undefined> {
+    const down = this.#nodes.all.find(({ broker }) => !broker)
+    if (down) return `node ${down.id} has not started`
     const groups = new Map<string, Replica[]>()
-    for (const node of this.#nodes) {
+    for (const node of this.#nodes.all) {
       for (const replica of replicasOf(node)) {
         const key = keyOfReplica(replica)
         groups.set(key, [...(groups.get(key) ?? []), replica])
       }
     }
+    for (const { name, partitions } of this.#nodes.all[0]!.broker!.context.cluster.metadata.topics) {
+      const kept = [...groups.values()].filter(([replica]) => replica!.log.topic === name)
+      if (kept.length < partitions.length) return `nobody has some partitions of ${name}`
+    }
     for (const replicas of groups.values()) {
-      const difference = await differenceOf(replicas, this.#nodes.length)
+      const difference = this.#findMisplaced(replicas) ?? (await differenceOf(replicas))
       if (difference) return `${replicas[0]!.log.folder}: ${difference}`
     }
     return undefined
   }
+
+  /**
+   * A partition has three replicas, which vote. All nodes have the logs of the cluster, and few of them vote.
+   */
+  #findMisplaced(replicas: readonly Replica[]): string | undefined {
+    const { all } = this.#nodes
+    const { log, voters } = replicas[0]!
+    const isEverywhere = EVERYWHERE.includes(log.topic)
+    if (replicas.length !== (isEverywhere ? all.length : 3))
+      return `the nodes ${replicas.map(({ id }) => nodeOf(id))} have it`
+    if (replicas.some(one => one.voters.version !== voters.version))
+      return 'the replicas know different voters'
+    const named = [...voters.members, ...voters.learners].sort().join()
+    if (
+      named !==
+      replicas
+        .map(({ id }) => id)
+        .sort()
+        .join()
+    )
+      return `it names the replicas ${named}`
+    const { wantedVoters } = all[0]!.broker!.context.cluster.assignments
+    const members = voters.members.map(nodeOf)
+    const isRight = isEverywhere
+      ? members.sort().join() === wantedVoters.toSorted().join()
+      : members.length === 3
+    return isRight ? undefined : `the nodes ${members} vote`
+  }
 }
 
-async function differenceOf(replicas: readonly Replica[], expected: number): Promise<string | undefined> {
-  if (replicas.length !== expected) return `${replicas.length} nodes have it`
-  if (replicas.some(({ id, voters }) => !voters.members.includes(id))) return 'a replica does not vote'
+async function differenceOf(replicas: readonly Replica[]): Promise<string | undefined> {
   const [{ log: first }, ...others] = replicas as [Replica, ...Replica[]]
   for (const { log } of replicas) {
     if (log.damage) return `is damaged: ${log.damage.message}`

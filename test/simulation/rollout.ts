@@ -1,24 +1,25 @@
 /**
- * Replaces the nodes of a simulated cluster one after another, as Kubernetes does with ephemeral disks. Each
- * gets an empty disk, and the next one follows as soon as it is ready. The other faults go on meanwhile.
+ * Replaces three nodes of a simulated cluster one after another, as Kubernetes does with ephemeral disks.
+ * Each gets an empty disk, and the next one follows as soon as it is ready. The other faults go on meanwhile.
  */
 import { pause } from '../../src/base/clock.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import type { Fault } from './fault-plan.ts'
 
+const REPLACED = 3
 const PROBE_MS = 5
 /** Time in which a node must be ready. It is longer than all other faults together. */
 const READY_MS = 40_000
 
 /** Begins with the node of the fault. Rejects if a node does not become ready. */
 export async function rollOut(nodes: ClusterNodes, { node: first, forMs }: Fault): Promise<void> {
-  const { all, clock } = nodes
-  for (const index of all.keys()) {
-    const node = all[(first - 1 + index) % all.length]!
-    nodes.stop([node], true, forMs / all.length)
+  const { machines, clock } = nodes
+  for (let index = 0; index < REPLACED; index++) {
+    const node = machines[(first - 1 + index) % machines.length]!
+    nodes.stop([node], true, forMs / REPLACED)
     node.host.loseDisk()
     const deadline = clock.mono() + READY_MS
-    for (let reason = findUnready(node); reason !== undefined; reason = findUnready(node)) {
+    for (let reason = findUnready(node); reason && node.isPresent; reason = findUnready(node)) {
       if (clock.mono() > deadline) throw new Error(`the rollout is stuck: ${reason}`)
       await pause(clock, PROBE_MS)
     }

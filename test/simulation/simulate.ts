@@ -1,5 +1,5 @@
 /**
- * Runs simulations of three brokers for some time, each with another seed, and reports what went wrong.
+ * Runs simulations of a cluster for some time, each with another seed, and reports what went wrong.
  *
  *     npm run simulate -- --minutes 10            continues after the last seed of the previous call
  *     npm run simulate -- --seed 17               repeats one run
@@ -7,6 +7,8 @@
  *     npm run simulate -- --seed 17 --faults=     without any faults
  *     npm run simulate -- --seed 1 --count 100    runs the seeds from 1 to 100
  *     npm run simulate -- --gossip falsified      with false gossip in every run; or `dropped`, with none
+ *     npm run simulate -- --brokers 12            with brokers that join, observe, die and are removed
+ *     npm run simulate -- --no-shrink             does not look for fewer faults with which a run fails
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +18,10 @@ import { findFailure } from './failure.ts'
 import { GOSSIP_FAULTS } from './gossip-faults.ts'
 
 const { values } = parseArgs({
+  allowNegative: true,
   options: {
+    brokers: { type: 'string' },
+    shrink: { type: 'boolean', default: true },
     minutes: { type: 'string' },
     seed: { type: 'string' },
     count: { type: 'string', default: '1' },
@@ -41,6 +46,9 @@ const faults = values.faults?.split(',').filter(Boolean).map(Number)
 const gossip = GOSSIP_FAULTS.find(fault => fault === values.gossip)
 if (gossip !== values.gossip)
   throw new Error(`--gossip is ${values.gossip}; choose ${GOSSIP_FAULTS.join(' or ')}`)
+const brokers = values.brokers === undefined ? undefined : Number(values.brokers)
+if (brokers !== undefined && !(Number.isInteger(brokers) && brokers >= 3))
+  throw new Error(`--brokers is ${values.brokers}; choose a whole number from 3 on`)
 const first = isNext ? previousSeed() + 1 : Number(values.seed)
 const last = isNext ? Infinity : first + Number(values.count) - 1
 const begun = performance.now()
@@ -52,7 +60,8 @@ for (let seed = first; seed <= last && minutesSoFar() < minutes; seed++) {
   const { report, events, acknowledged } = await findFailure(seed, {
     faults,
     gossip,
-    shrinks: faults === undefined,
+    brokers,
+    shrinks: values.shrink && faults === undefined,
   })
   total.events += events
   total.acknowledged += acknowledged

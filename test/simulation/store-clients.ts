@@ -97,7 +97,9 @@ export class StoreClients {
 
   constructor(nodes: ClusterNodes, network: Network, random: Random, fail: (text: string) => void) {
     this.#nodes = nodes
-    this.#ports = new Map(nodes.all.map(node => [node, new PortClient(network, storeAddressOf(node.id))]))
+    this.#ports = new Map(
+      nodes.machines.map(node => [node, new PortClient(network, storeAddressOf(node.id))]),
+    )
     this.#random = random
     this.#fail = fail
   }
@@ -237,10 +239,9 @@ export class StoreClients {
 
   /** Returns which brokers do not answer, or undefined if all of them do. */
   async findSilent(): Promise<string | undefined> {
-    const answers = await Promise.all(
-      this.#nodes.all.map(node => node.broker && this.#send(readCounter, node)),
-    )
-    const silent = this.#nodes.all.filter((_, i) => !answers[i])
+    const { all } = this.#nodes
+    const answers = await Promise.all(all.map(node => node.broker && this.#send(readCounter, node)))
+    const silent = all.filter((_, i) => !answers[i])
     return silent.length === 0 ? undefined : `the store of ${silent.map(({ id }) => id)} does not answer`
   }
 

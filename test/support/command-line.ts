@@ -24,8 +24,13 @@ export interface CommandOptions {
 }
 
 /** Runs a `loggerhead` command in this process, with a simulated terminal. */
-export async function runCommand(
-  args: readonly string[],
+export function runCommand(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
+  return runOnTerminal(terminal => run(args, terminal), options)
+}
+
+/** Runs the function of a command with a simulated terminal. */
+export async function runOnTerminal(
+  command: (terminal: Terminal) => Promise<unknown>,
   options: CommandOptions = {},
 ): Promise<CommandResult> {
   const { input = '', env = {}, wrote } = options
@@ -63,7 +68,7 @@ export async function runCommand(
       code = given
     },
   }
-  await run(args, terminal)
+  await command(terminal)
   const bytes = Buffer.concat(written)
   const text = bytes.toString()
   return { code, bytes, lines: text === '' ? [] : text.replace(/\n$/, '').split('\n'), notes }

@@ -56,7 +56,7 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
       .argument('<ids>', 'the ids of the brokers, separated by commas')
       .option('--yes', 'do not ask')
       .addHelpText('after', examples),
-    remove,
+    removeBrokers,
   )
   withClusterOptions(
     cluster
@@ -85,7 +85,8 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
   )
 }
 
-async function remove(
+/** Runs `cluster remove`. `list` has the ids of the brokers, separated by commas. */
+export async function removeBrokers(
   client: KafkaClient,
   terminal: Terminal,
   list: string,
