@@ -5,6 +5,8 @@ import { frames } from './frames.ts'
 import { cut, slow } from './gossip.ts'
 import { plans } from './plans.ts'
 import { growth, workers } from './processes.ts'
+import { puts } from './puts.ts'
+import { repair } from './repair.ts'
 import { turns } from './turns.ts'
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -15,6 +17,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   plans,
   cut,
   slow,
+  repair,
+  puts,
   growth,
   workers,
 }
