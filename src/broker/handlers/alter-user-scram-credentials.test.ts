@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 
 test('a client without the right gets an error for each user that it wants to change', async () => {
@@ -12,4 +14,20 @@ test('a client without the right gets an error for each user that it wants to ch
     { user: 'bob', errorCode: 31 },
     { user: 'carol', errorCode: 31 },
   ])
+})
+
+test('a broker refuses a client without the right, even if its dedicated controller has no authorizer', () => {
+  const settings = (id: number) =>
+    id === 1
+      ? { 'process.roles': 'controller', listeners: 'CONTROLLER://broker-1:9093' }
+      : {
+          'process.roles': 'broker',
+          'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+        }
+  return SimulatedCluster.playOn({ brokers: 2, listed: 1, settings }, async cluster => {
+    const password = { salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32) }
+    const upsertions = [{ name: 'admin', mechanism: 1, iterations: 4_096, ...password }]
+    const { results } = await cluster.ask(2, AlterUserScramCredentials, { deletions: [], upsertions })
+    expect(results).toMatchObject([{ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }])
+  })
 })

@@ -4,13 +4,13 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { Operation } from '../../security/acl.ts'
 import { ANONYMOUS } from '../context.ts'
-import { requireClusterRight } from '../requests/access.ts'
+import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   versions: [0, 0],
-  isForController: true,
+  isForController: (_, context) => mayAlterCluster(context),
   notes: 'A deleted user loses its open connections with their next request.',
   async handle(request, { broker, session }) {
     const { cluster, random, logger } = broker

@@ -3,13 +3,14 @@ import { createAcls as decide } from '../../cluster/controller/acl-alteration.ts
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { Operation } from '../../security/acl.ts'
+import { mayAlterCluster } from '../requests/access.ts'
 import { logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const createAcls = handler(CreateAcls, {
   versions: [1, 3],
-  isForController: true,
+  isForController: (_, context) => mayAlterCluster(context),
   notes:
     'Codes that do not exist get INVALID_REQUEST. Kafka closes the connection, or returns an internal error.',
   async handle({ creations }, context) {

@@ -2,20 +2,27 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import { isGranted } from '../requests/access.ts'
+import type { Session } from '../context.ts'
+import { isAllowed, isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal, USER_TYPE } from '../requests/token-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const createDelegationToken = handler(CreateDelegationToken, {
   versions: [1, 3],
-  isForController: (_, { session }) => isTokenRequestAllowed(session),
+  isForController: (request, context) => {
+    const owner = ownerOf(request, context.session)
+    const isOwn = owner === principalOf(context.session)
+    const hasRight = isOwn || isAllowed(context, Operation.CREATE_TOKENS, ResourceType.USER, owner)
+    return hasRight && isTokenRequestAllowed(context.session)
+  },
   notes:
     'Needs delegation.token.secret.key. A client that has logged in with a token cannot create another one.',
-  async handle({ ownerPrincipalType, ownerPrincipalName, renewers, maxLifetimeMs }, context) {
+  async handle(request, context) {
+    const { renewers, maxLifetimeMs } = request
     const { broker, session } = context
     const requester = principalOf(session)
-    const owner = ownerPrincipalName ? `${ownerPrincipalType}:${ownerPrincipalName}` : requester
+    const owner = ownerOf(request, session)
     const [principalType, principalName] = splitPrincipal(owner)
     const [tokenRequesterPrincipalType, tokenRequesterPrincipalName] = splitPrincipal(requester)
     const people = { principalType, principalName, tokenRequesterPrincipalType, tokenRequesterPrincipalName }
@@ -44,3 +51,11 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     }
   },
 })
+
+function ownerOf(
+  request: { readonly ownerPrincipalType: string | null; readonly ownerPrincipalName: string | null },
+  session: Session,
+): string {
+  const { ownerPrincipalType: type, ownerPrincipalName: name } = request
+  return name ? `${type}:${name}` : principalOf(session)
+}

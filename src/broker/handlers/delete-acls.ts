@@ -3,6 +3,7 @@ import { deleteAcls as decide } from '../../cluster/controller/acl-alteration.ts
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { Operation } from '../../security/acl.ts'
+import { mayAlterCluster } from '../requests/access.ts'
 import { aclFilterOf, logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -11,7 +12,7 @@ const SUCCESS = { errorCode: ErrorCode.NONE, errorMessage: null }
 
 export const deleteAcls = handler(DeleteAcls, {
   versions: [1, 3],
-  isForController: true,
+  isForController: (_, context) => mayAlterCluster(context),
   notes: 'If two filters match the same rule, only the first one returns it.',
   async handle({ filters }, context) {
     const { broker } = context

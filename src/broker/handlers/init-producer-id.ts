@@ -10,14 +10,15 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowedSomewhere, isGrantedOnCluster } from '../requests/access.ts'
+import { isAllowedOnCluster, isAllowedSomewhere, isGrantedOnCluster } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const initProducerId = handler(InitProducerId, {
   versions: [0, 5],
-  isForController: ({ transactionalId }) => transactionalId === null,
+  isForController: ({ transactionalId }, context) =>
+    transactionalId === null && mayWriteSomewhere(context, isAllowedOnCluster),
   async handle(request, context) {
     const { broker } = context
     const { transactionalId, producerId, producerEpoch } = request
@@ -45,9 +46,7 @@ export const initProducerId = handler(InitProducerId, {
   },
 })
 
-function mayWriteSomewhere(context: RequestContext): boolean {
+function mayWriteSomewhere(context: RequestContext, hasRight = isGrantedOnCluster): boolean {
   const { IDEMPOTENT_WRITE, WRITE } = Operation
-  return (
-    isAllowedSomewhere(context, WRITE, ResourceType.TOPIC) || isGrantedOnCluster(context, IDEMPOTENT_WRITE)
-  )
+  return isAllowedSomewhere(context, WRITE, ResourceType.TOPIC) || hasRight(context, IDEMPOTENT_WRITE)
 }

@@ -74,6 +74,14 @@ export function isAllowedOnCluster(asking: Asking, operation: number): boolean {
   return isAllowed(asking, operation, ResourceType.CLUSTER, CLUSTER_NAME)
 }
 
+/**
+ * Returns whether the client may change the cluster. A request that needs this goes to the controller only
+ * then, because a dedicated controller may have been started without the authorizer of the brokers.
+ */
+export function mayAlterCluster(asking: Asking): boolean {
+  return isAllowedOnCluster(asking, Operation.ALTER)
+}
+
 export function isAllowedOnTopic(asking: Asking, operation: number, topic: string): boolean {
   return isAllowed(asking, operation, ResourceType.TOPIC, topic)
 }

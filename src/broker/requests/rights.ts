@@ -3,7 +3,8 @@
  * `docs/reference/apis.md` shows it. The build fails if an API that is served has no entry.
  *
  * Where a response has more than an error for each refused entry, the handler itself asks for the rights
- * (`inHandler`). For example, a list of all topics lacks those that the client may not see.
+ * (`inHandler`). For example, a list of all topics lacks those that the client may not see. Such a handler
+ * passes a request to the controller only if the client has the rights on this broker too.
  */
 import { assert } from '../../base/assert.ts'
 import { Operation } from '../../security/acl.ts'
