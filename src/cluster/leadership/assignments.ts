@@ -272,6 +272,9 @@ export class Assignments {
     const agrees = () => !this.#isAlive(nodeId) || metadata.findBroker(nodeId)?.isDrained !== false
     await this.voterChanges.until(agrees, DISMISSAL_MS, `node ${nodeId} does not answer`)
     await this.unregister(nodeId)
+    // The operator stops the node next.
+    const hasVote = () => this.voterChanges.votes(nodeId) || this.#controller.votesEverywhere(nodeId)
+    await this.voterChanges.until(() => !hasVote(), DISMISSAL_MS, `node ${nodeId} still votes`)
   }
 
   #requireVoters(): MetadataVoters {

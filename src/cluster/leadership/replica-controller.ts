@@ -215,6 +215,12 @@ export class ReplicaController {
     throw new KafkaError('INVALID_REQUEST', text)
   }
 
+  /** Returns whether a node votes on a topic that all brokers have. */
+  votesEverywhere(nodeId: number): boolean {
+    const images = this.#topicsEverywhere().flatMap(({ partitions }) => partitions)
+    return images.some(({ voters }) => voters.some(one => one.nodeId === nodeId))
+  }
+
   #topicsEverywhere(): TopicImage[] {
     return this.#everywhere.flatMap(name => this.#metadata.findTopic(name) ?? [])
   }

@@ -129,6 +129,13 @@ test('remove empties brokers, running or dead, and the cluster forgets them', {
   expect((await cli('consume orders --exit')).lines).toEqual(['kept'])
 })
 
+test('a majority of the voters may be stopped as soon as remove has ended', { tags: 'system' }, async () => {
+  const { cluster, cli } = await startCluster({})
+  expect(await cli('cluster remove 2,3 --yes')).toMatchObject({ code: 0 })
+  await Promise.all([cluster.kill(2), cluster.kill(3)])
+  expect(await cli('topic create orders -r 1 --timeout 5')).toMatchObject({ code: 0 })
+})
+
 test('a drained broker gets no partitions until that is cancelled', { tags: 'system' }, async () => {
   const { cli, places } = await startCluster({})
   await cli('cluster drain 3 --yes')

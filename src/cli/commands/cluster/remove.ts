@@ -8,10 +8,11 @@
  */
 import type { Command } from 'commander'
 import { pause } from '../../../base/clock.ts'
-import { unregisterNode } from '../../../client/cluster-nodes.ts'
+import { describeQuorum, unregisterNode } from '../../../client/cluster-nodes.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isTemporary } from '../../../client/retry.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
 import { Leaderless } from '../../balance/leaderless.ts'
 import { seeNodes } from '../../cluster-health.ts'
@@ -110,6 +111,10 @@ export async function removeBrokers(
   if (!(await whenEmpty(client, terminal, ids, held))) return terminal.exit(1)
   const outcomes = []
   for (const id of ids) outcomes.push({ name: id, error: await unregisterDrained(client, id) })
+  await whenVoteless(
+    client,
+    outcomes.flatMap(({ name, error }) => (error ? [] : name)),
+  )
   await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
   if (!options.json && outcomes.some(({ error }) => !error))
     terminal.note('Stop a removed broker if it still runs. If it starts again, it joins as a new one.')
@@ -155,6 +160,29 @@ async function unregisterDrained(client: KafkaClient, id: number) {
     if (!error || error.error === 'BROKER_ID_NOT_REGISTERED') return undefined
     const mayPass = isTemporary(error) || error.error === 'INVALID_REQUEST'
     if (!mayPass || !(await pauses.next())) return error
+  }
+}
+
+/**
+ * Waits until brokers that are unregistered no longer vote on the metadata and the key-value store. Until
+ * then, the cluster could lose its majority when they are stopped.
+ */
+async function whenVoteless(client: KafkaClient, ids: readonly number[]): Promise<void> {
+  const findVoters = async () => {
+    const topics = (await client.refresh(null)).filter(({ name }) => isOnEveryBroker(name))
+    const { nodes } = await describeQuorum(client)
+    const ofMetadata = nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id))
+    return [...ofMetadata, ...partitionsOf(topics).flatMap(({ replicas }) => replicas)]
+  }
+  const pauses = client.pauses()
+  for (;;) {
+    const voters = await client.retry(findVoters)
+    const left = ids.filter(id => voters.includes(id))
+    if (left.length === 0) return
+    if (!(await pauses.next()))
+      throw new InputError(
+        `broker ${left.join(' and ')} is unregistered, but still votes on the metadata or the key-value store: do not stop it, and see loggerhead cluster health`,
+      )
   }
 }
 
