@@ -21,7 +21,7 @@ import type { KafkaClient } from '../client/kafka-client.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { locate } from './balance/brokers.ts'
-import { replicaWarnings } from './replica-warnings.ts'
+import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
 
 /** The result of a health check. Partitions have the form `orders-0`. */
 export interface ClusterHealth {
@@ -93,11 +93,13 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
   )
   const controller = quorum?.leader ?? client.view.controllerId
   const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged].flat().length
+  const hosts = await readHosts(client, nodes)
+  const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
   return {
     healthy: controller >= 0 && problems === 0,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
-    warnings: replicaWarnings(topics, await readHosts(client, nodes)),
+    warnings: [...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
     unreachable,
     brokenLinks,
     leaderless: leaderless.map(({ name }) => name),

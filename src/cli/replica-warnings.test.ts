@@ -9,7 +9,7 @@ import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
 import { KafkaClient } from '../client/kafka-client.ts'
 import { nodeConfigOf } from '../embedded/cluster-options.ts'
 import { type ClusterOptions, createCluster } from '../index.ts'
-import { replicaWarnings } from './replica-warnings.ts'
+import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
 
 const commandIn = (warning: string) => /`loggerhead (.*)`/.exec(warning)?.[1]
 
@@ -97,4 +97,11 @@ test('hosts count for the warnings, and not brokers', () => {
   expect(warn('orders', [1, 2, 3], 'aabb')).toBe('')
   expect(warn('orders', [1, 3, 4], 'aabc')).toBe('')
   expect(warn('orders', [1, 2, 3], 'aabc')).toMatch(/^orders has most replicas of a partition on the host a/)
+})
+
+test('fewer than three voters get a warning from three hosts on', () => {
+  const hostsOf = (...hosts: string[]) => new Map(hosts.map((host, at) => [at + 1, host]))
+  expect(voterWarnings([1, 2], hostsOf('a', 'b', ''))).toEqual([expect.stringContaining('node 1 or 2')])
+  expect(voterWarnings([1, 2], hostsOf('a', 'b', 'b'))).toEqual([])
+  expect(voterWarnings([1, 2, 3], hostsOf('a', 'b', 'c'))).toEqual([])
 })

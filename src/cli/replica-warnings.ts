@@ -5,6 +5,7 @@
  *   goes on with one of them, and its guides often recommend two.
  * - One replica of an internal topic. Nobody creates these topics by hand, so nobody notices.
  * - A majority of the replicas on one host, although there are enough others.
+ * - Fewer than three voters on the metadata, although there are enough hosts.
  *
  * Hosts count, not brokers: the workers of one machine fail together.
  */
@@ -40,6 +41,15 @@ export function replicaWarnings(topics: readonly TopicView[], hosts: ReadonlyMap
     if (host === undefined || isOnEveryBroker(name)) return []
     return `${name} has most replicas of a partition on the host ${host}, and fails with it: spread them with \`loggerhead cluster balance --topic ${name}\``
   })
+}
+
+/** Returns a warning if brokers on three or more hosts depend on each voter on the metadata. */
+export function voterWarnings(voters: readonly number[], hosts: ReadonlyMap<number, string>): string[] {
+  const hostCount = new Set(Array.from(hosts, ([id, host]) => host || id)).size
+  if (voters.length === 0 || voters.length >= 3 || hostCount < 3) return []
+  return [
+    `the cluster has no controller without node ${voters.join(' or ')}, because no others vote on the metadata: give three nodes the role controller, and list them in loggerhead.metadata.voters if that is set`,
+  ]
 }
 
 /** Returns the warning for a topic with two replicas. */

@@ -39,6 +39,12 @@ test.each([
   expect(choose(upTo(voters), nodes(count))).toEqual(upTo(expected))
 })
 
+test('the voters stay until most of those run that an operator has chosen', () => {
+  const away = { state: 'away' } as const
+  expect(choose([1, 2, 3], nodes(6, { 5: away, 6: away }), 1, [4, 5, 6])).toEqual([1, 2, 3])
+  expect(choose([1, 2, 3], nodes(6, { 6: away }), 1, [4, 5, 6])).toEqual([4, 5])
+})
+
 test('the controller keeps its vote when the voters become fewer', () => {
   expect(choose(upTo(9), nodes(9), 8)).toEqual([1, 2, 3, 4, 8])
 })

@@ -53,7 +53,9 @@ export function chooseVoters(
   const count = pool.length >= 5 && (hosts >= HOSTS_FOR_FIVE || goal.length >= 5) ? 5 : 3
   const voters = named.length > 0 ? named : spread(pool, count, goal, leaderId)
   const ids = voters.map(({ nodeId }) => nodeId)
-  if (voters.filter(({ state }) => state === 'alive').length * 2 <= voters.length) return goal
+  // Otherwise the one node of an operator's list that runs would get the only vote.
+  const meant = named.length > 0 ? candidates.filter(({ nodeId }) => chosen.includes(nodeId)) : voters
+  if (voters.filter(({ state }) => state === 'alive').length * 2 <= meant.length) return goal
   return [...goal.filter(id => ids.includes(id)), ...ids.filter(id => !goal.includes(id))]
 }
 
