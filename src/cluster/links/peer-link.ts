@@ -40,7 +40,7 @@ export const PROTOCOL_VERSION = 2
 export const HANDSHAKE_BYTES_MAX = 4 << 10
 /** While a broker cannot be reached, it is dialled after this time, which doubles up to the maximum. */
 const REDIAL_MS = 20
-const REDIAL_MS_MAX = 500
+export const REDIAL_MS_MAX = 500
 /**
  * Number of timeouts that opening a connection may take, and as many for the handshake. With TLS, each of
  * them needs up to three round trips.
@@ -64,7 +64,7 @@ export interface OwnIdentity {
 }
 
 /** The sources of a broker's addresses, in the order in which these are tried. */
-const SOURCES = ['settings', 'itself', 'cluster'] as const
+const SOURCES = ['settings', 'itself', 'cluster', 'others'] as const
 export type AddressSource = (typeof SOURCES)[number]
 
 /** Returns the time until the next attempt to reach a broker, after this number of failures. */

@@ -4,7 +4,8 @@
  * A cluster is founded once: by the first voter of the settings, and only after all other voters have said
  * that they know no metadata. Otherwise two brokers that have lost their folders would found the cluster
  * again, and the third would have to give up its data. A broker that the settings do not list never founds
- * one, and no founder counts it. But if it has metadata, the founders wait.
+ * one, and no founder counts it. But if it has metadata, the founders wait. A sole founder has nobody to ask,
+ * so it first waits a moment for such brokers to connect (`quorum`).
  *
  * The names of the voters contain the ids of their log directories. So a broker that has lost its folder is a
  * stranger, and its vote does not count until the cluster has added it (`metadata-voters`).

@@ -24,6 +24,7 @@ import type { ClusterId } from '../links/cluster-id.ts'
 import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
 import { decodeGroups, encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
 import type { PeerLevels } from '../links/peer-levels.ts'
+import { REDIAL_MS_MAX } from '../links/peer-link.ts'
 import { PeerLinks, type PeerLinksOptions, type PeerTraffic } from '../links/peer-links.ts'
 import { Introduction } from '../links/peer-messages.ts'
 import type { PeerTls } from '../links/peer-tls.ts'
@@ -112,6 +113,8 @@ export class Quorum {
   #nextName: ReplicaId | undefined
   /** Exists after the start, while this broker waits to hear whether its directories have gone back. */
   #abstention: Timer | undefined
+  /** Exists after the start of a new node, until each node that knows it has had the time to connect. */
+  #grace: Timer | undefined
   #registration: BrokerImage | undefined
   /** Whether this broker belonged to the cluster before, but has lost its metadata. */
   #hasLostMetadata = false
@@ -196,6 +199,7 @@ export class Quorum {
       ...options,
       processId: own.processId,
       receivers,
+      isVoter: () => this.#metadata!.voters.members.includes(this.#metadata!.id),
       partners: this.replicas.partners,
       send,
     })
@@ -231,7 +235,13 @@ export class Quorum {
       this.#isWaiting = false
       this.#found()
     })
-    if (this.admission.isNew) await this.#joined.promise
+    if (!this.admission.isNew) return
+    const endGrace = () => {
+      this.#grace = undefined
+      this.#found()
+    }
+    this.#grace = this.#options.clock.after(2 * REDIAL_MS_MAX, endGrace, 'founding')
+    await this.#joined.promise
   }
 
   /**
@@ -294,6 +304,7 @@ export class Quorum {
   async close(): Promise<void> {
     this.events.end()
     this.#abstention?.cancel()
+    this.#grace?.cancel()
     this.replicas.close()
     this.gossip.close()
     await this.#links.close()
@@ -453,9 +464,10 @@ export class Quorum {
     const { newest: newestLevel } = levelsOf(registration)
     this.#introduced.set(nodeId, { replica, voters, registration, newestLevel, clusterLevel, cluster })
     this.rollbacks.compare(nodeId, introduction.witnessed)
-    const { servers, registrations } = this.#options
+    const { servers } = this.#options
+    // If all nodes have new addresses, the metadata can get them only after the voters have found each other.
     for (const member of introduction.members)
-      if (!registrations().has(member.nodeId)) this.#links.learn(member.nodeId, 'cluster', member)
+      if (!this.#links.isAlive(member.nodeId)) this.#links.learn(member.nodeId, 'others', member)
     if (this.#abstention && this.#introduced.size >= Math.max(servers.length - 1, this.#links.size))
       this.#endAbstention()
     this.replicas.checkVoters()
@@ -500,6 +512,7 @@ export class Quorum {
     const decision = decideBootstrap(own, others, [
       ...this.#findMissing(),
       ...outvoted.map(other => `node ${other}`),
+      ...(this.#grace && founders.length === 1 ? ['nodes that know this one'] : []),
     ])
     this.events.waitsFor(decision.type === 'wait' ? decision.reason : undefined)
     if (decision.type === 'wait') return

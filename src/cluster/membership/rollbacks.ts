@@ -14,7 +14,8 @@
  * takes part in any election with it.
  *
  * Every broker gets the positions when it connects, but only partners get each change. Those are all the
- * brokers with which a restored replica could elect a leader.
+ * brokers with which a restored replica could elect a leader. Voters on the metadata also tell all others
+ * every few seconds. If all voters are restored, only the observers can know.
  *
  * Invariant: a broker tells its positions only after it has stored what follows from the introduction of the
  * receiver. Otherwise the receiver would forget the proof.
@@ -43,6 +44,8 @@ export interface RollbacksOptions {
   logger: Logger
   /** Returns the brokers that have introduced themselves, if the feature level lets them hear positions. */
   receivers: () => Iterable<number>
+  /** Returns whether this broker votes on the metadata. */
+  isVoter: () => boolean
   partners: { has(nodeId: number): boolean }
   send: (nodeId: number, parts: readonly Buffer[]) => void
 }
@@ -51,6 +54,8 @@ const FILE = 'peer-positions'
 const MAGIC = 'LHPP'
 const VERSION = 1
 const INTERVAL_MS = 100
+/** Number of intervals after which a voter also tells those who are no partners. */
+const INTERVALS_FOR_ALL = 50
 /** A restored directory that starts this often without meeting a witness may stay unnoticed. */
 const RUNS_MAX = 100
 
@@ -67,6 +72,7 @@ export class Rollbacks {
   #saving: Promise<void> = Promise.resolve()
   /** Number of writes that must be durable before any broker is told. */
   #unstored = 0
+  #intervals = 0
   #timer: Timer | undefined
   /** Called when a directory has gone back. Its replicas must leave their groups before the call returns. */
   readonly onRollback = new Subscribers<[directory: LogDirectory]>()
@@ -154,7 +160,7 @@ export class Rollbacks {
   }
 
   /** Tells the other brokers how far the journals are, unless they know. */
-  tell(): void {
+  tell(toAll = false): void {
     if (this.#unstored > 0) return
     const { directories, processId, receivers, partners, send } = this.#options
     const positions = directories.map(({ directoryId, rollback, journal }) => {
@@ -163,7 +169,7 @@ export class Rollbacks {
     const text = positions.map(({ generation, sequence }) => `${generation} ${sequence}`).join()
     for (const nodeId of receivers()) {
       const told = this.#told.get(nodeId)
-      if (told === text || (told !== undefined && !partners.has(nodeId))) continue
+      if (told === text || (told !== undefined && !toAll && !partners.has(nodeId))) continue
       this.#told.set(nodeId, text)
       send(nodeId, encodeMessage(FrameKind.POSITIONS, Positions, { processId, directories: positions }))
     }
@@ -187,7 +193,7 @@ export class Rollbacks {
     const run = () => {
       for (const directory of this.#options.directories) this.#advance(directory)
       if (!this.#isSaved && !this.#holder!.isOffline) this.#save()
-      this.tell()
+      this.tell(++this.#intervals % INTERVALS_FOR_ALL === 0 && this.#options.isVoter())
       this.#tellLater()
     }
     this.#timer = this.#options.clock.after(INTERVAL_MS, run, 'positions')

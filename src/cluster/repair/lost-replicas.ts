@@ -48,6 +48,8 @@ export interface LostReplicasOptions {
 }
 
 const RETRY_MS = 1_000
+const DIVERGED =
+  'has other metadata than the controller. If the voters were restored from older copies, first read "Restored voters" in docs/guides/operations.md'
 
 export class LostReplicas implements ReplicaFilter {
   readonly #options: LostReplicasOptions
@@ -155,7 +157,7 @@ export class LostReplicas implements ReplicaFilter {
     directory.markLost(log, { hasDiverged: true })
     directory.checkpoint().catch(() => {}) // otherwise, the next start finds the difference again
     const partition = partitions.find(log.topic, log.partition)
-    if (log.topic === METADATA_TOPIC) metadataRepair().stop('has other metadata than the controller')
+    if (log.topic === METADATA_TOPIC) metadataRepair().stop(DIVERGED)
     else if (partition?.replica === replica) this.#holdBack(partition)
   }
 

@@ -4,6 +4,10 @@
  * The broker then introduces itself under a new name, as if it had a new disk. The controller removes the old
  * voter and adds a learner (`metadata-voters`). `lost-replicas` does the same for partitions.
  *
+ * Compaction keeps the record of a deletion until all replicas have it. That does not protect a broker which
+ * was removed meanwhile, or whose folder has gone back. It would keep deleted topics, settings and rights.
+ * So such a broker goes on with its old metadata only if the controller still has every later record.
+ *
  * Invariants:
  * - A lost copy is neither replayed nor used in an election.
  * - It stays until a controller and one more broker are in sync. Until then, `cluster recover --data` may
@@ -55,6 +59,8 @@ export class MetadataRepair {
   /** The id under which the next copy votes. Undefined unless the present copy is lost. */
   #nextId: string | undefined
   #isDamaged = false
+  /** Whether this process has replayed a copy that has gone back. */
+  #hasGoneBack = false
   #timer: Timer | undefined
   /** Number of checks in a row at which only the controller was in sync. */
   #loneChecks = 0
@@ -62,6 +68,12 @@ export class MetadataRepair {
 
   constructor(options: MetadataRepairOptions) {
     this.#options = options
+    options.quorum.onIntroduced.subscribe(nodeId => this.#findRemoval(nodeId))
+    options.quorum.replicas.onGap.subscribe(replica => {
+      options.quorum.replicas.remove(replica)
+      options.holder.markLost(replica.log)
+      this.stop('has metadata that is too old to be brought up to date')
+    })
   }
 
   get isLost(): boolean {
@@ -120,8 +132,19 @@ export class MetadataRepair {
 
   /** Called with each replica that begins to take part, or would if it were not lost. */
   watch(replica: Replica): void {
+    const { place } = this.#options.metadata
     this.#replica = replica
+    if (this.#hasGoneBack && place) replica.gaplessFrom = place.offset + 1
     if (this.isLost) this.#checkLater()
+  }
+
+  /** Notices if the cluster has removed this broker, according to the introduction of another one. */
+  #findRemoval(nodeId: number): void {
+    const replica = this.#replica!
+    const { voters } = this.#options.quorum.introduced.get(nodeId)!
+    if (!voters || voters.version <= replica.voters.version || replica.log.endOffset === 0) return
+    if (![...voters.members, ...voters.learners].includes(replica.id))
+      replica.gaplessFrom ??= replica.log.committedEnd
   }
 
   /** Called if a directory has gone back. */
@@ -131,6 +154,7 @@ export class MetadataRepair {
     if (this.isLost || directory !== holder) return
     holder.markLost(log)
     if (!this.#isSole(voters.members)) {
+      this.#hasGoneBack = true
       this.#lose(log, 'it is an older copy')
       this.#checkLater()
       return

@@ -16,6 +16,7 @@ import {
   crcOf,
   lastOffsetOf,
   magicOf,
+  recordCountOf,
 } from '../../protocol/record-batch.ts'
 import { formatBase, parseBase } from '../../storage/log/base-file.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
@@ -38,6 +39,17 @@ export function hasWholeBatches(message: Message, bytes: Buffer): boolean {
     next = lastOffsetOf(bytes, at) + 1
   }
   return next <= message.endOffset
+}
+
+/** Returns whether compaction has removed a record at `from` or later from what a leader sends. */
+export function hasGap({ previousOffset, endOffset }: AppendRequest, bytes: Buffer, from: number): boolean {
+  let next = Math.max(previousOffset, from)
+  for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
+    const end = lastOffsetOf(bytes, at) + 1
+    if (end - recordCountOf(bytes, at) > next) return true
+    next = Math.max(next, end)
+  }
+  return next < endOffset
 }
 
 /** Appends the batches of a message that begin at `from` or later. */

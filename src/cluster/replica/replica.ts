@@ -105,6 +105,8 @@ export class Replica {
   #firstAppend = { term: -1, committedEnd: 0 }
   /** True while the replica must not take part in its group. It then asks for no vote, and sends nothing. */
   isSuspended = false
+  /** Offset from which this replica needs every record, until it has caught up; see `metadata-repair`. */
+  gaplessFrom: number | undefined
   /** Whether a leader may get a read lease. Then a new leader must wait for the end of that lease. */
   hasReadLeases = false
   /**

@@ -31,6 +31,7 @@ import type { Message } from '../raft/message.ts'
 import type { ReplicaId } from '../raft/voters.ts'
 import { Campaigns } from './campaigns.ts'
 import { CatchUpWindow } from './catch-up-window.ts'
+import { hasGap } from './follower-append.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { GroupFrames } from './group-frames.ts'
 import { LeaderCounters } from './leader-counters.ts'
@@ -112,6 +113,8 @@ export class Replicas implements ReplicaNetwork {
   readonly onForgotten = new Subscribers<[replica: Replica, leaderId: number]>()
   /** Called if a leader lacks records that a replica of this broker has as committed. */
   readonly onDiverged = new Subscribers<[replica: Replica]>()
+  /** Called before a replica gets records that lack one which it needs (`Replica.gaplessFrom`). */
+  readonly onGap = new Subscribers<[replica: Replica]>()
   /** Called when `leaders` has taken in claims of another broker. */
   readonly onClaims = new Subscribers<[nodeId: number, version: ClaimsVersion]>()
 
@@ -371,6 +374,7 @@ export class Replicas implements ReplicaNetwork {
     const forgetful = replica.findForgetful(message)
     if (forgetful === 'follower') this.onForgotten.notify(replica, nodeOf(message.from))
     else if (forgetful === 'leader') this.onDiverged.notify(replica)
+    if (replica.gaplessFrom !== undefined) this.#findGap(replica, message, bytes)
     if (replica.isSuspended) return
     replica.receive(message, bytes, ref)
     if (replica.term > term && replica.leaderId === -1 && replica.votedFor !== -1)
@@ -379,6 +383,13 @@ export class Replicas implements ReplicaNetwork {
     this.partners.note(replica)
     if (replica.leaderId === -1) this.campaigns.awaitLeader(replica)
     else this.campaigns.forget(replica)
+  }
+
+  #findGap(replica: Replica, message: Message, bytes: Buffer): void {
+    if (message.type !== 'append request' || message.to !== replica.id || message.term < replica.term) return
+    if (replica.log.endOffset >= Math.max(message.termStart, message.committedEnd))
+      replica.gaplessFrom = undefined
+    else if (!message.isBase && hasGap(message, bytes, replica.gaplessFrom!)) this.onGap.notify(replica)
   }
 
   #mustNotVote(replica: Replica): boolean {

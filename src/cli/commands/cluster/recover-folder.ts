@@ -110,11 +110,11 @@ function linesOf(nodeId: number, { voters, newestTerm, endOffset }: QuorumState)
   return [
     ...pairLines([
       ['BROKER', nodeId],
-      ['BROKERS OF THE CLUSTER', voters.join(', ')],
+      ['VOTERS', voters.join(', ')],
       ['METADATA', `term ${newestTerm}, offset ${endOffset}`],
     ]),
     '',
-    'Use this only if most brokers of the cluster are lost for good.',
+    'Use this only if most of these voters are lost for good. Stop all other brokers first.',
     'If several brokers are left, compare their METADATA with --dry. Continue with the one that has the highest',
     'term, and among those the highest offset. Changes that it does not have are gone, such as new topics.',
     'The recovered cluster refuses the old folders of all other brokers. Never start most of the lost brokers',
@@ -127,7 +127,7 @@ function nextSteps(nodeId: number, recoveryPoint: string): string[] {
     `Broker ${nodeId} can continue the cluster alone. Next:`,
     `1. Start broker ${nodeId} with the same settings as before.`,
     '2. Run loggerhead cluster recover, so that partitions can go on that have lost a majority too.',
-    '3. Start the other brokers with empty folders. They fetch everything again.',
+    '3. Start the other brokers with empty folders, one after another. They fetch everything again.',
     '',
     'If another broker has survived, it can keep its records. Run this on its folder, and start it before step 2:',
     `loggerhead cluster recover --data DIR --follow ${recoveryPoint}`,
