@@ -17,6 +17,7 @@ function nodes(count: number, others: Record<number, Partial<Candidate>> = {}): 
     rack: null,
     state: 'alive',
     isDedicated: false,
+    isDrained: false,
     ...others[nodeId],
   }))
 }
@@ -59,6 +60,21 @@ test('voters move to a rack that has none', () => {
   expect(
     choose([1, 2, 3], nodes(4, { 1: { rack: 'a' }, 2: { rack: 'a' }, 3: { rack: 'b' }, 4: { rack: 'c' } })),
   ).toEqual([1, 3, 4])
+})
+
+test.each(['rack', 'host'])('of five voters in three places, no %s has a majority', place => {
+  const places = Object.fromEntries(upTo(9).map(id => [id, { [place]: 'aaabbbccc'[id - 1] }]))
+  const voters = choose(upTo(5), nodes(9, places))
+  expect(voters).toEqual([1, 2, 4, 5, 7])
+  for (const leaderId of voters) expect(choose(voters, nodes(9, places), leaderId)).toEqual(voters)
+})
+
+test('drained nodes give their votes to others, or keep them only as a minority', () => {
+  const drained = (...ids: number[]) => Object.fromEntries(ids.map(id => [id, { isDrained: true }]))
+  expect(choose([1, 2, 3], nodes(5, drained(1, 2)))).toEqual([3, 4, 5])
+  expect(choose([1, 2, 3], nodes(3, drained(1)))).toEqual([1, 2, 3])
+  expect(choose([1, 2, 3], nodes(3, drained(1, 2)))).toEqual([3])
+  expect(choose([1, 2, 3], nodes(3, drained(1, 2, 3)))).toEqual([1, 2, 3])
 })
 
 test('a voter stays while it is away, and goes when it is dead and another node can follow', () => {

@@ -5,8 +5,9 @@
  * nodes vote, or five from seven hosts on. The others get the same log as learners that stay learners.
  *
  * Invariants:
- * - Voters change only for a reason: their number is wrong, one is dead, or another node adds a host or a
- * rack.
+ * - Voters change only for a reason: their number is wrong, one is dead or drained, or another node spreads
+ *   them better over hosts or racks.
+ * - Drained nodes are about to stop, so the other voters are a majority without them.
  * - A node gets a vote only while it can be reached, and a dead voter goes only if there is a successor.
  * - A majority of the chosen voters can be reached. Otherwise the voters stay as they are.
  */
@@ -24,6 +25,7 @@ export interface Candidate {
   readonly state: 'alive' | 'away' | 'dead'
   /** Whether the node is only a controller. */
   readonly isDedicated: boolean
+  readonly isDrained: boolean
 }
 
 /** The facts on which the choice of voters depends. */
@@ -51,7 +53,9 @@ export function chooseVoters(
   const hosts = new Set(candidates.map(hostOf)).size
   // Five voters stay five, because their operator counts on surviving two failures.
   const count = pool.length >= 5 && (hosts >= HOSTS_FOR_FIVE || goal.length >= 5) ? 5 : 3
-  const voters = named.length > 0 ? named : spread(pool, count, goal, leaderId)
+  const best = named.length > 0 ? named : spread(pool, count, goal, leaderId)
+  const staying = best.filter(({ isDrained }) => !isDrained)
+  const voters = staying.length * 2 > best.length ? best : staying
   const ids = voters.map(({ nodeId }) => nodeId)
   // Otherwise the one node of an operator's list that runs would get the only vote.
   const meant = named.length > 0 ? candidates.filter(({ nodeId }) => chosen.includes(nodeId)) : voters
@@ -67,19 +71,25 @@ function spread(
   leaderId: number,
 ): Candidate[] {
   const voters: Candidate[] = []
-  const virtues: readonly ((one: Candidate) => boolean)[] = [
-    ({ state }) => state !== 'dead',
-    ({ isDedicated }) => isDedicated,
-    one => voters.every(other => hostOf(other) !== hostOf(one)),
-    ({ rack }) => voters.every(other => other.rack !== rack),
-    ({ nodeId }) => goal.includes(nodeId),
-    ({ nodeId }) => nodeId === leaderId,
-    ({ state }) => state === 'alive',
+  // What speaks against a candidate, the gravest first.
+  const penalties: readonly ((one: Candidate) => number)[] = [
+    ({ state }) => Number(state === 'dead'),
+    ({ isDrained }) => Number(isDrained),
+    ({ isDedicated }) => Number(!isDedicated),
+    one => voters.filter(other => hostOf(other) === hostOf(one)).length,
+    ({ rack }) => voters.filter(other => other.rack === rack).length,
+    ({ nodeId }) => Number(!goal.includes(nodeId)),
+    ({ nodeId }) => Number(nodeId !== leaderId),
+    ({ state }) => Number(state !== 'alive'),
+    ({ nodeId }) => nodeId,
   ]
   while (voters.length < Math.min(count, pool.length)) {
     let best = pool.filter(one => !voters.includes(one))
-    for (const virtue of virtues) if (best.some(virtue)) best = best.filter(virtue)
-    voters.push(best.reduce((a, b) => (b.nodeId < a.nodeId ? b : a)))
+    for (const penaltyOf of penalties) {
+      const least = Math.min(...best.map(penaltyOf))
+      best = best.filter(one => penaltyOf(one) === least)
+    }
+    voters.push(best[0]!)
   }
   return voters
 }

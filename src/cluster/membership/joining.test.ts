@@ -9,7 +9,7 @@ import { Metadata } from '../../protocol/messages/metadata.ts'
 import { RemoveRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { FeatureLevel, OWN_LEVELS } from '../metadata/feature-level.ts'
-import { isReassigning } from '../metadata/metadata.ts'
+import { DRAINED_BROKERS, isReassigning } from '../metadata/metadata.ts'
 import type { PartitionImage } from '../metadata/metadata-records.ts'
 import { recoverQuorum } from './recover-quorum.ts'
 
@@ -123,6 +123,19 @@ test('an observer takes the place of a voter that has been dead for five minutes
     await (await cluster.start(2)).readiness.whenReady
   }),
 )
+
+test('voters that were drained can stop together', () =>
+  SimulatedCluster.play(async cluster => {
+    await put(cluster, 1, 'kept')
+    await join(cluster, [4])
+    const { admin } = nodeOf(cluster, nodeOf(cluster, 1).controllerId)
+    await admin.alterConfigs(4, '', () => new Map([[DRAINED_BROKERS, '1,2']]), false)
+    await cluster.pause(2_000)
+    for (const id of [1, 2]) cluster.hosts.get(id)!.kill()
+    await cluster.pause(2_000)
+    await cluster.until(() => nodeOf(cluster, 4).controllerId > 2)
+    expect(await get(cluster, 4)).toBe('kept')
+  }))
 
 test('an observer comes back without its seed, with an empty disk, and at another address', () =>
   SimulatedCluster.play(async cluster => {

@@ -20,7 +20,14 @@ import { raiseLevel } from '../controller/level-change.ts'
 import { type Candidate, chooseVoters, followMembers } from '../controller/observers.ts'
 import { mustTransferLeadership, nextStep } from '../controller/reassignment.ts'
 import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
-import { goalOf, isReassigning, type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
+import {
+  drainedOf,
+  goalOf,
+  isReassigning,
+  type Metadata,
+  nodesOf,
+  type TopicImage,
+} from '../metadata/metadata.ts'
 import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import {
   type BrokerImage,
@@ -268,7 +275,9 @@ export class MetadataVoters {
     const deadAfterMs = Math.min(DEAD_AFTER_MS, this.#options.balance().rebuildMs)
     const state = isAlive ? 'alive' : now - this.#awaySince.get(nodeId)! < deadAfterMs ? 'away' : 'dead'
     const isDedicated = registration !== undefined && !hasRole(registration, NodeRole.BROKER)
-    return { nodeId, host: registration?.host ?? '', rack: registration?.rack ?? null, state, isDedicated }
+    const { host = '', rack = null } = registration ?? {}
+    const isDrained = drainedOf(this.#options.metadata).includes(nodeId)
+    return { nodeId, host, rack, state, isDedicated, isDrained }
   }
 
   #isLost({ nodeId, directoryId }: ReplicaImage): boolean {
