@@ -66,8 +66,15 @@ export function clusterMethods(node: StoreNode): EtcdMethods {
       return list(headers)
     }),
     MemberUpdate: unary(MemberUpdateRequest, MemberListResponse, async (request, headers) => {
-      const { nodeId } = requireMember(request.id)
-      await change(node, { type: 'update', nodeId, address: peerAddressOf(node, request.peerUrls) })
+      const { nodeId, name, isLearner } = requireMember(request.id)
+      const address = peerAddressOf(node, request.peerUrls)
+      // A member that has not started yet will take its id from the new address.
+      const nextId = name === '' ? addedNodeIdOf(address) : nodeId
+      if (nextId === nodeId) await change(node, { type: 'update', nodeId, address })
+      else {
+        await change(node, { type: isLearner ? 'add learner' : 'add', nodeId: nextId, address })
+        await change(node, { type: 'remove', nodeId })
+      }
       return list(headers)
     }),
     MemberPromote: unary({ id }, MemberListResponse, async (request, headers) => {
