@@ -275,6 +275,66 @@ test('a move to a broker that dies ends on another one', async () => {
   expect(world.countsOf('t').sort()).toEqual([0, 7, 7, 8, 8])
 })
 
+test('a drained broker is emptied although the target of a move dies, in every mode', async () => {
+  const world = new World(5, { mode: 'off' }).create('t', [[1, 2, 3]])
+  world.drain(3)
+  await world.clock.advance(3_000)
+  expect(world.placesOf('t')).toEqual([[1, 2, 4, 3]])
+  world.dead.add(4)
+  await world.run(30_000)
+  expect(world.placesOf('t')).toEqual([[1, 2, 5]])
+})
+
+test('a rebuild stops at disks that are almost out of space, until there is room', async () => {
+  const world = new World(4).create('t', around(4, 16))
+  world.dead.add(1)
+  await world.clock.advance(25_000)
+  const begun = world.moving.length
+  for (const id of [2, 3, 4]) world.disks.set(id, 0.91)
+  await world.run(20_000)
+  expect([begun, world.countsOf('t')[0]]).toEqual([6, 6])
+  world.disks.clear()
+  await world.run(10_000)
+  expect(world.countsOf('t')[0]).toBe(0)
+})
+
+test('brokers that share a disk which is almost out of space are still evened out and emptied', async () => {
+  const world = new World(4).create('t', around(3, 8))
+  for (const id of [1, 2, 3, 4]) world.disks.set(id, 0.95)
+  await world.run(10_000)
+  expect(world.countsOf('t')).toEqual([6, 6, 6, 6])
+  world.dead.add(1)
+  world.disks.delete(1)
+  world.drain(1)
+  await world.run(10_000)
+  expect(world.countsOf('t')).toEqual([0, 8, 8, 8])
+})
+
+test('a move that only evens out is given up when it fills its target, and is not tried again', async () => {
+  const world = new World(2).create('t', [[1], [1]])
+  await world.clock.advance(6_000)
+  expect(world.placesOf('t')).toEqual([[2, 1], [1]])
+  world.disks.set(2, 0.91)
+  await world.clock.advance(2_000)
+  world.disks.clear()
+  await world.run(10_000)
+  expect(world.placesOf('t')).toEqual([[1], [2]])
+})
+
+test('a partition that fills any disk does not go to and fro', async () => {
+  const world = new World(3).create('t', [[1], [2], [3]])
+  const holders = new Set<number>()
+  for (let count = 0; count < 80; count++) {
+    const holder = world.placesOf('t')[0]![0]!
+    holders.add(holder)
+    world.disks.clear()
+    world.disks.set(holder, 0.85)
+    await world.run(500)
+  }
+  expect(holders.size).toBe(2)
+  expect(world.balancer.counters.moves).toBeLessThanOrEqual(3)
+})
+
 test('a broker loses replicas while its disk is full', async () => {
   const world = new World(4).create('t', around(4, 16))
   await world.run(10_000)

@@ -10,7 +10,9 @@
  * - All lasting state is in the metadata. The next controller makes a plan of its own, and begins again to
  *   count how long brokers are away.
  * - A move never lowers the number of replicas.
- * - A plan is dropped when the brokers change, and when somebody else moves partitions.
+ * - A plan is dropped when the brokers change, when a disk passes a limit, and when somebody else moves
+ *   partitions.
+ * - Only a drained broker, or one that is as full, sends a replica to a disk that is almost out of space.
  * - While the metadata and the brokers stay as they are, the balancer looks at no partition.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -20,9 +22,9 @@ import { differenceOf, reassign } from '../controller/reassignment.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
-import { type BalanceSettings, goalFor, placesOf, type SeenBroker } from './goal.ts'
+import { type BalanceSettings, goalFor, placesOf, retreatOf, type SeenBroker } from './goal.ts'
 import type { Steps } from './layout.ts'
-import { copiesOf, DISK_FULL, type Goal, type Move, plan } from './plan.ts'
+import { copiesOf, diskLevelOf, type Goal, isCritical, isFull, type Move, plan } from './plan.ts'
 
 export interface BalancerOptions {
   metadata: Metadata
@@ -45,6 +47,8 @@ export interface BalancerOptions {
 
 /** Number of moves that go to or from each broker. */
 type Traffic = Map<number, number>
+/** The brokers by their ids. */
+type Seen = ReadonlyMap<number, SeenBroker>
 
 const MOVES_PER_BROKER = 2
 /** Times between two looks: without work, while moves wait for their turn, and while a plan is made. */
@@ -58,6 +62,10 @@ const BEGUN_MAX = 100
 const PLAN_MS_MAX = 300_000
 /** The rest after a plan is at least this multiple of the time that it took to make. */
 const REST_FACTOR = 20
+/**
+ * Time for which a partition stays where it is after it has met a full disk. It may fill any other one too.
+ */
+const LARGE_REST_MS = 24 * 3_600_000
 
 export class Balancer {
   readonly #options: BalancerOptions
@@ -65,6 +73,10 @@ export class Balancer {
   #awaySince = new Map<number, number>()
   /** The brokers of the last look, as text. */
   #brokers = ''
+  /** The levels of their disks at the last look, as text. */
+  #disks = ''
+  /** When partitions have met a full disk, the earliest first. */
+  readonly #resting = new Map<string, number>()
   /** Since when the brokers are unchanged, and nobody else has moved a partition. */
   #quietSince = 0
   #planning: { readonly steps: Steps<Move[]>; readonly begunAt: number } | undefined
@@ -128,10 +140,15 @@ export class Balancer {
     const traffic = this.#findTraffic(seen)
     if (brokers !== this.#brokers || !traffic) this.postpone()
     this.#brokers = brokers
-    if (clock.mono() - this.#plannedAt > PLAN_MS_MAX) this.#waiting.clear()
-    if (this.#waiting.size > 0) {
+    const disks = seen.map(diskLevelOf).join()
+    if (disks !== this.#disks || clock.mono() - this.#plannedAt > PLAN_MS_MAX) this.#waiting.clear()
+    this.#disks = disks
+    const byId = new Map(seen.map(one => [one.nodeId, one]))
+    const mustRetreat = !this.#findRetreats(byId).next().done
+    if (mustRetreat || this.#waiting.size > 0) {
+      const decide = () => (mustRetreat ? this.#retreat(byId) : this.#beginMoves(goal, traffic!, byId))
       // If this broker is no longer the controller, the next one continues.
-      await change(() => this.#beginMoves(goal, traffic!)).catch(() => this.postpone())
+      await change(decide).catch(() => this.postpone())
       return MOVING_MS
     }
     if (traffic) this.#considerPlan(goal, seen.length > goal.brokers.length)
@@ -169,6 +186,27 @@ export class Balancer {
     return traffic
   }
 
+  /** Lists the balancer's moves that should end on other brokers; see `retreatOf`. */
+  *#findRetreats(seen: Seen): Generator<[TopicImage, number, number[]]> {
+    const { metadata, settings } = this.#options
+    const { rebuildMs } = settings()
+    for (const [topic, index] of movingIn(metadata)) {
+      const image = topic.partitions[index]!
+      const to = image.placedBy === PlacedBy.BALANCER && retreatOf(image, seen, rebuildMs)
+      if (to) yield [topic, index, to]
+    }
+  }
+
+  /** Returns the changes that give such moves up. The next plan finds other brokers, if they are needed. */
+  #retreat(seen: Seen): MetadataChange[] {
+    const { directoryOn } = this.#options.placement()
+    return Array.from(this.#findRetreats(seen), ([{ name, topicId, partitions }, index, to]) => {
+      const image = partitions[index]!
+      this.#note({ topic: name, partition: index, from: image.wanted, to }, seen)
+      return { type: 'partition', topicId, index, value: reassign(image, to, directoryOn) }
+    })
+  }
+
   /** Begins a plan if one is due. `isUrgent` says that there are brokers to empty. */
   #considerPlan(goal: Goal, isUrgent: boolean): void {
     const { metadata, clock, settings } = this.#options
@@ -176,12 +214,17 @@ export class Balancer {
     const now = clock.mono()
     const isQuiet = now - this.#quietSince >= delayMs
     const isDue = isUrgent ? now - this.#quietSince >= Math.min(IDLE_MS, delayMs) : isQuiet && mode === 'all'
+    for (const [key, since] of this.#resting) {
+      if (now - since < LARGE_REST_MS) break
+      this.#resting.delete(key)
+    }
     // A disk fills without any change of the metadata.
-    const full = goal.brokers.filter(({ diskShare = 0 }) => diskShare > DISK_FULL)
-    const state = `${metadata.place?.offset} ${isQuiet} ${full.map(({ id }) => id)}`
+    const state = `${metadata.place?.offset} ${isQuiet} ${this.#disks} ${this.#resting.size}`
     if (!isDue || now < this.#restsUntil || state === this.#settled) return
     this.#settled = state
-    const places = placesOf(this.#topics(), isQuiet && mode === 'all')
+    const isResting = (topic: string, index: number) =>
+      this.#resting.size > 0 && this.#resting.has(`${topic}-${index}`)
+    const places = placesOf(this.#topics(), isQuiet && mode === 'all', isResting)
     const steps = plan(places, { ...goal, onlyRepairs: goal.onlyRepairs || !isQuiet })
     this.#planning = { steps, begunAt: now }
     this.counters.plans++
@@ -207,7 +250,7 @@ export class Balancer {
   }
 
   /** Returns the changes that begin the next moves. One that cannot begin is left to the next plan. */
-  #beginMoves(goal: Goal, traffic: Traffic): MetadataChange[] {
+  #beginMoves(goal: Goal, traffic: Traffic, seen: Seen): MetadataChange[] {
     const { metadata, placement } = this.#options
     const { directoryOn } = placement()
     const kept = new Set(goal.brokers.map(({ id }) => id))
@@ -220,11 +263,11 @@ export class Balancer {
       if (involved.some(id => (traffic.get(id) ?? 0) >= MOVES_PER_BROKER)) continue
       this.#waiting.delete(move)
       const topic = metadata.findTopic(move.topic)
-      if (!topic || !this.#mayBegin(move, topic, kept)) continue
+      if (!topic || !this.#mayBegin(move, topic, kept) || !this.#hasSpace(move, seen)) continue
       const value = reassign({ ...topic.partitions[index]!, placedBy: PlacedBy.BALANCER }, to, directoryOn)
       count(traffic, value)
       changes.push({ type: 'partition', topicId: topic.topicId, index, value })
-      this.#report(move)
+      this.#note(move, seen)
     }
     return changes
   }
@@ -241,8 +284,31 @@ export class Balancer {
     return !isReassigning(image) && from.every(id => inSync.includes(id))
   }
 
-  #report({ topic, partition, from, to }: Move): void {
+  /**
+   * Returns whether the disks allow a move. If a rebuild filled them, their brokers would refuse producers.
+   */
+  #hasSpace({ topic, partition, from, to }: Move, seen: Seen): boolean {
+    const full = copiesOf({ from, to }).find(id => isCritical(seen.get(id) ?? {}))
+    const sources = sourcesOf({ from, to }, seen)
+    if (full === undefined || sources.some(one => one.isDrained || isCritical(one))) return true
+    const text = `the balancer does not copy ${topic}-${partition}, because the disk of broker ${full} is over 90 % full and no other broker can take it: free some space, or add a broker`
+    this.#options.logger.limited(
+      'balancer space',
+      { event: 'balancer-no-space', topic, partition, broker: full },
+      text,
+    )
+    return false
+  }
+
+  /** Counts and reports a move that begins, and remembers a partition that flees from a full disk. */
+  #note({ topic, partition, from, to }: Move, seen: Seen): void {
     this.counters.moves++
+    const full = sourcesOf({ from, to }, seen).find(isFull)
+    const isRoomier = (id: number) => diskLevelOf(seen.get(id) ?? {}) < diskLevelOf(full!)
+    if (full && copiesOf({ from, to }).some(isRoomier)) {
+      this.#resting.delete(`${topic}-${partition}`)
+      this.#resting.set(`${topic}-${partition}`, this.#options.clock.mono())
+    }
     const text = `the balancer moves ${topic}-${partition} from brokers ${from} to ${to}`
     this.#options.logger.limited(
       'balancer',
@@ -259,6 +325,11 @@ export function* movingIn(metadata: Metadata): Generator<[TopicImage, number]> {
     const topic = metadata.findTopicById(topicId)
     if (topic) for (const index of indexes) yield [topic, index]
   }
+}
+
+/** Returns the brokers that lose their replicas in a move. */
+function sourcesOf({ from, to }: Pick<Move, 'from' | 'to'>, seen: Seen): SeenBroker[] {
+  return from.flatMap(id => (to.includes(id) ? [] : (seen.get(id) ?? [])))
 }
 
 /** Adds a move to the traffic of the live brokers that get or lose a replica. */

@@ -15,7 +15,7 @@ import type { PlaceableBroker } from '../controller/placement.ts'
 import { goalOf, isReassigning, type TopicImage } from '../metadata/metadata.ts'
 import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
 import type { PlacedPartition } from './layout.ts'
-import type { Goal } from './plan.ts'
+import { type Goal, isCritical } from './plan.ts'
 
 /** The settings `loggerhead.balance` and `loggerhead.balance.*`. */
 export interface BalanceSettings {
@@ -64,15 +64,39 @@ export function goalFor(
  * Lists partitions where they will be when their present moves have ended. With `repairsFactor`, one that has
  * fewer replicas than most of its topic shall get as many. A forced recovery leaves such partitions.
  */
-export function* placesOf(topics: Iterable<TopicImage>, repairsFactor: boolean): Generator<PlacedPartition> {
+export function* placesOf(
+  topics: Iterable<TopicImage>,
+  repairsFactor: boolean,
+  isResting: (topic: string, partition: number) => boolean,
+): Generator<PlacedPartition> {
   for (const { name: topic, partitions } of topics) {
     const usual = repairsFactor ? usualFactorOf(partitions) : 0
     for (const [partition, image] of partitions.entries()) {
       const replicas = goalOf(image)
-      const isPinned = image.placedBy === PlacedBy.PERSON
-      yield { topic, partition, replicas, isPinned, factor: Math.max(isPinned ? 0 : usual, replicas.length) }
+      const isByPerson = image.placedBy === PlacedBy.PERSON
+      const factor = Math.max(isByPerson ? 0 : usual, replicas.length)
+      yield { topic, partition, replicas, factor, isPinned: isByPerson || isResting(topic, partition) }
     }
   }
+}
+
+/**
+ * Returns the brokers on which a move should end instead, if a new replica is not worth waiting for: its
+ * broker has been away for a long time, or is running out of space. An old replica then stays in its place.
+ */
+export function retreatOf(
+  { voters, learners, wanted }: PartitionImage,
+  seen: ReadonlyMap<number, SeenBroker>,
+  rebuildMs: number,
+): number[] | undefined {
+  const old = seen.get(voters.find(({ nodeId }) => !wanted.includes(nodeId))?.nodeId ?? -1)
+  if (!old) return undefined
+  const isOptional = old.isAlive && !old.isDrained && !isCritical(old)
+  const hopeless = learners.find(({ nodeId }) => {
+    const target = seen.get(nodeId)
+    return target && (target.isAlive ? isOptional && isCritical(target) : target.awayMs > rebuildMs)
+  })
+  return hopeless && wanted.map(id => (id === hopeless.nodeId ? old.nodeId : id))
 }
 
 /** Returns the most common number of replicas. Of equally common ones, it is the highest. */

@@ -164,6 +164,22 @@ test('a full disk loses a few replicas to one with room, and does not get them a
   expect(spreadOf(onOneDisk.flat(), withoutRacks(3))).toBe(0)
 })
 
+test('racks are no reason to fill a disk', () => {
+  const withDisk = (diskShare: number) =>
+    withoutRacks(3).map(one => (one.id === 3 ? { ...one, rack: 'b', diskShare } : { ...one, rack: 'a' }))
+  const plan = (replicas: number[], share: number) =>
+    planBalance(topic('t', replicas), { brokers: withDisk(share) })[0]
+  expect([plan([1, 2], 0.75), plan([1, 2], 0.85)]).toEqual([
+    [3, 2],
+    [1, 2],
+  ])
+  // The replica of a lost broker is worth more.
+  expect([plan([1, 9], 0.85), plan([1, 9], 0.95)]).toEqual([
+    [1, 3],
+    [1, 2],
+  ])
+})
+
 test('the most important moves come first', () => {
   const brokers = withoutRacks(4).map(one => ({ ...one, host: one.id < 3 ? 'shared' : '' }))
   const partitions = [

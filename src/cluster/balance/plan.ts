@@ -4,6 +4,7 @@
  *
  * In the order of their importance:
  * - Each partition has the wanted number of replicas, on the given brokers only.
+ * - None of them goes to a disk that is almost out of space, as far as there are others.
  * - Its replicas are on different hosts, and in different racks, as far as there are enough.
  * - Brokers with full disks lose some replicas.
  * - The brokers have equal numbers of replicas, unless hosts, racks or disks prevent it.
@@ -33,13 +34,16 @@ export interface Move {
   readonly to: readonly number[]
 }
 
+type Disks = Pick<Broker, 'diskShare'>
 type IsGood = (index: number, from: Holder, to: Holder) => boolean
 
 /** The client id of the commands that carry out a plan. The balancer may move their partitions again. */
 export const PLANNER_CLIENT_ID = 'loggerhead-balance'
 
-/** A broker loses replicas if it uses more than this share of its disks. */
-export const DISK_FULL = 0.8
+/** A broker gets a replica only as the last resort if it uses more than this share of its disks. */
+const DISK_CRITICAL = 0.9
+/** A broker loses replicas above this share. */
+const DISK_FULL = 0.8
 /** A broker is preferred for replicas below this share. The gap keeps replicas from going to and fro. */
 const DISK_ROOMY = 0.7
 /** Brokers whose shares differ by less than this may be on the same disk. */
@@ -123,6 +127,7 @@ function* separateReplicas(layout: Layout, tolerance: number): Steps {
       const rest = without(layout.replicas[index]!, from)
       const to = bestNewBroker(layout, index, rest, tolerance)
       if (!to || overlapWith(to, rest) >= overlapWith(from, rest)) break
+      if (isFull(to) && isFuller(to, from)) break
       layout.replace(index, from, to)
     }
     return false
@@ -141,7 +146,7 @@ function leastOverlap(brokers: readonly Holder[], count: number): number {
 
 /** Moves a few replicas from each broker with full disks to brokers that have room. */
 function* relieveDisks(layout: Layout, tolerance: number): Steps {
-  const full = layout.brokers.filter(({ diskShare = 0 }) => diskShare > DISK_FULL)
+  const full = layout.brokers.filter(isFull)
   if (full.length === 0 || !layout.open.some(hasRoom)) return
   const left = new Map(full.map(one => [one, RELIEF_MOVES]))
   yield* layout.visit(index => {
@@ -168,8 +173,9 @@ function bestNewBroker(
   // A partner may get a little more than its share, because that saves links between brokers.
   const share = layout.average * (1 + tolerance / 2)
   return best(others, one => [
+    Number(isCritical(one)),
     overlapWith(one, replicas),
-    Number(!hasRoom(one)),
+    diskLevelOf(one),
     Number(one.held >= share),
     Number(!keepsPartners(one, replicas)),
     one.held,
@@ -225,12 +231,29 @@ function moveWhere(layout: Layout, isGood: IsGood): Steps<boolean> {
 /** Returns whether a move keeps the replicas as far apart, and fills no disk that is fuller. */
 function canMove(replicas: readonly Holder[], from: Holder, to: Holder): boolean {
   if (replicas.includes(to)) return false
-  if (!hasRoom(to) && to.diskShare! > (from.diskShare ?? 0) + DISK_ALIKE) return false
+  if (!hasRoom(to) && isFuller(to, from)) return false
   return overlapWith(to, replicas) - overlapOf(to, from) <= overlapWith(from, replicas)
 }
 
-function hasRoom({ diskShare = 0 }: Holder): boolean {
+/** Returns how many of the limits for disks a broker exceeds. Plans go by this number. */
+export function diskLevelOf(broker: Disks): number {
+  return Number(!hasRoom(broker)) + Number(isFull(broker)) + Number(isCritical(broker))
+}
+
+function hasRoom({ diskShare = 0 }: Disks): boolean {
   return diskShare < DISK_ROOMY
+}
+
+export function isFull({ diskShare = 0 }: Disks): boolean {
+  return diskShare > DISK_FULL
+}
+
+export function isCritical({ diskShare = 0 }: Disks): boolean {
+  return diskShare > DISK_CRITICAL
+}
+
+function isFuller(one: Holder, other: Holder): boolean {
+  return (one.diskShare ?? 0) > (other.diskShare ?? 0) + DISK_ALIKE
 }
 
 /** Returns whether a broker can join some replicas without getting more partners than placement allows. */
