@@ -3,7 +3,7 @@
  * of the others knows the address of one member.
  *
  * A supervisor starts a broker again after its process has ended. A broker that ends by itself is an error,
- * unless its disk was full.
+ * unless its disk was full, or its metadata can no longer be brought up to date.
  */
 
 import type { LogFields, Logger } from '../../src/base/logger.ts'
@@ -56,6 +56,8 @@ export class ClusterNode {
   isUp = false
   /** False before the machine is set up, and after it was taken away. Nothing starts it then. */
   isPresent = true
+  /** Whether the node was removed, or its disk has gone back. */
+  mayBeOutdated = false
   peerPort = PEER_PORT
   /** Number of starts and ends of the process. What an earlier process reports does not count. */
   change = 0
@@ -312,10 +314,11 @@ export class ClusterNodes {
     }
   }
 
-  /** A broker may only end by itself if its disk is full. */
+  /** A broker may only end by itself if its disk is full, or if an operator has let its metadata grow old. */
   #ended(node: ClusterNode, error: Error): void {
     const isFull = /ENOSPC/.test(error.message)
-    if (!isFull) this.#fail(`node ${node.id} has ended: ${error.stack}`)
+    const isOutdated = /too old to be brought up to date/.test(error.message) && node.mayBeOutdated
+    if (!isFull && !isOutdated) this.#fail(`node ${node.id} has ended: ${error.stack}`)
     this.#simulation.note(`node ${node.id} has ended: ${error.message}`)
     this.stop([node], true, RESTART_MS)
   }

@@ -132,6 +132,7 @@ export class MemberChanges {
   async #remove(node: ClusterNode, fault: Fault): Promise<void> {
     await this.#whenSetUp(node)
     this.#leaving.add(node)
+    node.mayBeOutdated = true
     for (;;) {
       const dead = [...this.#leaving].filter(one => one !== node && !one.isPresent)
       const client = await this.#clients.connect('operator')

@@ -31,6 +31,7 @@ export async function makeMistake(
   if (snapshot) await restartAndBeSeen(nodes, node, roots[0]!)
   nodes.stop([node], true, NEVER_MS)
   node.change++ // if the node was down already, nobody else starts it
+  node.mayBeOutdated = true
   const root = pick(roots)
   const { disk } = node.host.boot()
   const folders = await listPartitionFolders(disk, root)
