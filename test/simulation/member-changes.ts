@@ -10,6 +10,7 @@ import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { movingIn } from '../../src/cluster/balance/balancer.ts'
 import { directoryOf } from '../../src/cluster/membership/quorum.ts'
+import type { Metadata } from '../../src/cluster/metadata/metadata.ts'
 import { METADATA_TOPIC } from '../../src/cluster/metadata/metadata-log.ts'
 import { AddRaftVoter } from '../../src/protocol/messages/add-raft-voter.ts'
 import { RemoveRaftVoter } from '../../src/protocol/messages/remove-raft-voter.ts'
@@ -146,7 +147,10 @@ export class MemberChanges {
         // A broker that starts again after its removal joins as a new one.
         if (node.change === change) break
       }
-      if (problem?.includes(`there is no broker ${node.id}:`) && !node.isPresent) break
+      // An earlier attempt may have succeeded. A broker that is starting may be about to register.
+      const isUnknown =
+        problem?.includes(`there is no broker ${node.id}:`) && !this.#newest()?.findBroker(node.id)
+      if (isUnknown && (node.broker || !node.isPresent)) break
       this.#unfinished.set(fault, problem ?? 'the broker has started again')
       await pause(this.#nodes.clock, RETRY_MS)
     }
@@ -154,10 +158,15 @@ export class MemberChanges {
     this.#takeAway(node)
   }
 
-  /** The cluster must not count on a removed node, according to the newest metadata that a broker has. */
-  #checkRemoved({ id }: ClusterNode): void {
+  /** Returns the newest metadata that a running broker has. */
+  #newest(): Metadata | undefined {
     const all = this.#nodes.all.flatMap(({ broker }) => broker?.context.cluster.metadata ?? [])
-    const [metadata] = all.sort((a, b) => b.place!.offset - a.place!.offset)
+    return all.sort((a, b) => b.place!.offset - a.place!.offset)[0]
+  }
+
+  /** The cluster must not count on a removed node. */
+  #checkRemoved({ id }: ClusterNode): void {
+    const metadata = this.#newest()
     const logs = [...(metadata?.topics ?? []), { name: METADATA_TOPIC, partitions: [metadata?.quorum] }]
     const log = logs.find(({ partitions }) =>
       partitions.some(image => image?.voters.some(one => one.nodeId === id)),
