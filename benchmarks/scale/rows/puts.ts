@@ -10,19 +10,20 @@ import type { Row, Scenario } from '../scenario.ts'
 
 const SIZES = [3, 9, 25]
 const CLIENTS = 99
-const PUTS = 3_000
+const PUTS = 2_000
 const KEYS = 1_000
 /** The first rounds warm the code. The median of the others counts. */
 const WARM_ROUNDS = 2
-const ROUNDS = 5
+const ROUNDS = 3
 
 export const puts: Scenario = async () => {
   const rows: Row[] = []
+  await measure(SIZES[0]!, false) // otherwise, the first size would run on cold code
   for (const brokers of SIZES) rows.push(...(await measure(brokers, false)))
   return [...rows, ...(await measure(SIZES.at(-1)!, true))]
 }
 
-/** With `allVote`, the cluster works as it does below feature level 10. */
+/** With `allVote`, there are no observers, as below feature level 10. */
 async function measure(brokers: number, allVote: boolean): Promise<Row[]> {
   const times = { 'the leader': [] as number[], 'all brokers': [] as number[] }
   const settings = { ...QUIET, ...(allVote && { 'loggerhead.metadata.voters': 'all' }) }
