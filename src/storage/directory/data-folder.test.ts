@@ -63,6 +63,17 @@ test('a new folder gets an identity, and keeps it', async () => {
   expect((await open(disk)).identity).toEqual(first.identity)
 })
 
+test('a folder that Apache Kafka has only formatted is to be emptied, and a used one to be imported', async () => {
+  const disk = new MemoryDisk()
+  await disk.makeDirectory('/data')
+  await replaceFile(disk, '/data/meta.properties', Buffer.from('version=1\nnode.id=1\ncluster.id=c\n'))
+  await replaceFile(disk, '/data/bootstrap.checkpoint', Buffer.alloc(1))
+  await expect(open(disk)).rejects.toThrow('needs no format step: empty the folder')
+  await disk.makeDirectory('/data/__cluster_metadata-0')
+  await replaceFile(disk, '/data/__cluster_metadata-0/00000000000000000000.log', Buffer.alloc(1))
+  await expect(open(disk)).rejects.toThrow('`loggerhead import /data` takes it over')
+})
+
 test('the folder of a whole cluster is refused with the name of the folder of a broker', async () => {
   const disk = new MemoryDisk()
   await openAll(disk, ['/cluster/1'])

@@ -34,6 +34,7 @@ import {
 
 /** Name of the file that marks an unfinished backup. */
 export const INCOMPLETE_FILE = 'backup-incomplete'
+const KAFKA_BOOTSTRAP_FILE = 'bootstrap.checkpoint'
 
 export interface DataFolder {
   root: string
@@ -51,11 +52,14 @@ export class DataFolderError extends Error {
 /** Thrown if the other brokers belong to another cluster than the folders of this one. */
 export class ForeignFolderError extends DataFolderError {}
 
+/** Thrown if the folder of a node of a cluster is started without that cluster. */
+export class NotSingleError extends DataFolderError {}
+
 /** Throws if the folder belongs to a cluster with this number of brokers, but its broker shall run alone. */
 export function requireSingle(root: string, brokers: number): void {
   if (brokers < 2) return
-  throw new DataFolderError(
-    `${root} belongs to a cluster of ${brokers} nodes. Start it with --nodes ${brokers}, or set controller.quorum.voters as before. If it is a backup, docs/guides/backup.md shows how to restore it.`,
+  throw new NotSingleError(
+    `${root} belongs to a cluster of ${brokers} nodes. Start it as before: with --nodes ${brokers}, or with the secret and controller.quorum.voters or controller.quorum.bootstrap.servers. If it is a backup, docs/guides/backup.md shows how to restore it.`,
   )
 }
 
@@ -171,7 +175,7 @@ export async function writeIdentity(disk: Disk, root: string, identity: FolderId
 export async function requireIdentity(disk: Disk, root: string): Promise<FolderIdentity> {
   const owner = await findOwner(disk, root)
   if (owner.kind === 'loggerhead') return owner.identity
-  if (owner.kind === 'other') throw refusalOf(root, owner)
+  if (owner.kind === 'other') throw await refusalOf(disk, root, owner)
   if (await disk.exists(`${root}/1/${META_FILE}`))
     throw new DataFolderError(
       `${root} has a data folder for each broker: name one of them, such as ${root}/1.`,
@@ -280,12 +284,12 @@ async function identify(
   const owners: (Owned | undefined)[] = []
   for (const root of roots) {
     const owner = await findOwner(disk, root)
-    if (owner.kind === 'other') throw refusalOf(root, owner)
+    if (owner.kind === 'other') throw await refusalOf(disk, root, owner)
     owners.push(owner.kind === 'loggerhead' ? owner : undefined)
   }
   for (const [index, owner] of owners.entries()) {
     if (!owner) continue
-    requireSame(roots[index]!, owner, options)
+    await requireSame(disk, roots[index]!, owner, options)
     const before = owners.findIndex(isFinal)
     if (isFinal(owner) && owner.identity.clusterId !== owners[before]!.identity.clusterId)
       throw notSiblings(roots[before]!, owners[before]!.identity, roots[index]!, owner.identity)
@@ -330,12 +334,41 @@ async function requireOneUuid(
   }
 }
 
+/** Returns whether a node has only waited for a cluster in this folder, and has stored nothing there. */
+export async function hasNeverJoined(disk: Disk, root: string): Promise<boolean> {
+  const bytes = await readIfExists(disk, `${root}/${META_FILE}`)
+  const meta = bytes && parseMetaProperties(bytes)
+  if (meta?.writer !== 'loggerhead' || !meta.isProvisional) return false
+  // Earlier builds stored records before they made the cluster id final.
+  const replicas = (await readCheckpoint(disk, root))?.replicas ?? []
+  if (replicas.some(({ voters }) => voters.members.length > 0)) return false
+  return (await listPartitionFolders(disk, root)).length === 0
+}
+
 /** Returns whether a folder belongs to a cluster for good. */
 function isFinal(owner: Owned | undefined): owner is Owned {
   return owner !== undefined && !owner.identity.isProvisional
 }
 
-function refusalOf(root: string, { hasMeta }: { hasMeta: boolean }): DataFolderError {
+/** Returns whether Apache Kafka has formatted a folder, but has never run in it. */
+async function isOnlyFormatted(disk: Disk, root: string): Promise<boolean> {
+  const names = await disk.list(root)
+  if (!names.includes(KAFKA_BOOTSTRAP_FILE)) return false
+  const formatted = [META_FILE, KAFKA_BOOTSTRAP_FILE, '__cluster_metadata-0', 'lost+found']
+  return (
+    names.every(name => formatted.includes(name)) && (await listPartitionFolders(disk, root)).length === 0
+  )
+}
+
+async function refusalOf(
+  disk: Disk,
+  root: string,
+  { hasMeta }: { hasMeta: boolean },
+): Promise<DataFolderError> {
+  if (await isOnlyFormatted(disk, root))
+    return new DataFolderError(
+      `${root} was formatted by kafka-storage.sh, and has no records. Loggerhead needs no format step: empty the folder, and start again. To keep the cluster id, set loggerhead.cluster.id.`,
+    )
   return new DataFolderError(
     hasMeta
       ? `${root} was written by Apache Kafka. \`loggerhead import ${root}\` takes it over. Or choose an empty folder (log.dirs).`
@@ -343,9 +376,15 @@ function refusalOf(root: string, { hasMeta }: { hasMeta: boolean }): DataFolderE
   )
 }
 
-function requireSame(root: string, owner: Owned, wanted: OpenFoldersOptions): void {
+async function requireSame(
+  disk: Disk,
+  root: string,
+  owner: Owned,
+  wanted: OpenFoldersOptions,
+): Promise<void> {
   const { identity: found } = owner
-  if (found.nodeId !== wanted.nodeId) {
+  // A node that was refused because of its id has never joined, and must be able to choose another one.
+  if (found.nodeId !== wanted.nodeId && !(await hasNeverJoined(disk, root))) {
     // In a cluster, another node.id would make two brokers of the same id.
     const remedy =
       wanted.newClusterId === undefined
