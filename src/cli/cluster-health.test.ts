@@ -46,6 +46,18 @@ test('a lost node and its partitions are reported until it is back', () =>
     expect(await readHealth(client)).toMatchObject(healthy)
   }, settings))
 
+test('a lost node is reported even if it is only a controller', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      await cluster.pause(1_000)
+      expect(await readHealth(cluster.client)).toMatchObject({ ...healthy, brokers: [1, 2] })
+      cluster.hosts.get(3)!.kill()
+      await cluster.pause(5_000)
+      expect(await readHealth(cluster.client)).toMatchObject({ healthy: false, unreachable: [3] })
+    },
+    id => (id === 3 ? { 'process.roles': 'controller', listeners: 'CONTROLLER://broker-3:9093' } : {}),
+  ))
+
 test('damaged replicas are reported until they are repaired', () =>
   SimulatedCluster.play(async cluster => {
     const partition = await DamagedPartition.create(cluster, 5)

@@ -1,5 +1,5 @@
 /**
- * Checks the health of a cluster. A cluster is healthy if it has a controller, every broker can be reached,
+ * Checks the health of a cluster. A cluster is healthy if it has a controller, every node can be reached,
  * also by the others, and every partition has a leader and all its replicas in sync and undamaged.
  *
  * A partition below min.insync.replicas refuses producers with acks=all. A follower lags if its broker can be
@@ -8,6 +8,7 @@
 import { pause } from '../base/clock.ts'
 import { describeConfigs } from '../client/admin/configs.ts'
 import { sizesOn } from '../client/admin/log-dirs.ts'
+import { type Member, readMembers } from '../client/cluster-members.ts'
 import {
   type ClusterNode,
   listNodes,
@@ -30,7 +31,9 @@ export interface ClusterHealth {
   readonly brokers: readonly number[]
   /** Risks that do not make the cluster unhealthy, each with its remedy. */
   readonly warnings: readonly string[]
-  /** Registered brokers that the cluster has lost, or that do not answer at their advertised address. */
+  /**
+   * Registered nodes that the cluster has lost, and brokers that do not answer at their advertised address.
+   */
   readonly unreachable: readonly number[]
   /** The brokers that can be reached, but not by each other. */
   readonly brokenLinks: readonly { readonly from: number; readonly to: number }[]
@@ -78,7 +81,10 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
   const partitions = topics.flatMap(({ name: topic, partitions }) =>
     partitions.map(view => ({ ...view, topic, name: `${topic}-${view.partition}` })),
   )
-  const unreachable = nodes.filter(({ isReached }) => !isReached).map(({ nodeId }) => nodeId)
+  const unreachable = [
+    ...nodes.filter(({ isReached }) => !isReached).map(({ nodeId }) => nodeId),
+    ...(await readControllers(client, nodes)).flatMap(({ id, link }) => (link === 'down' ? id : [])),
+  ]
   const short = partitions.filter(isUnderReplicated)
   const underMinInSync = await findUnderMinInSync(client, short)
   const isReached = (broker: number) => !unreachable.includes(broker)
@@ -110,6 +116,15 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     lagging,
     damaged,
   }
+}
+
+/** Returns the nodes that are only controllers, as one broker sees them. Clients cannot reach them. */
+export async function readControllers(
+  client: KafkaClient,
+  brokers: readonly ClusterNode[],
+): Promise<Member[]> {
+  const members = await readMembers(await client.toAny())
+  return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
 }
 
 /** Returns the host of each node, or an empty text if it does not tell. */

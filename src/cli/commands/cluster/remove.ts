@@ -15,7 +15,7 @@ import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
 import { Leaderless } from '../../balance/leaderless.ts'
-import { seeNodes } from '../../cluster-health.ts'
+import { readControllers, seeNodes } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
 import {
   type ClusterOptions,
@@ -217,7 +217,11 @@ async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drai
   const nodes = await seeNodes(client, topics)
   const unknown = ids.find(id => !nodes.some(({ nodeId }) => nodeId === id))
   if (unknown !== undefined)
-    throw new InputError(`there is no broker ${unknown}: see loggerhead cluster info`)
+    throw new InputError(
+      (await readControllers(client, nodes)).some(({ id }) => id === unknown)
+        ? `node ${unknown} is only a controller: stop it, and run loggerhead cluster unregister ${unknown}`
+        : `there is no broker ${unknown}: see loggerhead cluster info`,
+    )
   const gone = [...ids, ...((await readDrained(client)) ?? [])]
   const others = nodes.filter(({ nodeId }) => !gone.includes(nodeId))
   const used = new Set(partitions.flatMap(({ replicas }) => replicas))
