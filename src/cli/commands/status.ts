@@ -1,6 +1,7 @@
 /** `loggerhead status`: says whether a broker, or a cluster of `start --nodes`, runs on a data folder. */
 import { type Command, Option } from 'commander'
 import { NodeDisk } from '../../base/node/node-disk.ts'
+import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import {
   type ConfigOptions,
   configFrom,
@@ -43,7 +44,9 @@ export function register(program: Command, terminal: Terminal): void {
       const folder = disk.absolute((await configFrom(options)).logDirs[0]!)
       if (options.pid) return printPid(disk, folder, terminal)
       const report = await reportOf(disk, folder)
-      await printResult(terminal, options, report, () => linesOf(report))
+      // The ids of workers count up from `node.id`, but their folders from 1.
+      const first = await requireIdentity(disk, `${folder}/1`).catch(() => undefined)
+      await printResult(terminal, options, report, () => linesOf(report, first?.nodeId ?? 1))
       if (report.state !== 'ready') terminal.exit(report.state === 'stopped' ? NOT_RUNNING : 1)
     })
 }
@@ -60,18 +63,10 @@ async function printPid(disk: NodeDisk, folder: string, terminal: Terminal): Pro
   await terminal.write(`${user.holder.pid}\n`)
 }
 
-function* linesOf({
-  state,
-  data,
-  program,
-  pid,
-  host,
-  since,
-  brokers,
-  http,
-  log,
-  nodes,
-}: StatusReport): Generator<string> {
+function* linesOf(
+  { state, data, program, pid, host, since, brokers, http, log, nodes }: StatusReport,
+  firstId: number,
+): Generator<string> {
   if (state === 'stopped') return yield `no broker runs on ${data}`
   const pairs = Object.entries({
     state: state === 'in use' ? `in use by ${program ?? 'another process'}` : state,
@@ -83,6 +78,6 @@ function* linesOf({
   })
   yield* pairLines(pairs.filter(([, value]) => value !== ''))
   if (nodes.length === 0) return
-  const rows = nodes.map((node, index) => [index + 1, node.state, node.pid, node.brokers[0] ?? null])
+  const rows = nodes.map((node, index) => [firstId + index, node.state, node.pid, node.brokers[0] ?? null])
   yield* ['', ...tableLines(['NODE', 'STATE', 'PROCESS', 'ADDRESS'], rows)]
 }

@@ -18,7 +18,7 @@ export interface StatusReport {
   readonly brokers: readonly string[]
   readonly http: readonly string[]
   readonly log: string | null
-  /** The nodes of `loggerhead start --nodes`, from id 1 on. */
+  /** The nodes of `loggerhead start --nodes` or `--workers`, in the order of their ids. */
   readonly nodes: readonly StatusReport[]
 }
 

@@ -80,9 +80,25 @@ test('nodes can be left out when they have stopped without partitions', async ()
   await write([], false)
   await expect(open(3)).rejects.toThrow(refusal)
   await write(['__cluster_metadata', '__kv'])
-  await expect(open(2)).rejects.toThrow('To leave out half of the nodes or more, take several steps')
   expect(await open(3)).toEqual({ ...before, nodes: 3 })
   expect(await open(3)).toEqual({ ...before, nodes: 3 })
+})
+
+test('half of the nodes can be left out only when the others know that they no longer vote', async () => {
+  await openClusterFolder(world, folder, crew(2), null)
+  await world.disk.makeDirectory(`${folder}/1`)
+  const metadata = newReplica(
+    { topicId: Buffer.alloc(16), partition: 0, incarnation: 0 },
+    '__cluster_metadata',
+  )
+  const openAfter = async (members: string[], isClean = true) => {
+    const replicas = [{ ...metadata, voters: { version: 1, members, learners: [] } }]
+    await writeCheckpoint(world.disk, `${folder}/1`, { sequence: 1, isClean, replicas })
+    return openClusterFolder(world, folder, crew(1), null)
+  }
+  await expect(openAfter(['1.a', '2.b'])).rejects.toThrow('first run loggerhead cluster remove 2')
+  await expect(openAfter(['1.a'], false)).rejects.toThrow('first run loggerhead cluster remove 2')
+  expect(await openAfter(['1.a'])).toMatchObject({ nodes: 1 })
 })
 
 test('more nodes can join a cluster', async () => {

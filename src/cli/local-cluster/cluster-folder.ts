@@ -12,10 +12,11 @@ import { writePrivateFile } from '../../base/node/private-file.ts'
 import type { Random } from '../../base/random.ts'
 import { parseProperties } from '../../broker/settings/properties-file.ts'
 import { METADATA_TOPIC } from '../../cluster/metadata/metadata-log.ts'
+import { nodeOf } from '../../cluster/replica/replica-id.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { isOnEveryBroker } from '../../services/catalogue.ts'
 import { readCheckpoint } from '../../storage/directory/checkpoint.ts'
-import { findOwner } from '../../storage/directory/data-folder.ts'
+import { findOwner, hasNeverJoined } from '../../storage/directory/data-folder.ts'
 import { META_FILE } from '../../storage/directory/folder-identity.ts'
 import { InputError } from '../failure.ts'
 
@@ -47,8 +48,8 @@ export interface ClusterIdentity {
  * null.
  *
  * The number of nodes may change. New ones join the others. Superfluous ones are left out if they have no
- * partitions any more. Otherwise, throws `InputError`, as it does if the folder belongs to a single broker.
- * `logDirs` are all folders in which the nodes have their subfolders.
+ * partitions any more, and if the rest keeps a majority. Otherwise, throws `InputError`, as it does if the
+ * folder belongs to a single broker. `logDirs` are all folders in which the nodes have their subfolders.
  */
 export async function openClusterFolder(
   { disk, random }: { disk: Disk; random: Random },
@@ -61,15 +62,15 @@ export async function openClusterFolder(
   if (found && found.kind !== kind) throw new InputError(otherCluster(folder, found))
   if (found?.nodes === nodes) return found
   if (found) {
+    const numbers = Array.from({ length: found.nodes }, (_, index) => index + 1)
+    const rootsOf = (some: number[]) => logDirs.flatMap(one => some.map(number => `${one}/${number}`))
+    const ids = numbers.slice(nodes).map(number => firstId + number - 1)
+    const needs = await Promise.all(rootsOf(numbers.slice(nodes)).map(root => mayHavePartitions(disk, root)))
     // Without a majority, the nodes could not even forget the others.
     if (isWhole && nodes * 2 <= found.nodes)
-      throw new InputError(
-        `${otherCluster(folder, found)}. To leave out half of the ${kind} or more, take several steps`,
-      )
-    const superfluous = Array.from({ length: found.nodes }, (_, index) => index + 1).slice(nodes)
-    for (const root of logDirs.flatMap(one => superfluous.map(id => `${one}/${id}`))) {
-      if (!(await mayHavePartitions(disk, root))) continue
-      const remedy = `To leave out ${kind}, first run loggerhead cluster remove ${superfluous.map(number => firstId + number - 1)}`
+      needs.push(await mayVote(disk, rootsOf(numbers.slice(0, nodes)), ids))
+    if (needs.includes(true)) {
+      const remedy = `To leave out ${kind}, first run loggerhead cluster remove ${ids}`
       throw new InputError(`${otherCluster(folder, found)}. ${remedy}`)
     }
     const changed = { ...found, nodes }
@@ -99,9 +100,19 @@ export async function requireNoSingleBroker(disk: Disk, folder: string, kind: Cr
 /** Returns whether a log directory may have partitions that not every node has, or is still in use. */
 async function mayHavePartitions(disk: Disk, root: string): Promise<boolean> {
   const checkpoint = await readCheckpoint(disk, root)
-  if (!checkpoint) return false
+  if (!checkpoint || (await hasNeverJoined(disk, root))) return false
   const { isClean, replicas } = checkpoint
   return !isClean || replicas.some(({ topic }) => topic !== METADATA_TOPIC && !isOnEveryBroker(topic))
+}
+
+/** Returns whether one of some nodes may still vote, according to the log directories of the others. */
+async function mayVote(disk: Disk, roots: readonly string[], ids: readonly number[]): Promise<boolean> {
+  const checkpoints = await Promise.all(roots.map(root => readCheckpoint(disk, root)))
+  return checkpoints.some(
+    checkpoint =>
+      !checkpoint?.isClean ||
+      checkpoint.replicas.some(({ voters }) => voters.members.some(name => ids.includes(nodeOf(name)))),
+  )
 }
 
 /** Returns the cluster id in the folder of a node that was a single broker before, if there is one. */
