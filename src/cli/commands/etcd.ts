@@ -8,7 +8,7 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { loadConfig } from '../../broker/settings/load.ts'
 import { areAllLocal } from '../../broker/settings/quorum.ts'
 import { allSettings, closedPorts } from '../../services/catalogue.ts'
-import { requireIdentity } from '../../storage/directory/data-folder.ts'
+import { NotSingleError, requireIdentity } from '../../storage/directory/data-folder.ts'
 import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
 import { watchRemoval } from '../etcd/removal.ts'
 import { folderOf, settingsOf } from '../etcd/settings.ts'
@@ -102,6 +102,10 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
     network,
     peerNetwork: world.network,
     onLocked,
+  }).catch(error => {
+    if (!(error instanceof NotSingleError)) throw error
+    const remedy = 'Unlike etcd, it needs --initial-cluster and --initial-cluster-token for each start'
+    throw new UsageError(`${folderOf(read)} belongs to a member of a cluster. ${remedy}`)
   })
   const places = { clients: served.ports.kv, metrics: served.http, data: config.logDirs }
   let endUpgrade = () => {}
@@ -139,6 +143,8 @@ function logOutput(names: string): (line: string) => void {
     }),
   )
   return line => {
-    for (const stream of streams) stream.write(line)
+    // `etcdctl member add` prints no token, so a new member often lacks it. Its operator knows only the flag.
+    const text = line.replaceAll('loggerhead.cluster.secret', '--initial-cluster-token')
+    for (const stream of streams) stream.write(text)
   }
 }

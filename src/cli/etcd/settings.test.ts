@@ -28,6 +28,11 @@ describe('the flags of etcd become settings:', () => {
     expect(config.value('loggerhead.http.port')).toBe(-1)
   })
 
+  test('a member keeps the id of its folder, even without --initial-cluster', () => {
+    const flags = settingsOf(readFlags(new Map(), {}), 3)
+    expect(loadConfig({ table: allSettings(), flags }).nodeId).toBe(3)
+  })
+
   test('flags win over variables, and an empty variable is none', () => {
     const env = { ETCD_NAME: 'env', ETCD_MAX_TXN_OPS: '256', ETCD_CERT_FILE: '', ETCD_LOG_LEVEL: 'fatal' }
     const config = configOf({ name: 'flag', 'listen-metrics-urls': 'http://0.0.0.0:2381' }, env)

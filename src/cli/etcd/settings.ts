@@ -128,6 +128,7 @@ function membersOf(given: GivenFlags, storedId: number | undefined): Setting[] {
   if (names.length === 0)
     return [
       { name: 'listeners', text: clients, flag },
+      ...(storedId === undefined ? [] : [{ name: 'node.id', text: String(storedId), flag }]),
       { name: 'loggerhead.kv.member.names', text: texts.name, flag: originOf('name'), isOneItem: true },
       ...ownPeerUrlsOf(given),
     ]

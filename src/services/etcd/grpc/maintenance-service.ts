@@ -78,6 +78,7 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
         raftAppliedIndex: region.machine.appliedEnd,
         raftTerm: node.term,
         errors: problemsOf(node),
+        isLearner: node.members().some(({ id, isLearner }) => isLearner && BigInt(id) === node.memberId),
         storageVersion: ETCD_VERSION,
         dbSizeQuota: quota === Number.POSITIVE_INFINITY ? -1 : quota,
         downgradeInfo: {},
