@@ -12,7 +12,7 @@ export const addRaftVoter = handler(AddRaftVoter, {
   versions: [0, 1],
   isForController: true,
   notes:
-    'The node must be running. The controller then no longer chooses the voters itself (`loggerhead.metadata.voters`).',
+    'The node must be running. If the controller has chosen it as a voter already, nothing changes. Otherwise, the controller then no longer chooses the voters itself (`loggerhead.metadata.voters`).',
   async handle({ clusterId, voterId, voterDirectoryId, timeoutMs }, { broker }) {
     return outcomeOf(broker, async () => {
       requireCluster(broker.cluster, clusterId)

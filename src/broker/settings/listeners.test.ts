@@ -87,7 +87,7 @@ test('does not open listeners for controllers, and logs that', () => {
   })
   expect(listeners.map(({ name }) => name)).toEqual(['PLAINTEXT'])
   expect(notices).toEqual([
-    'CONTROLLER://localhost:9093 is for controllers and is not opened: this node is its own controller',
+    'CONTROLLER://localhost:9093 is for controllers and is not opened: this node runs alone. To let others join it, set loggerhead.cluster.secret and controller.quorum.voters',
   ])
 })
 

@@ -306,6 +306,8 @@ function openNotice({ text }: Endpoint): string {
 }
 
 function skippedNotice({ text }: Endpoint, controller: ListenerConfig | null): string {
-  const why = controller ? `the other nodes use ${controller.name}` : 'this node is its own controller'
+  const why = controller
+    ? `the other nodes use ${controller.name}`
+    : 'this node runs alone. To let others join it, set loggerhead.cluster.secret and controller.quorum.voters'
   return `${text} is for controllers and is not opened: ${why}`
 }

@@ -74,7 +74,7 @@ test('an earlier build, which would stop, hears of a higher level only from a co
     const connection = { remote: { host: 'h' }, send: (parts: Buffer[]) => sent.push(...parts), end() {} }
     const options = { own, servers: [{ nodeId: 2 }], random, logger: silentLogger }
     const handshake = new Handshake(options, connection as unknown as Connection, () => undefined)
-    handshake.take(frameOf(encodeMessage(FrameKind.HELLO, Hello, hello)))
+    handshake.take(Buffer.concat(encodeMessage(FrameKind.HELLO, Hello, hello)).subarray(4))
     return decodeFrom(frameOf(sent).reader, Welcome, 0)
   }
   admission.note(earlier)

@@ -11,6 +11,8 @@ import type { Address } from '../../base/network.ts'
 /** Time for which a broker may be silent after the start before the log says so. */
 export const START_PATIENCE_MS = 5_000
 
+const SEED_REMEDY = 'A seed must be the controller listener of a node that runs in a cluster'
+
 /** The state of a broker according to the log. */
 interface Told {
   /** Since when the broker has not been connected. */
@@ -65,7 +67,8 @@ export class PeerEventLog {
     const { host, port } = address
     const name = nodeId === null ? `${host}:${port}` : `node ${nodeId} (${host}:${port})`
     const fields = { event: 'peer-unreachable', peer: nodeId, host, port, reason }
-    this.#logger.warn(fields, `${name} cannot be reached: ${reason}`)
+    const remedy = nodeId === null && !isRefusal ? `. ${SEED_REMEDY}` : ''
+    this.#logger.warn(fields, `${name} cannot be reached: ${reason}${remedy}`)
   }
 
   #toldOf(address: Address): Told {

@@ -12,12 +12,16 @@ import type { DecodedOf } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { PeerClaim } from './peer-admission.ts'
-import { encodeMessage, type Frame, FrameKind } from './peer-frame.ts'
+import { encodeMessage, type Frame, FrameKind, openFrame } from './peer-frame.ts'
 import { admitsUnlisted, findLevelFault, type PeerLevels } from './peer-levels.ts'
 import { type OwnIdentity, PROTOCOL_VERSION } from './peer-link.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
 import { needsProof } from './peer-tls.ts'
+import { answerStrayClient, STRAY_CLIENT_TEXT } from './stray-client.ts'
+
+/** Number of requests of a Kafka client that are answered on one connection. */
+const STRAY_REQUESTS_MAX = 4
 
 export interface HandshakeOptions {
   own: OwnIdentity
@@ -33,6 +37,7 @@ export class Handshake {
   /** Returns the id of the process that has answered at the address of a broker. */
   readonly #processAt: (nodeId: number) => string | undefined
   #expected: { claim: PeerClaim; proof: Buffer } | undefined
+  #strayRequests = 0
   /** Where the other broker accepts connections, if it has said so. */
   address: Address | null = null
 
@@ -47,7 +52,10 @@ export class Handshake {
   }
 
   /** Takes in the next frame. Returns the id of the other broker when it has proved the secret. */
-  take(frame: Frame): number | undefined {
+  take(bytes: Buffer): number | undefined {
+    const answer = this.#expected ? undefined : answerStrayClient(bytes)
+    if (answer) return void this.#turnAway(answer)
+    const frame = openFrame(bytes)
     if (!this.#expected) {
       if (frame.kind !== FrameKind.HELLO) throw new Error('the connection does not begin with a greeting')
       this.#greet(frame)
@@ -62,6 +70,14 @@ export class Handshake {
     const refusal = this.#options.own.admission.note(claim)
     if (refusal !== null) throw new Error(refusal)
     return claim.nodeId
+  }
+
+  #turnAway(answer: Buffer[]): void {
+    if (++this.#strayRequests > STRAY_REQUESTS_MAX) throw new Error(STRAY_CLIENT_TEXT)
+    const { host } = this.#connection.remote
+    const text = `a client of Kafka at ${host} is refused: ${STRAY_CLIENT_TEXT}`
+    this.#options.logger.limited(`peer from ${host}`, { event: 'peer-refused', host }, text)
+    this.#connection.send(answer)
   }
 
   /** A broker with a certificate of a trusted authority. The listener refuses any other certificate. */

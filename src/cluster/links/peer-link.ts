@@ -46,6 +46,7 @@ export const REDIAL_MS_MAX = 500
  * them needs up to three round trips.
  */
 export const HANDSHAKE_TIMEOUTS = 4
+const NO_ANSWER = 'it does not answer'
 const HEARTBEAT = encodeFrame(FrameKind.HEARTBEAT, () => {})
 
 /** This broker, as it presents itself to others. */
@@ -272,7 +273,7 @@ export class PeerLink {
   }
 
   #abortDial(): void {
-    this.#dialing?.abort(new Error('it does not answer'))
+    this.#dialing?.abort(new Error(NO_ANSWER))
   }
 
   /** Closes the connection, and dials again. Called if the other broker is silent. */
@@ -293,10 +294,14 @@ export class PeerLink {
     this.#connection = connection
     this.#dialing = undefined
     this.#askedAt = clock.mono()
-    this.#timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, () => connection.destroy(), 'peer-handshake')
+    let reason = 'the connection was closed'
+    const giveUp = () => {
+      reason = NO_ANSWER
+      connection.destroy()
+    }
+    this.#timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, giveUp, 'peer-handshake')
     own.address.host ||= connection.local.host
     const nonce = newUuid(random)
-    let reason = 'the connection was closed'
     let refusal: string | undefined
     const assembler = new FrameAssembler({
       frameBytesMax: HANDSHAKE_BYTES_MAX,

@@ -485,10 +485,9 @@ export class PeerLinks {
       keep: (chunk, start) => this.#received.keep(chunk, start),
       deliver: bytes => {
         const ref = memory.refOf(bytes)
-        const frame = openFrame(bytes)
-        if (peer) this.#take(peer, connection, fragments, frame, ref)
+        if (peer) this.#take(peer, connection, fragments, openFrame(bytes), ref)
         else {
-          const nodeId = handshake.take(frame)
+          const nodeId = handshake.take(bytes)
           if (nodeId !== undefined) {
             timer.cancel()
             assembler.frameBytesMax = FRAME_BYTES_MAX

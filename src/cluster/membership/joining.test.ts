@@ -1,10 +1,13 @@
 /** Tests how brokers join by one address, and who of them votes. */
 import { describe, expect, test } from 'vitest'
+import { SimulatedHost } from '../../../test/simulation/simulation.ts'
 import { listeningLogger } from '../../../test/support/one-log.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
+import { KafkaClient } from '../../client/kafka-client.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AddRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
+import { DescribeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { RemoveRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
@@ -69,6 +72,8 @@ test('brokers join through any one node, observe, and two more vote from seven o
     await untilMembers(cluster, 6, '1 2 3 | 4 5 6')
     await cluster.until(() => membersOf(storeOf(cluster, 6)) === '1 2 3 | 4 5 6')
     expect(await get(cluster, 6)).toBe('first')
+    const status = await cluster.portOf(6).fetch('POST /v3/maintenance/status', '{}')
+    expect(JSON.parse(String(status.body))).toMatchObject({ isLearner: true })
     expect(await cluster.createTopic('t', [[4, 5, 6]], 5)).toMatchObject({ errorCode: 0 })
     await join(cluster, [7])
     await untilMembers(cluster, 7, '1 2 3 4 5 | 6 7')
@@ -304,6 +309,8 @@ test("Kafka's tools add and remove voters, the controller included", { tags: 'sy
     const add = (id: number) =>
       cluster.ask(5, AddRaftVoter, { ...named(id), timeoutMs: 5_000, listeners: [] })
     const remove = (id: number) => cluster.ask(5, RemoveRaftVoter, named(id))
+    expect(await add(3)).toMatchObject({ errorCode: 0 }) // the controller has chosen it already
+    expect(nodeOf(cluster, 5).metadata.configsOf(4, '').has('loggerhead.metadata.voters')).toBe(false)
     expect(await add(4)).toMatchObject({ errorCode: 0 })
     await untilMembers(cluster, 5, '1 2 3 4 | 5')
     expect(await add(4)).toMatchObject({ errorCode: ErrorCode.DUPLICATE_VOTER })
@@ -332,10 +339,17 @@ describe('one line explains, and nothing changes, if a new broker has', () => {
       /cannot be reached: it belongs to cluster /,
     ],
     ['the node.id of a running one', { 'node.id': 2 }, /cannot be reached: two brokers have the node.id 2/],
-    ['a seed that does not answer', seeded('broker-1:9999'), /broker-1:9999 cannot be reached: ECONNREFUSED/],
+    [
+      'a seed that refuses connections',
+      seeded('broker-1:9999'),
+      /broker-1:9999 cannot be reached: ECONNREFUSED. A seed must be the controller listener/,
+    ],
+    ['a seed that hangs', seeded('hung:9093'), /hung:9093 cannot be reached: it does not answer/],
   ]
   test.each(cases)('%s', (_, settings, line) =>
     SimulatedCluster.play(async cluster => {
+      const deaf = () => ({ data() {}, drain() {}, close() {} })
+      await cluster.simulation.network.host('hung').listen({ host: 'hung', port: 9093 }, deaf)
       await cluster.pause(1_000)
       const { endOffset } = nodeOf(cluster, 1).metadataLog
       const { logger, lines } = listeningLogger()
@@ -347,6 +361,28 @@ describe('one line explains, and nothing changes, if a new broker has', () => {
     }),
   )
 })
+
+test('a broker that was refused because of its node.id joins with another one, in the same folder', () =>
+  SimulatedCluster.play(async cluster => {
+    void cluster.start(4, { ...seeded('broker-1:9093'), 'node.id': 2 }).catch(() => {})
+    await cluster.pause(1_000)
+    cluster.hosts.get(4)!.kill()
+    await join(cluster, [4])
+    await untilMembers(cluster, 1, '1 2 3 | 4')
+  }))
+
+test("a client of Kafka on the controller listener is told to use a broker's listener", () =>
+  SimulatedCluster.play(async cluster => {
+    const world = new SimulatedHost(cluster.simulation, 'tool').boot()
+    const client = new KafkaClient({ bootstrap: [{ host: 'broker-1', port: 9093 }], world })
+    const connection = await client.toAny()
+    const request = { includeClusterAuthorizedOperations: false, endpointType: 2 }
+    expect(await connection.request(DescribeCluster, request)).toMatchObject({
+      errorCode: ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
+      errorMessage: expect.stringContaining('--bootstrap-server'),
+      clusterId: '',
+    })
+  }))
 
 test('a single broker does not join another cluster with its data', () =>
   SimulatedCluster.play(async cluster => {

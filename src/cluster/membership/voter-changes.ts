@@ -46,6 +46,8 @@ export class VoterChanges {
   async add(nodeId: number, directoryId: string | undefined, timeoutMs: number): Promise<void> {
     const { metadata, voters, change } = this.#options
     await change(() => {
+      // Kafka's procedure is to start a controller, and then to add it. Ours may have been faster.
+      if (this.votes(nodeId) && voters().chosen.length === 0) return []
       if (this.votes(nodeId)) throw new KafkaError('DUPLICATE_VOTER', `node ${nodeId} votes already`)
       metadata.requireLevel(FeatureLevel.OBSERVERS)
       const node = metadata.findBroker(nodeId)
