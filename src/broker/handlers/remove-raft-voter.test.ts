@@ -13,14 +13,15 @@ test('a broker that is gone for good is removed from the cluster', () =>
     await cluster.createTopic('t', [[gone, other]])
     const { metadataDirectoryId } = cluster.brokers.get(gone)!.context.cluster
     const voter = { clusterId: null, voterId: gone, voterDirectoryId: metadataDirectoryId }
-    const add = await cluster.ask(1, AddRaftVoter, { ...voter, listeners: [], timeoutMs: 1_000 })
-    expect(add.errorCode).toBe(ErrorCode.DUPLICATE_VOTER)
     const remove = async () => (await cluster.ask(1, RemoveRaftVoter, voter)).errorCode
     const unregister = async () => (await cluster.ask(1, UnregisterBroker, { brokerId: gone })).errorCode
     expect(await unregister()).toBe(ErrorCode.INVALID_REQUEST)
 
     cluster.hosts.get(gone)!.kill()
     await cluster.until(() => !node.quorum!.isAlive(gone))
+    await cluster.pause(1_000)
+    const add = await cluster.ask(1, AddRaftVoter, { ...voter, listeners: [], timeoutMs: 1_000 })
+    expect(add.errorCode).toBe(ErrorCode.DUPLICATE_VOTER)
     expect(await unregister()).toBe(ErrorCode.INVALID_REQUEST) // it still has a partition
     expect(await remove()).toBe(ErrorCode.NONE)
     await cluster.until(() => node.metadata.quorum?.voters.length === 2)

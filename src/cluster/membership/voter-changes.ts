@@ -47,11 +47,12 @@ export class VoterChanges {
     const { metadata, voters, change } = this.#options
     await change(() => {
       // Kafka's procedure is to start a controller, and then to add it. Ours may have been faster.
-      if (this.votes(nodeId) && voters().chosen.length === 0) return []
+      const isRunning = voters().nameOf(nodeId) !== undefined
+      if (this.votes(nodeId) && isRunning && voters().chosen.length === 0) return []
       if (this.votes(nodeId)) throw new KafkaError('DUPLICATE_VOTER', `node ${nodeId} votes already`)
       metadata.requireLevel(FeatureLevel.OBSERVERS)
       const node = metadata.findBroker(nodeId)
-      if (!node || voters().nameOf(nodeId) === undefined)
+      if (!node || !isRunning)
         throw refusal(
           `node ${nodeId} is not running. Start it first, with controller.quorum.bootstrap.servers.`,
         )

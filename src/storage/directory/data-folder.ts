@@ -367,7 +367,7 @@ async function refusalOf(
 ): Promise<DataFolderError> {
   if (await isOnlyFormatted(disk, root))
     return new DataFolderError(
-      `${root} was formatted by kafka-storage.sh, and has no records. Loggerhead needs no format step: empty the folder, and start again. To keep the cluster id, set loggerhead.cluster.id.`,
+      `${root} was formatted for Apache Kafka, and has no records. Loggerhead needs no format step: empty the folder, and start again. To keep the cluster id, set loggerhead.cluster.id.`,
     )
   return new DataFolderError(
     hasMeta
