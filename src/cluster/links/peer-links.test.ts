@@ -162,6 +162,19 @@ test.each([0, 50, 100, 150])(
     }),
 )
 
+test.each([0.1, 0.3, 0.7, 0.9])('the end of the timeout is found however it is rounded (%f ms)', offsetMs =>
+  play(async simulation => {
+    await pause(new SimulatedHost(simulation, 'other').clock, offsetMs)
+    const one = await openNode(simulation, 1, { watches: false })
+    await openNode(simulation, 2, { watches: false })
+    await one.pause(1_500) // times lose a bit of their fraction at 2,048 ms
+    simulation.network.cut('node-1', 'node-2')
+    one.links.check(2)
+    await one.pause(1_500)
+    expect(one.links.alive).toEqual([])
+  }),
+)
+
 test('a broker answers the heartbeats of one that it does not watch', () =>
   play(async simulation => {
     const one = await openNode(simulation, 1)

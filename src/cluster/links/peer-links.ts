@@ -337,9 +337,10 @@ export class PeerLinks {
    */
   findSilent(): void {
     const { clock, timeoutMs } = this.#options
-    const limit = clock.mono() - timeoutMs
+    const now = clock.mono()
     for (const peer of this.#peers.values()) {
-      if (!peer.isAlive || silentSince(peer) > limit) continue
+      // `#findSilentUntil` has the same sum. One that is rounded otherwise would set its timer without end.
+      if (!peer.isAlive || silentSince(peer) + timeoutMs > now) continue
       this.#lose(peer, `no message from it for ${timeoutMs} ms`)
       // A new connection works as soon as the network does. An old one would first wait for a retransmission.
       this.disconnect(peer.nodeId)
