@@ -264,12 +264,15 @@ export class PeerLink {
   }
 
   /**
-   * Gives up an attempt that has hung for a timeout, so that the next one follows. Called when the other
-   * broker has connected to this one. It is back then, perhaps with another address.
+   * Gives up an attempt as soon as it has hung for one timeout, so that the next one follows. Called when the
+   * other broker has connected to this one. It is back then, perhaps with another address.
    */
   hurry(): void {
     const { clock, timeoutMs } = this.#options
-    if (this.#dialing && clock.mono() - this.#askedAt > timeoutMs) this.#abortDial()
+    if (!this.#dialing) return
+    this.#timer?.cancel()
+    const leftMs = Math.max(0, this.#askedAt + timeoutMs - clock.mono())
+    this.#timer = clock.after(leftMs, () => this.#abortDial(), 'peer-dial')
   }
 
   #abortDial(): void {

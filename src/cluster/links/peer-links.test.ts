@@ -208,19 +208,25 @@ test('nothing is sent before the introduction, even if the other broker connects
     expect(two.events).toEqual(['introduction'])
   }))
 
-test('a broker that dials an old address tries again as soon as the other one is back', () =>
-  play(async simulation => {
-    let host = 'old address'
-    simulation.network.cut('node-1', host)
-    const one = await openNode(simulation, 1, {
-      connect: connect => (address, begin, signal) => connect({ ...address, host }, begin, signal),
-    })
-    await one.pause(1_500)
-    host = 'node-2'
-    await openNode(simulation, 2)
-    await one.pause(100)
-    expect(one.links.alive).toEqual([2])
-  }))
+test.each([
+  [1_500, 1_600],
+  [300, 1_100],
+])(
+  'a broker that dials an old address hears of the other one after %i ms, and reaches it by %i ms',
+  (back, by) =>
+    play(async simulation => {
+      let host = 'old address'
+      simulation.network.cut('node-1', host)
+      const one = await openNode(simulation, 1, {
+        connect: connect => (address, begin, signal) => connect({ ...address, host }, begin, signal),
+      })
+      await one.pause(back)
+      host = 'node-2'
+      await openNode(simulation, 2)
+      await one.pause(by - back)
+      expect(one.links.alive).toEqual([2])
+    }),
+)
 
 test('a connection whose handshake ends late does not replace a newer one', () =>
   play(async simulation => {
