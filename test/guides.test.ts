@@ -1,8 +1,8 @@
 /**
  * Runs the program with which each guide begins, in an empty folder, and compares what it prints. Only the
  * ports are replaced. `compat-tests/embedded/guides.test.ts` runs the programs that need kafkajs,
- * `compat-tests/docker/run.test.ts` the one that needs Docker, and `compat-tests/mirror-maker` the one that
- * needs Java.
+ * `compat-tests/docker/run.test.ts` the one that needs Docker, `compat-tests/helm` the one that needs Helm,
+ * and `compat-tests/mirror-maker` the one that needs Java.
  *
  * @module-tag system
  */
@@ -13,13 +13,21 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../compat-tests/support/process.ts'
-import { type Guide, guides, missingLines, needsDocker, needsJava, needsKafkajs } from './support/guides.ts'
+import {
+  type Guide,
+  guides,
+  missingLines,
+  needsDocker,
+  needsHelm,
+  needsJava,
+  needsKafkajs,
+} from './support/guides.ts'
 import { listKafkaFiles, readKafkaFile } from './support/kafka-log.ts'
 import { root } from './support/source-files.ts'
 
 const IMPORT = 'import.md'
 const standalone = guides.filter(
-  one => !needsKafkajs(one) && !needsDocker(one) && !needsJava(one) && one.name !== IMPORT,
+  one => !needsKafkajs(one) && !needsDocker(one) && !needsHelm(one) && !needsJava(one) && one.name !== IMPORT,
 )
 
 test.each(standalone)('the first program of $name prints what the guide says', async guide => {

@@ -1,8 +1,4 @@
-/**
- * Starts Kubernetes' API server, and talks to it as its administrator. The program is `kube-apiserver` on the
- * PATH, or the one that the variable KUBE_APISERVER names.
- */
-import { spawnSync } from 'node:child_process'
+/** Starts Kubernetes' API server, and talks to it as its administrator. */
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
@@ -10,16 +6,13 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
+import { installProgram } from '../support/cache-folder.ts'
 import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
 
-const program = process.env.KUBE_APISERVER ?? 'kube-apiserver'
+const program = 'kube-apiserver'
 
-/** Reason why the API server cannot run on this machine. Undefined if it can run. */
-export const apiServerMissing =
-  spawnSync(program, ['--version']).status === 0
-    ? undefined
-    : `${program} is missing. Install it with \`micromamba create -p DIR -c conda-forge kubernetes-server\`, ` +
-      'and set KUBE_APISERVER=DIR/bin/kube-apiserver'
+/** Installs the servers of Kubernetes if they are missing. Returns the reason if this machine cannot. */
+export const installApiServer = () => installProgram(program, 'kubernetes-server=1.34.3')
 
 /** A ConfigMap or a Secret. */
 export interface KubeObject {
@@ -97,6 +90,21 @@ export class ApiServer {
     await this.#process?.ended
   }
 
+  /** Writes a file with which other programs act as the administrator, and returns its path. */
+  async writeKubeconfig(): Promise<string> {
+    const path = join(this.#folder, 'kubeconfig')
+    const authority = join(this.#folder, 'apiserver.crt')
+    const cluster = { server: `https://127.0.0.1:${this.#port}`, 'certificate-authority': authority }
+    const config = {
+      clusters: [{ name: 'test', cluster }],
+      users: [{ name: 'admin', user: { token: this.#token } }],
+      contexts: [{ name: 'test', context: { cluster: 'test', user: 'admin' } }],
+      'current-context': 'test',
+    }
+    await writeFile(path, JSON.stringify({ apiVersion: 'v1', kind: 'Config', ...config }), { mode: 0o600 })
+    return path
+  }
+
   /** Sends a request, and returns the answer. Throws if that is an error. */
   async call<T = KubeObject>(method: string, path: string, body?: object): Promise<T> {
     return JSON.parse(await text(await this.#open(method, path, body))) as T
@@ -128,12 +136,15 @@ export class ApiServer {
   }
 
   async #open(method: string, path: string, body?: object): Promise<IncomingMessage> {
-    const headers = { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' }
+    const json = body ? JSON.stringify(body) : ''
+    const headers = {
+      authorization: `Bearer ${this.#token}`,
+      'content-type': 'application/json',
+      'content-length': Buffer.byteLength(json), // Node leaves it out for DELETE
+    }
     const options = { host: '127.0.0.1', port: this.#port, ca: this.#authority, method, path, headers }
     const answer = await new Promise<IncomingMessage>((resolve, reject) =>
-      request(options, resolve)
-        .on('error', reject)
-        .end(body && JSON.stringify(body)),
+      request(options, resolve).on('error', reject).end(json),
     )
     if (answer.statusCode! < 300) return answer
     throw new Error(`${method} ${path}: ${answer.statusCode} ${(await text(answer)).trim()}`)

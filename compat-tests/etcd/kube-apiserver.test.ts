@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Launched, sleep, until } from '../support/process.ts'
-import { ApiServer, apiServerMissing, type KubeObject } from './api-server.ts'
+import { ApiServer, installApiServer, type KubeObject } from './api-server.ts'
 import { type EtcdProgram, type Member, membersOf, startMembers } from './members.ts'
 
 const { KUBE_OBJECTS = 10_000, KUBE_SECRETS = 70, KUBE_STORE, KUBE_LOGS } = process.env
@@ -188,7 +188,7 @@ async function keepLogs(target: string): Promise<void> {
     await copyFile(join(folder, path), join(target, path.replace('/', '-')))
 }
 
-if (apiServerMissing && process.env.KUBE_APISERVER) throw new Error(apiServerMissing)
+const apiServerMissing = await installApiServer()
 if (apiServerMissing) process.stderr.write(`SKIPPED: ${apiServerMissing}\n`)
 
 describe.skipIf(apiServerMissing)(

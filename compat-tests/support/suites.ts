@@ -32,6 +32,7 @@ export const isOfImage = oneOf('docker/**')
 export const isLong = oneOf(
   'cluster/{securing,upgrade,upgrade-from-commit}.test.ts',
   'etcd/{h2spec,kube-apiserver,kubernetes}.test.ts',
+  'helm/chart.test.ts',
   'mirror-maker/**',
   'security/{rights,rules,tools}.test.ts',
   'transactions/{epochs,streams-cluster}.test.ts',

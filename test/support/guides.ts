@@ -30,6 +30,8 @@ export const needsKafkajs = ({ program }: Guide) => program.includes("from 'kafk
 
 export const needsDocker = ({ program }: Guide) => program.startsWith('docker ')
 
+export const needsHelm = ({ program }: Guide) => program.startsWith('helm ')
+
 export const needsJava = ({ program }: Guide) => program.includes('bin/connect-mirror-maker.sh')
 
 /** Returns the lines that a guide promises, from the first one on that an output lacks. */

@@ -1,5 +1,6 @@
 /** Lists the scenarios by the names that `--rows` takes, in the order of the table. */
 import type { Scenario } from '../scenario.ts'
+import { chart } from './chart.ts'
 import { hang, kill } from './failover.ts'
 import { frames } from './frames.ts'
 import { cut, slow } from './gossip.ts'
@@ -21,4 +22,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   puts,
   growth,
   workers,
+  chart,
 }

@@ -1,0 +1,52 @@
+/** Renders the Helm chart without Kubernetes. `chart.test.ts` runs it, but only with `--long`. */
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import manifest from '../../package.json' with { type: 'json' }
+import { root } from '../../test/support/source-files.ts'
+import { run, runOrThrow } from '../support/process.ts'
+import { CHART, installHelm } from './kubernetes.ts'
+
+const missing = await installHelm()
+if (missing) process.stderr.write(`SKIPPED: ${missing}\n`)
+
+const EVERYTHING =
+  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true'
+
+const helm = (...args: string[]) => runOrThrow('helm', [...args, '--kube-version=1.28.0'], { cwd: root })
+const statefulSet = (values: string) =>
+  helm('template', 'loggerhead', CHART, '--show-only=templates/statefulset.yaml', `--set=${values}`)
+
+describe.skipIf(missing)('the templates of the Helm chart', () => {
+  test.each(['replicas=3', EVERYTHING])("pass Helm's linter with %s", async values => {
+    expect(await helm('lint', CHART, '--strict', `--set=${values}`)).toContain('0 chart(s) failed')
+  })
+
+  test.each(['tls.existingSecret=null', 'external.domain=example.com'])(
+    'give a broker only settings that it knows and accepts, with %s',
+    async values => {
+      const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }
+      const text = (await statefulSet(values)).replaceAll(/\$\((\w+)\)/g, (_, name) => variables[name]!)
+      const args = [join(root, 'bin/loggerhead.js'), 'config', ...text.match(/(?<=- ")--set=.*(?=")/g)!]
+      const env = { ...process.env, LOGGERHEAD_CLUSTER_SECRET: 'secret' }
+      const { code, stdout, stderr } = await run(process.execPath, args, { env })
+      expect(code, stderr).toBe(0)
+      expect(stderr).not.toMatch(/unknown|effect/)
+      expect(stdout).toMatch(/^node.id=4 /m)
+      expect(stdout).toContain('CLIENT:PLAINTEXT')
+    },
+  )
+
+  test('describe the same pods for any number of them, so that scaling restarts none', async () => {
+    const [three, five] = [await statefulSet(EVERYTHING), await statefulSet(`${EVERYTHING},replicas=5`)]
+    expect(five).toBe(three.replace('replicas: 3', 'replicas: 5'))
+  })
+
+  test('use the image of this version', async () => {
+    expect(await statefulSet('replicas=3')).toContain(`image: "loggerhead:${manifest.version}"`)
+  })
+
+  test('refuse fewer than three brokers, and a value that they do not know', async () => {
+    await expect(statefulSet('replicas=2')).rejects.toThrow(/schema.*replicas/s)
+    await expect(statefulSet('replicaCount=5')).rejects.toThrow(/schema.*replicaCount/s)
+  })
+})

@@ -1,0 +1,75 @@
+{{/* The name of the StatefulSet. It leaves room for the suffixes of pods, Services and the hook. */}}
+{{- define "loggerhead.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-loggerhead" .Release.Name) (contains "loggerhead" .Release.Name) -}}
+{{- if gt (len $name) 46 -}}
+{{- fail (printf "the name %s has more than 46 characters: choose a shorter name for the release" $name) -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
+{{/* The host name of the Service for clients. */}}
+{{- define "loggerhead.host" -}}
+{{ include "loggerhead.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{/* The host name of the headless Service. It has the addresses of all pods, and each pod has a name below it. */}}
+{{- define "loggerhead.domain" -}}
+{{ include "loggerhead.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{- define "loggerhead.selector" -}}
+app.kubernetes.io/name: loggerhead
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/component: broker
+{{- end -}}
+
+{{- define "loggerhead.labels" -}}
+{{ include "loggerhead.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end -}}
+
+{{/* The settings of a broker. None may depend on `replicas`, or a change of it would restart all pods. */}}
+{{- define "loggerhead.settings" -}}
+{{- $name := include "loggerhead.name" . -}}
+{{- $domain := include "loggerhead.domain" . -}}
+{{- $protocol := ternary "PLAINTEXT" "SSL" (empty .Values.tls.existingSecret) -}}
+{{- $outside := .Values.external.domain -}}
+node.id: $(POD_INDEX)
+loggerhead.host: $(NODE_NAME)
+listeners: CLIENT://:9092,CONTROLLER://:9093{{ if $outside }},EXTERNAL://:9094{{ end }}
+advertised.listeners: CLIENT://$(POD_NAME).{{ $domain }}:9092,CONTROLLER://$(POD_NAME).{{ $domain }}:9093
+  {{- if $outside }},EXTERNAL://$(POD_NAME).{{ $outside }}:9094{{ end }}
+listener.security.protocol.map: CLIENT:{{ $protocol }},CONTROLLER:{{ $protocol }},EXTERNAL:{{ $protocol }}
+inter.broker.listener.name: CLIENT
+controller.listener.names: CONTROLLER
+controller.quorum.voters: 1@{{ $name }}-1.{{ $domain }}:9093,2@{{ $name }}-2.{{ $domain }}:9093,3@{{ $name }}-3.{{ $domain }}:9093
+controller.quorum.bootstrap.servers: {{ $domain }}:9093
+default.replication.factor: 3
+min.insync.replicas: 2
+{{- if .Values.tls.existingSecret }}
+ssl.keystore.location: /etc/loggerhead/tls/{{ .Values.tls.keystore }}
+ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}
+loggerhead.kv.listeners: https://:2379
+{{- end }}
+{{- end -}}
+
+{{/* What the pods of the brokers and of the hook have in common. */}}
+{{- define "loggerhead.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- end -}}
+
+{{- define "loggerhead.container" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities:
+    drop: [ALL]
+{{- end -}}

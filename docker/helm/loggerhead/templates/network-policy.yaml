@@ -1,0 +1,22 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "loggerhead.name" . }}
+  labels: {{- include "loggerhead.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "loggerhead.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    # The brokers, and the hook.
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: loggerhead
+              app.kubernetes.io/instance: {{ .Release.Name | quote }}
+    - from: {{ toJson .Values.networkPolicy.clients }}
+      ports: [{ port: 9092 }, { port: 9094 }, { port: 2379 }]
+    - from: {{ toJson .Values.networkPolicy.monitoring }}
+      ports: [{ port: 9644 }]
+{{- end }}

@@ -1,0 +1,12 @@
+{{- if not .Values.existingSecret -}}
+{{- $name := include "loggerhead.name" . -}}
+{{- $kept := lookup "v1" "Secret" .Release.Namespace $name | dig "data" "cluster-secret" "" -}}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  labels: {{- include "loggerhead.labels" . | nindent 4 }}
+data:
+  # An upgrade keeps the secret. A pod that restarted with a new one could not reach the others.
+  cluster-secret: {{ $kept | default (randAlphaNum 48 | b64enc) | quote }}
+{{- end }}

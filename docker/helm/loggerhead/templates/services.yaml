@@ -1,0 +1,48 @@
+{{- $name := include "loggerhead.name" . -}}
+# Clients begin here, and then connect to the pods by their own names.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- include "loggerhead.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "loggerhead.selector" . | nindent 4 }}
+  ports:
+    - { name: kafka, port: 9092, targetPort: kafka }
+    - { name: kv, port: 2379, targetPort: kv }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-pods
+  labels: {{- include "loggerhead.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  # A broker becomes ready only after the others have reached it.
+  publishNotReadyAddresses: true
+  selector: {{- include "loggerhead.selector" . | nindent 4 }}
+  ports:
+    - { name: controller, port: 9093, targetPort: controller }
+    - { name: http, port: 9644, targetPort: http }
+{{- if .Values.external.domain }}
+{{- range $id := untilStep 1 (int (add1 .Values.replicas)) 1 }}
+{{- $pod := printf "%s-%d" $name $id }}
+{{- $hostname := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $.Values.external.domain) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}
+  labels: {{- include "loggerhead.labels" $ | nindent 4 }}
+  annotations: {{ merge $hostname $.Values.external.annotations | toJson }}
+spec:
+  type: LoadBalancer
+  loadBalancerSourceRanges: {{ toJson $.Values.external.loadBalancerSourceRanges }}
+  # A broker may lead partitions before it is ready.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - { name: external, port: 9094, targetPort: external }
+{{- end }}
+{{- end }}

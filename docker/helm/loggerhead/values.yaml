@@ -1,0 +1,78 @@
+# docs/guides/kubernetes.md describes how to use the chart.
+
+# The number of brokers, at least 3. Before you lower it, run `loggerhead cluster remove`.
+replicas: 3
+
+image:
+  repository: loggerhead
+  # Empty: the appVersion of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Settings of the brokers, as in server.properties. They override those of the chart.
+settings: {}
+# More environment variables of the brokers, as in a container. Use them for settings that are secret.
+env: []
+
+# A Secret whose key `cluster-secret` lets the brokers recognize each other. Empty: the chart makes one.
+existingSecret: ""
+
+tls:
+  # A Secret with a certificate. It turns on TLS for clients, for the key-value store and between the brokers.
+  existingSecret: ""
+  # The entry with the private key and the certificate, in one PEM file.
+  keystore: tls-combined.pem
+  # The entry with the authority.
+  truststore: ca.crt
+
+# Kubernetes does not let an upgrade change these.
+storage:
+  size: 20Gi
+  # Empty: the default class.
+  className: ""
+
+# There is no limit for the CPU, because a throttled broker misses heartbeats.
+resources:
+  requests:
+    cpu: 500m
+    memory: 1Gi
+
+# For clients outside of Kubernetes. Each pod gets a Service, and tells these clients to use POD.DOMAIN:9094.
+external:
+  # Empty: no access from outside.
+  domain: ""
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+scaleDownCheck:
+  # Environment variables with which the check logs in, such as LOGGERHEAD_USER and LOGGERHEAD_PASSWORD.
+  env: []
+
+networkPolicy:
+  enabled: false
+  # Who may use the ports for clients, and the port for metrics. The entries are those of `from` in a
+  # NetworkPolicy. Empty: everybody.
+  clients: []
+  monitoring: []
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+
+clusterDomain: cluster.local
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+# The user of the image. On OpenShift, set the three ids to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
