@@ -36,8 +36,10 @@ function watchReadiness(): string[] {
   const names: string[] = []
   kube.kubelet.onReady = async name => {
     const id = Number(name.split('-')[1])
+    // The broker itself might answer only when it has caught up.
+    const other = kube.pods.find(({ isReady }) => isReady)!.pod.metadata.name
     const topics = JSON.parse(
-      await kube.exec(name, 'topic', 'describe', 'growing', '--json', '--timeout=120'),
+      await kube.exec(other, 'topic', 'describe', 'growing', '--json', '--timeout=120'),
     )
     const own = (topics[0].partitions as { replicas: number[]; inSync: number[] }[]).filter(
       ({ replicas }) => replicas.includes(id) && replicas.length === 3,
