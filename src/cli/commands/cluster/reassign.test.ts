@@ -136,6 +136,29 @@ test('a majority of the voters may be stopped as soon as remove has ended', { ta
   expect(await cli('topic create orders -r 1 --timeout 5')).toMatchObject({ code: 0 })
 })
 
+test('of two removals that leave too few brokers, one at least is undone', {
+  tags: 'system',
+}, async () => {
+  const { cli, place, places } = await startCluster({})
+  await place('orders', [2, 3])
+  const results = await Promise.all([2, 3].map(id => cli(`cluster remove ${id} --yes`)))
+  expect(results.flatMap(({ notes }) => notes).join()).toContain('could keep only 1')
+  expect((await places('orders'))[0]).toHaveLength(2)
+  expect((await cli('config get broker default')).lines.join()).not.toMatch(/drained.brokers +\d/)
+})
+
+test('remove ends if somebody cancels it', { tags: 'system' }, async () => {
+  const { cluster, cli, json, place } = await startCluster({
+    config: { 'loggerhead.balance.bytes.per.second': 1_024 },
+  })
+  await place('orders', [3])
+  for (let i = 0; i < 3; i++) await cluster.produce('orders', [{ value: Buffer.alloc(900_000) }])
+  const removing = cli('cluster remove 3 --yes')
+  await expect.poll(() => json('cluster reassign list'), { timeout: 10_000 }).toHaveLength(1)
+  await cli('cluster drain --cancel 3')
+  expect(await removing).toMatchObject({ code: 1, notes: ['somebody has cancelled the removal of broker 3'] })
+})
+
 test('a drained broker gets no partitions until that is cancelled', { tags: 'system' }, async () => {
   const { cli, places } = await startCluster({})
   await cli('cluster drain 3 --yes')

@@ -94,20 +94,21 @@ export async function removeBrokers(
   options: PlanOptions,
 ): Promise<void> {
   const ids = parseList(list, 'broker')
-  const { partitions, brokers } = await readRest(client, ids, 'remove')
-  if (!(await readDrained(client)))
+  const drained = await readDrained(client)
+  if (!drained)
     throw new InputError(
       `this cluster cannot remove brokers by itself: run loggerhead cluster upgrade first, or use loggerhead cluster drain ${ids}`,
     )
-  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
-  if (large)
-    throw new InputError(
-      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
-    )
-  const held = partitions.filter(({ replicas }) => replicas.some(id => ids.includes(id))).length
+  const held = await requireRoom(client, ids)
   const notes = [`${partitionsText(held)} will be copied to other brokers.`]
   if (!(await isConfirmed(terminal, options, notes, `Remove broker ${ids.join(' and ')}?`))) return
   await changeDrained(client, 'append', ids)
+  // Somebody else may have begun to remove other brokers meanwhile.
+  await requireRoom(client, ids).catch(async error => {
+    const added = ids.filter(id => !drained.includes(id))
+    if (added.length > 0) await changeDrained(client, 'subtract', added)
+    throw error
+  })
   if (!(await whenEmpty(client, terminal, ids, held))) return terminal.exit(1)
   const outcomes = []
   for (const id of ids) outcomes.push({ name: id, error: await unregisterDrained(client, id) })
@@ -120,6 +121,17 @@ export async function removeBrokers(
     terminal.note('Stop a removed broker if it still runs. If it starts again, it joins as a new one.')
 }
 
+/** Returns the number of partitions that some brokers have. Throws unless the others can take them all. */
+async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise<number> {
+  const { partitions, brokers } = await readRest(client, ids, 'remove')
+  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
+  if (large)
+    throw new InputError(
+      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
+    )
+  return partitions.filter(({ replicas }) => replicas.some(id => ids.includes(id))).length
+}
+
 /** Waits until the controller has emptied some brokers. Returns false after Ctrl-C, or if it cannot. */
 async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly number[], total: number) {
   const progress = new Progress(terminal, client.clock)
@@ -129,11 +141,18 @@ async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly 
     isStopped = true
   })
   const watch = async () => {
+    // The broker that answers may not know of this removal yet.
+    let wereDrained: readonly number[] = []
     for (;;) {
       const all = partitionsOf(await client.retry(() => findTopics(client)))
       const left = all.filter(({ replicas }) => replicas.some(id => ids.includes(id)))
       await client.retry(() => leaderless.update())
       if (isStopped || left.every(one => leaderless.isBlocked(one))) return left
+      const drained = (await client.retry(() => readDrained(client))) ?? []
+      const isKept = (id: number) => !drained.includes(id) && left.some(one => one.replicas.includes(id))
+      const kept = ids.find(id => wereDrained.includes(id) && isKept(id))
+      wereDrained = drained
+      if (kept !== undefined) throw new InputError(`somebody has cancelled the removal of broker ${kept}`)
       const done = Math.max(0, total - left.length)
       progress.show(() => ({ name: 'moving', done, total, amountText: partitionsText }))
       await pause(client.clock, LOOK_EVERY_MS)
