@@ -32,6 +32,7 @@ export type MemberOutcome =
   | 'not a learner'
   | 'not in sync'
   | 'no majority'
+  | 'too many unstarted'
 
 export interface MemberChangesOptions {
   nodeId: number
@@ -46,6 +47,8 @@ export interface MemberChangesOptions {
 }
 
 const TIMEOUT_MS = 10_000
+/** Every node dials the members that have not started yet, again and again. */
+const UNSTARTED_MAX = 10
 
 export class MemberChanges {
   readonly #options: MemberChangesOptions
@@ -86,6 +89,8 @@ export class MemberChanges {
     if (request.type === 'add' || request.type === 'add learner') {
       if (this.#isTaken(request.address)) return 'address exists'
       if (node) return 'id exists'
+      const unstarted = [...metadata.registrations].filter(([, { roles }]) => roles === 0)
+      if (unstarted.length >= UNSTARTED_MAX) return 'too many unstarted'
       const wanted = request.type === 'add' ? [...voters().wanted, nodeId] : voters().wanted
       return [this.#announce(nodeId, request.address), voterChanges.choose(wanted)]
     }

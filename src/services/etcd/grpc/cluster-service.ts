@@ -36,6 +36,7 @@ const REFUSALS = {
   'not a learner': 'MEMBER_NOT_LEARNER',
   'not in sync': 'MEMBER_NOT_IN_SYNC',
   'no majority': 'MEMBERS_TOO_FEW',
+  'too many unstarted': 'MEMBERS_TOO_FEW',
 } as const
 
 export function clusterMethods(node: StoreNode): EtcdMethods {
