@@ -34,9 +34,9 @@ export function replicaWarnings(topics: readonly TopicView[], hosts: ReadonlyMap
     const has = (count: number) => partitions.some(({ replicas }) => replicas.length === count)
     if (hostCount > 1 && STORED.has(name) && has(1)) {
       const risk = `a lost disk takes some ${STORED.get(name)} with it`
-      return `${name} has one replica, so ${risk}: ${remedyFor(name)}`
+      return `${name} has one replica, so ${risk}: ${remedyFor(name, hosts.size)}`
     }
-    if (has(2)) return isOnEveryBroker(name) && hostCount === 1 ? [] : twoReplicasWarning(name)
+    if (has(2)) return isOnEveryBroker(name) && hostCount === 1 ? [] : twoReplicasWarning(name, hosts.size)
     const [host] = hostCount < 3 ? [] : partitions.flatMap(({ replicas }) => mainHostOf(replicas) ?? [])
     if (host === undefined || isOnEveryBroker(name)) return []
     return `${name} has most replicas of a partition on the host ${host}, and fails with it: spread them with \`loggerhead cluster balance --topic ${name}\``
@@ -52,9 +52,9 @@ export function voterWarnings(voters: readonly number[], hosts: ReadonlyMap<numb
   ]
 }
 
-/** Returns the warning for a topic with two replicas. */
-export function twoReplicasWarning(topic: string): string {
-  return `${topic} has two replicas and needs both, so it is less available than with one: ${remedyFor(topic)}`
+/** Returns the warning for a topic with two replicas. `brokers` is their number, if it is known. */
+export function twoReplicasWarning(topic: string, brokers = 0): string {
+  return `${topic} has two replicas and needs both, so it is less available than with one: ${remedyFor(topic, brokers)}`
 }
 
 /** Prints the first warnings to standard error. */
@@ -64,6 +64,7 @@ export function printWarnings(terminal: Terminal, warnings: readonly string[]): 
   if (warnings.length > PRINTED_MAX) terminal.note(`and ${warnings.length - PRINTED_MAX} more warnings`)
 }
 
-function remedyFor(topic: string): string {
-  return `copy it to three brokers with \`loggerhead cluster balance --replicas 3 --topic ${topic}\``
+function remedyFor(topic: string, brokers: number): string {
+  const first = brokers === 2 ? 'add a third broker, and ' : ''
+  return `${first}copy it to three brokers with \`loggerhead cluster balance --replicas 3 --topic ${topic}\``
 }
