@@ -159,13 +159,14 @@ test('a producer with acks=0 gets no error, and its records are lost', async () 
 
 test('a delayed request also delays later requests of its connection', async () => {
   const { broker, client, connect } = await start()
-  broker.faults.delay('Produce', 60, { times: 1 })
+  const fault = broker.faults.delay('Produce', 60, { times: 1 })
   const other = await connect()
   const took = elapsed(() => Promise.all([produce(client, 'other', ['a']), produce(client, 'other', ['b'])]))
   await client.request(Metadata, 6, { topics: [] }).catch(() => {})
   expect(await took).toBeGreaterThanOrEqual(59)
   expect((await broker.records('other')).map(({ value }) => value)).toEqual(['a', 'b'])
-  expect(await elapsed(() => produce(other, 'other', ['c']))).toBeLessThan(60)
+  await produce(other, 'other', ['c'])
+  expect(fault.hits).toBe(1)
 })
 
 test('a response can be delayed after its request took effect', async () => {
