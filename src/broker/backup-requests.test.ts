@@ -20,6 +20,7 @@ import { JUMPED_MIN } from '../base/counter-jump.ts'
 import { replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
 import { ElectionType, electLeaders } from '../client/admin/elections.ts'
+import { reassignPartitions } from '../client/admin/reassignments.ts'
 import { Producer } from '../client/producer.ts'
 import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'
@@ -390,6 +391,25 @@ describe('a cluster', () => {
         if (directory.root === log.root) directory.markLost(log)
       const { flaws } = await backUpHost(cluster.hosts.get(1)!, ROOTS)
       expect(flaws).toEqual(['t-0 is being opened, moved or replaced'])
+    }, settingsFor(3)))
+
+  test('a backup names a new replica that has received nothing, because no recovery would use it', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[2, 3]])
+      const { context } = cluster.brokers.get(1)!
+      // Without asking the others, the moment is taken at once, while the replica does not vote yet.
+      const { metadata, metadataLog, partitions, nodeId, peers, nodes } = context.cluster
+      const alone = { metadata, metadataLog, partitions, nodeId, peers, nodes, hasOthers: false }
+      const moved = reassignPartitions(cluster.client, [{ topic: 't', partition: 0, nodes: [2, 3, 1] }])
+      while (!partitions.find('t', 0)) await cluster.pause(0.1)
+      const { flaws } = await findMoment({
+        ...context,
+        cluster: alone,
+        newId: () => '',
+        isPinned: () => true,
+      })
+      expect(flaws).toEqual(['t-0 is being opened, moved or replaced'])
+      await moved
     }, settingsFor(3)))
 
   test('a backup counts the replicas that are listed, but not open yet', () =>

@@ -109,7 +109,9 @@ function ownMoment({ cluster, directories, isPinned }: CutOptions): Moment {
     closed--
     // A lost replica may have records that were never committed, and so it can seem to have caught up.
     const isSettled = isListed && isPinned(log) && (log.damage || !directory.lossOf(log.identity))
-    if (!isSettled) flaws.push(`${topic}-${index} is being opened, moved or replaced`)
+    // A forced recovery does not count a new replica that has received nothing (`best-copy.ts`).
+    const isBlank = log.committedEnd === 0 && image.learners.some(one => one.nodeId === nodeId)
+    if (!isSettled || isBlank) flaws.push(`${topic}-${index} is being opened, moved or replaced`)
   }
   if (closed > 0) flaws.push(`this broker has not opened ${closed} of its replicas yet`)
   return { entries, followedTo: directories.map(({ followedTo }) => followedTo), flaws }
