@@ -6,7 +6,7 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import { installProgram } from '../support/cache-folder.ts'
+import { installProgram } from '../support/conda.ts'
 import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
 
 const program = 'kube-apiserver'

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root } from '../../test/support/source-files.ts'
 import { ApiServer, installApiServer } from '../etcd/api-server.ts'
-import { installProgram } from '../support/cache-folder.ts'
+import { installProgram } from '../support/conda.ts'
 import {
   type Finished,
   freePort,

@@ -5,12 +5,10 @@
  * - A file or folder gets its final name only when it is complete, so no test uses an incomplete one.
  * - Tests of one process that need the same thing share the work. Of several processes, the first one wins.
  */
-import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, rename, rm } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
-import { runOrThrow } from './process.ts'
+import { dirname, join } from 'node:path'
 
 export const cacheFolder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'loggerhead')
 
@@ -37,24 +35,4 @@ async function createMissing(path: string, create: Create): Promise<void> {
   } finally {
     await rm(partial, { recursive: true, force: true })
   }
-}
-
-/**
- * Puts a program on the PATH, unless it is there. It comes from a package of conda-forge, which is given as
- * `name=version`. Returns the reason if this machine cannot install it.
- */
-export async function installProgram(program: string, condaPackage: string): Promise<string | undefined> {
-  if (!spawnSync(program, ['--help']).error) return undefined
-  const folder = join(cacheFolder, condaPackage.replace('=', '-'))
-  const create = (partial: string) =>
-    runOrThrow('micromamba', ['create', '-y', '-q', '-p', partial, '-c', 'conda-forge', condaPackage], {
-      timeoutMs: 600_000,
-    })
-  try {
-    await ensureCached(folder, create)
-  } catch (error) {
-    return `${program} is not on the PATH, and micromamba could not install ${condaPackage}: ${error}`
-  }
-  process.env.PATH = `${process.env.PATH}${delimiter}${join(folder, 'bin')}`
-  return undefined
 }
