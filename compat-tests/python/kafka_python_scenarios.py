@@ -245,7 +245,8 @@ def acknowledged(acks):
         idempotence = {} if acks == "all" else {"enable_idempotence": False}
         sent = send(name, numbers(0, 50), acks=acks, linger_ms=20, **idempotence)
         with reader(name) as client:
-            return {"offsets": sent, "read": values(read(client, 50))}
+            # Without a response, the client counts from 0 in each batch. So its offsets depend on timing.
+            return {"offsets": sent if acks else len(sent), "read": values(read(client, 50))}
 
     return scenario
 
