@@ -4,7 +4,7 @@
  *
  * Invariant: logs are pinned before their ends are chosen, and unpinned only after the answer is removed.
  */
-import { type Clock, pause } from '../base/clock.ts'
+import { type Clock, nextTurn, pause } from '../base/clock.ts'
 import { type Disk, readIfExists } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
@@ -97,6 +97,7 @@ export class BackupRequests {
       cut => ({ cut }),
       error => ({ error: `the broker cannot provide a cut: ${error.message}` }),
     )
+    await nextTurn(clock) // encoding thousands of replicas takes a turn of its own
     if (this.#isClosed) return
     await writeAnswer(disk, root, { requestId, ...answer })
     const deadline = clock.mono() + PIN_MS

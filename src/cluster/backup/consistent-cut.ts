@@ -5,7 +5,7 @@
  * different amounts. So it takes the ends from the leaders (`append-pauses.ts`), and waits until its own
  * replicas have them. In both cases, the cut has only committed records, which no truncation removes.
  */
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cut, CutLog } from '../../storage/directory/cut-files.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -133,6 +133,7 @@ export async function completeCut(moment: Moment, options: CutOptions): Promise<
   }
   const unwritten = entries.filter(({ log }) => log.unwrittenBytes > 0 && !log.damage)
   await forEachConcurrently(CONCURRENT_WRITES, unwritten, ({ log }) => log.writeOut())
+  await nextTurn(clock) // finding the ends and describing the logs each take a look at all replicas
   const describe = ({ log, replica }: Entry): CutLog => {
     if (!names.has(log)) names.set(log, newId())
     const { hasFolder, cleanedTo, rewinds, damage } = log
