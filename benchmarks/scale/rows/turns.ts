@@ -5,6 +5,7 @@
  * share of the replicas. The others exist as their replicas in the metadata, and as their claims.
  */
 
+import { replaceFile } from '../../../src/base/disk.ts'
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { type MetadataChange, newPartition } from '../../../src/cluster/metadata/metadata-records.ts'
 import { CreateTopics } from '../../../src/protocol/messages/create-topics.ts'
@@ -12,7 +13,7 @@ import { DescribeTopicPartitions } from '../../../src/protocol/messages/describe
 import { ElectLeaders } from '../../../src/protocol/messages/elect-leaders.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
-import { requestCut } from '../../../src/storage/directory/cut-files.ts'
+import { CUT_FILE, REQUEST_FILE, removeCutFile } from '../../../src/storage/directory/cut-files.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
 import { figure, type Row, type Scenario, type Size } from '../scenario.ts'
@@ -40,6 +41,7 @@ export const turns: Scenario = async size => {
     const lost = cluster.nodes.find(id => id !== controllerOf(cluster).nodeId)!
     for (const [event, cause] of eventsOf(cluster, lost)) {
       const clocks = [...cluster.hosts.values()].map(({ clock }) => clock)
+      await cluster.pause(1) // the last event may have ended in a turn of a broker
       globalThis.gc!() // otherwise a broker would pay for the garbage of the client
       for (const clock of clocks) clock.longestTurnMs = 0
       await cause()
@@ -67,8 +69,12 @@ function eventsOf(cluster: SimulatedCluster, lost: number): [string, () => Promi
     if (created!.errorCode !== 0) throw new Error(created!.errorMessage!)
   }
   const cut = async () => {
-    const { release } = await requestCut(cluster.hosts.get(asked)!.disk, cluster.client.clock, '/data', 'id')
-    await release()
+    // `requestCut` would parse the response in a turn of the broker, whose disk it uses.
+    const { disk } = cluster.hosts.get(asked)!
+    await replaceFile(disk, `/data/${REQUEST_FILE}`, Buffer.from('id'))
+    while (!(await disk.exists(`/data/${CUT_FILE}`))) await cluster.pause(100)
+    await removeCutFile(disk, '/data', REQUEST_FILE)
+    await cluster.pause(1_000)
   }
   const restart = async () => {
     await cluster.start(lost)
