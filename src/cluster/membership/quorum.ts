@@ -226,7 +226,9 @@ export class Quorum {
     const hasPartitions = this.#options.directories.some(({ replicas }) =>
       [...replicas].some(({ topic }) => topic !== METADATA_TOPIC),
     )
-    const hasMetadata = hasLost || metadata.voters.members.length > 0 || metadata.log.endOffset > 0
+    // A broker can lose a directory before it has joined. Then it has no UUID, and others would refuse it.
+    const wasMember = hasLost && this.#options.clusterId.uuid !== undefined
+    const hasMetadata = wasMember || metadata.voters.members.length > 0 || metadata.log.endOffset > 0
     if (!hasMetadata && !hasPartitions) this.admission.beginNew()
     for (const [nodeId, image] of this.#options.registrations()) this.follow(nodeId, image)
     await this.#links.open()

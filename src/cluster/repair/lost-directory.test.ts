@@ -147,3 +147,24 @@ test('a broker without its metadata removes a replica without which the others h
     await cluster.until(() => world.on(BROKEN, 't')?.log.committedEnd === world.on(1, 't')!.log.endOffset)
     expect(await entriesOf(world.on(BROKEN, 't')!)).toEqual(await entriesOf(world.on(1, 't')!))
   }))
+
+test.each([
+  ['derives', {}],
+  ['is told', { 'loggerhead.cluster.id': 'MkU3OEVBNTcwNTJENDM2Qg' }],
+])('a new broker that %s the cluster id joins, although it has lost a directory before', (_, settings) =>
+  SimulatedCluster.play(
+    async cluster => {
+      const NEW = 4
+      for (const id of cluster.nodes) await cluster.brokers.get(id)!.close()
+      // Nobody answers, so the broker waits until its power fails.
+      cluster.start(NEW).catch(() => {})
+      await cluster.pause(1_000)
+      cluster.hosts.get(NEW)!.cutPower()
+      cluster.hosts.get(NEW)!.loseFolder(LOST)
+      await Promise.all(cluster.nodes.map(id => cluster.start(id)))
+      await cluster.start(NEW)
+      await cluster.until(() => cluster.brokers.get(1)!.context.cluster.metadata.brokers.has(NEW))
+    },
+    { ...SETTINGS, ...settings },
+  ),
+)
