@@ -26,6 +26,7 @@ export type { Fault, FaultOptions } from './embedded/faults/fault.ts'
 export type { Faults } from './embedded/faults/fault-injector.ts'
 export type { GroupMemberView, GroupOffset, GroupView } from './embedded/groups.ts'
 export type { KvEntry, KvKeys } from './embedded/kv/entry.ts'
+export type { KvBeginOptions, KvInteractiveTransaction } from './embedded/kv/interactive.ts'
 export type { KeyValues, KvListOptions, KvWrite } from './embedded/kv/key-values.ts'
 export type { KvLease, KvLeaseOptions } from './embedded/kv/lease.ts'
 export type {

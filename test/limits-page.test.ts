@@ -92,7 +92,7 @@ test('fixed limits have the values of the source', () => {
       'copiedBytes: 64 << 20',
     ],
     'depth of nested transactions': ['src/kv/mvcc/check.ts', 'DEPTH_MAX = 128'],
-    'keys and values in a list of `/kv/v1/keys`': ['src/services/etcd/http/items.ts', 'PAGE_BYTES = 4 << 20'],
+    'keys and values in a list of `/kv/v1/keys`': ['src/kv/server/items.ts', 'PAGE_BYTES = 4 << 20'],
     'participants of one lock or election of the services Lock and Election': [
       'src/kv/server/lock-waiters.ts',
       'LIST_BYTES_MAX = 16 << 20',

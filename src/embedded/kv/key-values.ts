@@ -7,6 +7,7 @@
 import { type Bytes, refuse, requireOptions } from '../../base/arguments.ts'
 import type { Nodes } from '../nodes.ts'
 import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requireCount } from './entry.ts'
+import { Interactive, type KvBeginOptions, type KvInteractiveTransaction } from './interactive.ts'
 import { type KvLease, type KvLeaseOptions, Lease } from './lease.ts'
 import { StoreAccess } from './store-access.ts'
 import {
@@ -97,6 +98,18 @@ export interface KeyValues<Text = string> {
     const Success extends readonly KvOperation[] = readonly [],
     const Failure extends readonly KvOperation[] = readonly [],
   >(transaction: KvTransaction<Success, Failure>): Promise<KvOutcome<Success, Failure, Text>>
+
+  /**
+   * Begins a transaction that reads one revision of the store, and writes when it commits.
+   *
+   * @example
+   * ```ts
+   * const transaction = await broker.kv.begin({ isolation: 'snapshot' })
+   * transaction.put('visits', String(Number((await transaction.get('visits')) ?? 0) + 1))
+   * if (!(await transaction.commit())) console.log('another writer was faster')
+   * ```
+   */
+  begin(options?: KvBeginOptions): Promise<KvInteractiveTransaction<Text>>
 
   /**
    * Yields every change after the call, in order. Ends when the signal is aborted, the loop is left, or the
@@ -211,6 +224,10 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
     const { success = [], failure = [] }: KvTransaction = transaction
     const results = resultsOf(succeeded ? success : failure, responses, this.#decode)
     return { succeeded, results, revision: header!.revision! } as KvOutcome<Success, Failure, Text>
+  }
+
+  begin(options: KvBeginOptions = {}): Promise<KvInteractiveTransaction<Text>> {
+    return Interactive.begin({ access: this.#access, writes: this.#writes, decode: this.#decode }, options)
   }
 
   watch(keys: KvKeys, options: KvWatchOptions = {}): AsyncIterableIterator<KvChange<Text>> {

@@ -17,12 +17,13 @@ import type { EmbeddedBroker } from '../embedded-broker.ts'
 import type { EmbeddedCluster } from '../embedded-cluster.ts'
 import type { Fault } from '../faults/fault.ts'
 import type { Faults } from '../faults/fault-injector.ts'
+import type { KvInteractiveTransaction } from '../kv/interactive.ts'
 import type { KeyValues } from '../kv/key-values.ts'
 import type { KvLease } from '../kv/lease.ts'
 import type { Waits } from '../waits.ts'
 import type { EncodedError } from './values.ts'
 
-export type ObjectType = 'broker' | 'cluster' | 'faults' | 'fault' | 'kv' | 'lease' | 'watch'
+export type ObjectType = 'broker' | 'cluster' | 'faults' | 'fault' | 'kv' | 'lease' | 'watch' | 'transaction'
 
 /**
  * - `constant`: comes with the object.
@@ -96,10 +97,19 @@ export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member
     delete: ['async'],
     compareAndSet: ['async'],
     transaction: ['async'],
+    begin: ['async', 'transaction'],
     watch: ['sync', 'watch'],
     lease: ['async', 'lease'],
   } satisfies Members<KeyValues>,
   lease: { id: ['constant'], renew: ['async'], revoke: ['async'] } satisfies Members<KvLease>,
+  transaction: {
+    revision: ['constant'],
+    get: ['async'],
+    list: ['async'],
+    put: ['sync'],
+    delete: ['sync'],
+    commit: ['async'],
+  } satisfies Members<KvInteractiveTransaction>,
   watch: { next: ['async'], return: ['async'] },
 }
 

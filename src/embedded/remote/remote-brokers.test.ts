@@ -59,6 +59,14 @@ describe('a broker with a control port', options, () => {
       expect(() => broker.faults.error('Produce', 'NO_SUCH' as never)).toThrow(TypeError)
     })
 
+    test('has interactive transactions', async () => {
+      const transaction = await broker.kv.begin({ isolation: 'snapshot' })
+      transaction.put('step', 'one')
+      expect(await transaction.get('step')).toBe('one')
+      expect(await transaction.commit()).toEqual({ revision: (await broker.kv.get('step'))!.revision })
+      expect(() => transaction.delete('step')).toThrow('has ended')
+    })
+
     test('has the key-value store with its watches and leases', async () => {
       const stop = new AbortController()
       const watch = broker.kv.watch({ prefix: '' }, { signal: stop.signal })

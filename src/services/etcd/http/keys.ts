@@ -19,15 +19,15 @@ import {
   RequestOp,
 } from '../../../kv/messages.ts'
 import { spanOf } from '../../../kv/mvcc/keys.ts'
+import type { InteractiveTransaction } from '../../../kv/server/interactive-transaction.ts'
+import { endOfPrefix, type Item, readItems } from '../../../kv/server/items.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import { checkPut } from '../grpc/authorize.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../grpc/call-options.ts'
 import { callerOf } from './caller.ts'
-import { endOfPrefix, type Item, readItems } from './items.ts'
 import { json, RequestError } from './responses.ts'
-import type { Transaction } from './transaction.ts'
 
 export const KEYS_PATH = '/kv/v1/keys'
 
@@ -46,7 +46,7 @@ export interface KeyRequest {
   readonly authorizer: KvAuthorizer
   readonly rights: ClientRights
   /** The transaction to which the request belongs. */
-  readonly transaction: Transaction | undefined
+  readonly transaction: InteractiveTransaction | undefined
 }
 
 /** Answers a request. `path` is the part of the path after `KEYS_PATH`. */

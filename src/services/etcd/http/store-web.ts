@@ -17,7 +17,9 @@ import { failureOf, httpStatusOf, json, RequestError, text } from './responses.t
 import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './transactions.ts'
 
 /** The parameters of the paths that begin with `/kv/v1/`. */
-const PARAMETERS = 'after lease limit prefix redirect revision serializable transaction wait'.split(' ')
+const PARAMETERS = 'after isolation lease limit prefix redirect revision serializable transaction wait'.split(
+  ' ',
+)
 /** The errors after which a client needs to log in. */
 const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_TOKEN', 'LOGIN_FAILED'])
 
@@ -96,7 +98,7 @@ export class StoreWeb {
         `${path}/`.startsWith(`${start}/`) ? path.slice(start.length) : undefined
       const [transactionPath, keyPath] = [rest(TRANSACTIONS_PATH), rest(KEYS_PATH)]
       if (transactionPath !== undefined)
-        return await this.#transactions.answer(transactionPath, { request, store, authorizer, rights })
+        return await this.#transactions.answer(transactionPath, { request, query, store, authorizer, rights })
       if (keyPath === undefined) return json(404, { message: 'there is no such path' })
       const id = query.get('transaction')
       const transaction = id === null ? undefined : this.#transactions.use(id, store)

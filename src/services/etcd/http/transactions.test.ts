@@ -107,3 +107,37 @@ test('a transaction ends when a snapshot is restored, because its revision means
   await Promise.all([web.node.store.region.propose({ restore: bumpRevision(1, 0) }), web.clock.settle()])
   expect((await web.ask(`POST /kv/v1/transactions/${id}/commit`)).status).toBe(404)
 })
+
+describe('the isolation level', () => {
+  /** Two transactions read `a` and `b`, and each writes one key. Returns the statuses of their commits. */
+  async function race(query: string, written: readonly string[]): Promise<number[]> {
+    const { ask } = await openWeb()
+    const ids: string[] = []
+    for (const key of written) {
+      const { id } = JSON.parse((await ask(`POST /kv/v1/transactions${query}`)).body)
+      for (const read of ['a', 'b']) await ask(`GET /kv/v1/keys/${read}?transaction=${id}`)
+      await ask(`PUT /kv/v1/keys/${key}?transaction=${id}`, { body: 'mine' })
+      ids.push(id)
+    }
+    const statuses: number[] = []
+    for (const id of ids) statuses.push((await ask(`POST /kv/v1/transactions/${id}/commit`)).status)
+    return statuses
+  }
+
+  test.each([
+    ['', 409],
+    ['?isolation=serializable', 409],
+    ['?isolation=snapshot', 200],
+  ])('"%s" refuses a lost update, and answers write skew with %i', async (query, status) => {
+    expect(await race(query, ['a', 'a'])).toEqual([200, 409])
+    expect(await race(query, ['a', 'b'])).toEqual([200, status])
+  })
+
+  test('must be a known one', async () => {
+    const { status, body } = await (await openWeb()).ask('POST /kv/v1/transactions?isolation=none')
+    expect([status, JSON.parse(body).message]).toEqual([
+      400,
+      'isolation is "none": use serializable or snapshot',
+    ])
+  })
+})

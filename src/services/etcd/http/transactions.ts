@@ -16,12 +16,17 @@ import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorize
 import { KvError, Status } from '../../../kv/errors.ts'
 import type { Session } from '../../../kv/machine/sessions.ts'
 import { Compare, CompareResult, CompareTarget } from '../../../kv/messages.ts'
+import {
+  InteractiveTransaction,
+  ISOLATION_LEVELS,
+  type IsolationLevel,
+} from '../../../kv/server/interactive-transaction.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import { checkTransaction } from '../grpc/authorize.ts'
 import { sessionOf } from '../grpc/call-options.ts'
 import { callerOf } from './caller.ts'
 import { json, RequestError } from './responses.ts'
-import { Transaction } from './transaction.ts'
 
 export const TRANSACTIONS_PATH = '/kv/v1/transactions'
 
@@ -38,7 +43,7 @@ const ALL_BYTES_MAX = 64 << 20
 const ANSWERS_MAX = 10_000
 
 interface Open {
-  readonly transaction: Transaction
+  readonly transaction: InteractiveTransaction
   /** The user who has begun the transaction, if clients log in. */
   readonly user: string | undefined
   timer: Timer
@@ -54,6 +59,7 @@ interface StepResponse {
 
 export interface TransactionRequest {
   readonly request: HttpRequest<Buffer>
+  readonly query: URLSearchParams
   readonly store: KvStore
   readonly authorizer: KvAuthorizer
   readonly rights: ClientRights
@@ -80,7 +86,7 @@ export class Transactions {
   }
 
   /** Returns the transaction of a request. */
-  use(id: string, store: KvStore): Transaction {
+  use(id: string, store: KvStore): InteractiveTransaction {
     return this.#require(id, store).transaction
   }
 
@@ -115,14 +121,15 @@ export class Transactions {
     return user === undefined ? [] : [...this.#open.values()].filter(one => one.user === user)
   }
 
-  async #begin({ store, rights: { user } }: TransactionRequest): Promise<HttpResponse> {
+  async #begin({ query, store, rights: { user } }: TransactionRequest): Promise<HttpResponse> {
+    const isolation = isolationOf(query)
     await store.region.whenCurrent()
     const { limits } = store
     const { transactions: max } = limits.max
     if (this.#open.size >= max || this.#ofUser(user).length >= Math.ceil(max / 2))
       limits.refuse('transactions', 'TOO_MANY_REQUESTS')
     const id = this.#options.random.bytes(16).toString('hex')
-    const transaction = new Transaction(store, store.revision, bytes => this.#requireRoom(user, bytes))
+    const transaction = new InteractiveTransaction(store, isolation, bytes => this.#requireRoom(user, bytes))
     this.#open.set(id, { transaction, user, timer: this.#endLater(id) })
     return json(201, { id, revision: transaction.revision }, { location: `${TRANSACTIONS_PATH}/${id}` })
   }
@@ -136,19 +143,14 @@ export class Transactions {
     return { status: 204 }
   }
 
-  async #commit(
-    id: string,
-    { request, store, authorizer, rights }: TransactionRequest,
-  ): Promise<HttpResponse> {
+  async #commit(id: string, one: TransactionRequest): Promise<HttpResponse> {
+    const { request, store, authorizer } = one
     const session = await sessionOf(request.header, authorizer)
     const answered = this.#answered.get(id)
     if (answered) return session && canRecall(answered, session) ? recall(store, session) : answered.answer
     if (session && !this.#open.has(id)) return recall(store, session)
     const open = this.#require(id, store)
-    const answer = open.transaction.commit(callerOf(request), rights, session).then(revision => {
-      if (revision !== undefined) return json(200, { revision })
-      return json(409, { message: 'something that the transaction has read was changed: begin again' })
-    })
+    const answer = commit(open.transaction, one, session)
     this.#end(id)
     const kept = this.#keep(id, answer, session)
     try {
@@ -191,6 +193,27 @@ export class Transactions {
     this.#open.get(id)?.timer.cancel()
     this.#open.delete(id)
   }
+}
+
+function isolationOf(query: URLSearchParams): IsolationLevel {
+  const wanted = query.get('isolation') ?? 'serializable'
+  const level = ISOLATION_LEVELS.find(one => one === wanted)
+  if (level) return level
+  throw new RequestError(`isolation is ${JSON.stringify(wanted)}: use ${ISOLATION_LEVELS.join(' or ')}`)
+}
+
+/** Writes everything, if the client still has the rights, and if no other write is in conflict. */
+async function commit(
+  transaction: InteractiveTransaction,
+  { request, store, rights }: TransactionRequest,
+  session: Session | undefined,
+): Promise<HttpResponse> {
+  const txn = await transaction.toRequest()
+  await checkTransaction(rights, txn, store)
+  const { succeeded, header } = await store.transact(txn, session, callerOf(request))
+  if (succeeded) return json(200, { revision: header?.revision })
+  const use = transaction.isolation === 'snapshot' ? 'written' : 'read'
+  return json(409, { message: `something that the transaction has ${use} was changed: begin again` })
 }
 
 /** Returns whether the store knows more about a commit than this broker, if it is asked in a session. */

@@ -1,9 +1,9 @@
-/** Reads keys as the clients of `/kv/v1/keys` see them. */
+/** Reads keys in pages of limited size, for the HTTP API and for interactive transactions. */
 
-import type { RangeRequest } from '../../../kv/messages.ts'
-import type { Reading } from '../../../kv/region/reads.ts'
-import type { KvStore } from '../../../kv/server/kv-store.ts'
-import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { prefixRange } from '../../storage/engine/prefix-range.ts'
+import type { RangeRequest } from '../messages.ts'
+import type { Reading } from '../region/reads.ts'
+import type { KvStore } from './kv-store.ts'
 
 export interface Item {
   readonly key: Buffer

@@ -1,17 +1,21 @@
 /**
- * A transaction that a client carries out step by step over HTTP.
+ * A transaction that a client carries out step by step, over HTTP or in `broker.kv`. It is optimistic:
+ * nothing is locked, and the commit is one `Txn` whose comparisons find the conflicts.
  *
  *     begin ─► a revision ─► reads see the store at this revision, and the writes of the transaction
- *     commit ─► one command: if nothing that was read has changed since, write everything
+ *     commit ─► if no compared key has changed since, write everything
  *
- * Nothing is locked. Of two transactions that change what the other has read, the later one fails.
+ *     isolation      the commit compares                lost update   write skew
+ *     serializable   each key and range that was read   refused       refused
+ *     snapshot       each key that is written           refused       possible
+ *
+ * The anomalies are those of Berenson and others, "A Critique of ANSI SQL Isolation Levels" (1995).
  */
 
-import { ownCopyOf } from '../../../base/buffer-pool.ts'
-import type { RpcCaller } from '../../../base/rpc.ts'
-import type { ClientRights } from '../../../kv/access/kv-authorizer.ts'
-import { KvError } from '../../../kv/errors.ts'
-import type { Session } from '../../../kv/machine/sessions.ts'
+import { ownCopyOf } from '../../base/buffer-pool.ts'
+import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { successorOf } from '../../storage/engine/key-order.ts'
+import { KvError } from '../errors.ts'
 import {
   Compare,
   CompareResult,
@@ -20,13 +24,19 @@ import {
   PutRequest,
   type RangeRequest,
   RequestOp,
-} from '../../../kv/messages.ts'
-import { isIn, spanOf } from '../../../kv/mvcc/keys.ts'
-import type { KvStore } from '../../../kv/server/kv-store.ts'
-import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { successorOf } from '../../../storage/engine/key-order.ts'
-import { checkTransaction } from '../grpc/authorize.ts'
+  type TxnRequest,
+} from '../messages.ts'
+import { isIn, spanOf } from '../mvcc/keys.ts'
 import { type Item, type Items, readItems } from './items.ts'
+import type { KvStore } from './kv-store.ts'
+
+export const ISOLATION_LEVELS = ['serializable', 'snapshot'] as const
+export type IsolationLevel = (typeof ISOLATION_LEVELS)[number]
+
+/** Some keys of a range. If `more` is set, the others begin at `rest`. */
+export interface Page extends Items {
+  readonly rest: Buffer
+}
 
 interface Range {
   readonly key: Buffer
@@ -39,24 +49,29 @@ interface Written {
   readonly lease: bigint
 }
 
-export class Transaction {
+export class InteractiveTransaction {
   #store: KvStore
   /** The restores that the store had at the beginning. After another one, revisions mean something else. */
   readonly #restores: number
   /** Revision of the store that the transaction reads. */
   readonly revision: number
-  /** Conditions of the commit, by a name that avoids repetition. */
+  readonly isolation: IsolationLevel
+  /** Conditions for what was read, by a name that avoids repetition. */
   readonly #compares = new Map<string, Compare>()
   /** The new values by key, as a latin1 string. Undefined if the key is deleted. */
   readonly #writes = new Map<string, Written | undefined>()
   readonly #requireRoom: (bytes: number) => void
   #bytes = 0
 
-  /** `requireRoom` throws if the transaction must not keep this many more bytes. */
-  constructor(store: KvStore, revision: number, requireRoom: (bytes: number) => void) {
+  /**
+   * Begins at the revision that the store has now. `requireRoom` throws if the transaction must not keep this
+   * many more bytes.
+   */
+  constructor(store: KvStore, isolation: IsolationLevel, requireRoom: (bytes: number) => void = () => {}) {
     this.#store = store
     this.#restores = store.region.machine.restores
-    this.revision = revision
+    this.revision = store.revision
+    this.isolation = isolation
     this.#requireRoom = requireRoom
   }
 
@@ -81,19 +96,19 @@ export class Transaction {
       return written && { key, value: written.value, revision: undefined }
     }
     const { items } = await this.#read({ key })
-    this.#expect(key, items[0]?.revision ?? 0)
+    this.#note(isUnchanged(key, items[0]))
     return items[0]
   }
 
   /** Returns the first keys of a range. */
-  async list({ key, rangeEnd }: Range, limit: number): Promise<Items> {
+  async list({ key, rangeEnd }: Range, limit: number): Promise<Page> {
     const span = spanOf(key, rangeEnd)
     const written = [...this.#writes]
       .map(([name, one]) => ({ key: Buffer.from(name, 'latin1'), value: one?.value }))
       .filter(one => isIn(one.key, span))
     // A key that the transaction has deleted makes room for another one.
     const { items, more } = await this.#read({ key, rangeEnd, limit: limit + written.length })
-    for (const item of items) this.#expect(item.key, item.revision!)
+    for (const item of items) this.#note(isUnchanged(item.key, item))
     const last = items.at(-1)
     const end = more && last ? successorOf(last.key) : rangeEnd
     this.#expectNothingNew({ key, rangeEnd: end })
@@ -105,28 +120,25 @@ export class Transaction {
       else if (isIn(key, spanOf(span.from, end))) found.set(name, { key, value, revision: undefined })
     }
     const all = [...found.values()].sort((a, b) => a.key.compare(b.key))
-    return { items: all.slice(0, limit), more: more || all.length > limit, revision: this.revision }
+    const next = all[limit]
+    const rest = next?.key ?? end
+    return { items: all.slice(0, limit), more: more || next !== undefined, rest, revision: this.revision }
   }
 
   /** Notes a new value, or with undefined that the key is deleted. */
   write(key: Buffer, written: Written | undefined): void {
     const { operations } = this.#store.limits.max
     const name = key.toString('latin1')
-    const old = this.#writes.has(name) ? name.length + (this.#writes.get(name)?.value.length ?? 0) : 0
+    // With snapshot isolation, the commit names the key in a comparison, too.
+    const keyBytes = this.isolation === 'snapshot' ? 2 * name.length : name.length
+    const old = this.#writes.has(name) ? keyBytes + (this.#writes.get(name)?.value.length ?? 0) : 0
     if (!this.#writes.has(name) && this.#writes.size >= operations) throw new KvError('TOO_MANY_OPERATIONS')
-    this.#grow(name.length + (written?.value.length ?? 0) - old)
+    this.#grow(keyBytes + (written?.value.length ?? 0) - old)
     this.#writes.set(name, written && { ...written, value: ownCopyOf(written.value) })
   }
 
-  /**
-   * Writes everything, if `rights` still allow it. Returns the new revision, or undefined if something that
-   * was read has changed.
-   */
-  async commit(
-    caller: RpcCaller,
-    rights: ClientRights,
-    session: Session | undefined,
-  ): Promise<number | undefined> {
+  /** Returns the commit. It succeeds unless another write is in conflict with this transaction. */
+  async toRequest(): Promise<TxnRequest> {
     const success = [...this.#writes].map(([name, written]) => {
       const key = Buffer.from(name, 'latin1')
       const operation = written
@@ -135,20 +147,20 @@ export class Transaction {
       return completeMessage(RequestOp, operation)
     })
     const compare = [...this.#compares.values()]
-    await checkTransaction(rights, { compare, success, failure: [] }, this.#store)
-    const { succeeded, header } = await this.#store.transact({ compare, success }, session, caller)
-    return succeeded ? header?.revision : undefined
+    if (this.isolation === 'serializable') return { compare, success, failure: [] }
+    for (const { put, deleteRange } of success) {
+      // "Not newer than the snapshot" would also hold for a key that was deleted since.
+      const { key } = (put ?? deleteRange)!
+      const { items } = await this.#read({ key, keysOnly: true })
+      compare.push(isUnchanged(key, items[0]))
+    }
+    return { compare, success, failure: [] }
   }
 
   /** Reads on this broker. A new engine may not have the revision yet. */
   #read(range: Partial<RangeRequest>): Promise<Items> {
     const { revision } = this
     return readItems(this.#store, { ...range, revision }, { level: 'local', minRevision: revision })
-  }
-
-  #expect(key: Buffer, modRevision: number): void {
-    const compare = { key, target: CompareTarget.MOD, result: CompareResult.EQUAL, modRevision }
-    this.#note(completeMessage(Compare, compare))
   }
 
   /** Keys that are new since the transaction began have a newer revision. */
@@ -158,7 +170,9 @@ export class Transaction {
     this.#note(completeMessage(Compare, compare))
   }
 
+  /** Notes that the transaction depends on something that it has read. */
   #note(compare: Compare): void {
+    if (this.isolation === 'snapshot') return
     const { key, rangeEnd } = compare
     const name = `${key.length} ${key.toString('latin1')}${rangeEnd.toString('latin1')}`
     if (this.#compares.has(name)) return
@@ -173,4 +187,15 @@ export class Transaction {
     if (bytes > 0) this.#requireRoom(bytes)
     this.#bytes += bytes
   }
+}
+
+/** Returns the condition that a key is as it was read. `item` is undefined if the key did not exist. */
+function isUnchanged(key: Buffer, item: Item | undefined): Compare {
+  const modRevision = item?.revision ?? 0
+  return completeMessage(Compare, {
+    key,
+    target: CompareTarget.MOD,
+    result: CompareResult.EQUAL,
+    modRevision,
+  })
 }

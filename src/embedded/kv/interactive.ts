@@ -1,0 +1,124 @@
+/**
+ * Interactive transactions for programs. The program's process keeps a transaction, and no broker does. So it
+ * goes on when another broker leads, and one that is never committed needs no rollback.
+ */
+import { type Bytes, list, refuse, requireOptions } from '../../base/arguments.ts'
+import { KvError } from '../../kv/errors.ts'
+import { InteractiveTransaction, ISOLATION_LEVELS } from '../../kv/server/interactive-transaction.ts'
+import { copyOf, type Decode, rangeOf } from './entry.ts'
+import type { KvLease } from './lease.ts'
+import type { StoreAccess } from './store-access.ts'
+import { idOf } from './transaction.ts'
+import type { Writes } from './writes.ts'
+
+/** The options of `kv.begin`. */
+export interface KvBeginOptions {
+  /**
+   * With `serializable`, the default, the commit fails if somebody has changed what the transaction has read.
+   * With `snapshot`, it fails if somebody has changed what the transaction writes, so write skew can happen.
+   */
+  readonly isolation?: 'serializable' | 'snapshot'
+}
+
+/** A transaction that has begun. Its reads see one revision of the store, and its own writes. */
+export interface KvInteractiveTransaction<Text = string> {
+  /** The revision that the transaction reads. */
+  readonly revision: number
+  /** Returns the value of a key, or undefined if the key does not exist. */
+  get(key: Bytes): Promise<Text | undefined>
+  /** Returns the keys with a prefix and their values, sorted by key. */
+  list(options?: { readonly prefix?: Bytes }): Promise<{ readonly key: Text; readonly value: Text }[]>
+  /** Notes a new value. Others see it after the commit. */
+  put(key: Bytes, value: Bytes, options?: { readonly lease?: KvLease }): void
+  /** Notes that a key is deleted. Others see that after the commit. */
+  delete(key: Bytes): void
+  /**
+   * Writes everything in one step, and ends the transaction. Returns undefined if another write is in
+   * conflict with it. Then nothing was written, and the program may begin again.
+   */
+  commit(): Promise<{ readonly revision: number } | undefined>
+}
+
+interface Parts<Text> {
+  readonly access: StoreAccess
+  readonly writes: Writes
+  readonly decode: Decode<Text>
+}
+
+/** Number of keys that `list` reads at once. */
+const PAGE_KEYS = 1_000
+
+export class Interactive<Text> implements KvInteractiveTransaction<Text> {
+  readonly revision: number
+  readonly #parts: Parts<Text>
+  readonly #transaction: InteractiveTransaction
+  #hasEnded = false
+
+  private constructor(parts: Parts<Text>, transaction: InteractiveTransaction) {
+    this.#parts = parts
+    this.#transaction = transaction
+    this.revision = transaction.revision
+  }
+
+  static async begin<Text>(parts: Parts<Text>, options: KvBeginOptions): Promise<Interactive<Text>> {
+    requireOptions(options, ['isolation'], 'kv.begin')
+    const { isolation = 'serializable' } = options
+    if (!ISOLATION_LEVELS.includes(isolation)) refuse('isolation', isolation, list([...ISOLATION_LEVELS]))
+    return parts.access.repeat(async store => {
+      await store.region.whenCurrent()
+      return new Interactive(parts, new InteractiveTransaction(store, isolation))
+    })
+  }
+
+  async get(key: Bytes): Promise<Text | undefined> {
+    const name = copyOf(key, 'key')
+    const item = await this.#read(transaction => transaction.get(name))
+    return item && this.#parts.decode(item.value)
+  }
+
+  async list(options: { readonly prefix?: Bytes } = {}): Promise<{ key: Text; value: Text }[]> {
+    requireOptions(options, ['prefix'], 'transaction.list')
+    const { decode } = this.#parts
+    const found: { key: Text; value: Text }[] = []
+    for (let range = rangeOf({ prefix: options.prefix ?? '' }); ; ) {
+      const { items, more, rest } = await this.#read(transaction => transaction.list(range, PAGE_KEYS))
+      for (const { key, value } of items) found.push({ key: decode(key), value: decode(value) })
+      if (!more) return found
+      range = { ...range, key: rest }
+    }
+  }
+
+  put(key: Bytes, value: Bytes, options: { readonly lease?: KvLease } = {}): void {
+    requireOptions(options, ['lease'], 'transaction.put')
+    this.#open().write(copyOf(key, 'key'), { value: copyOf(value, 'value'), lease: idOf(options.lease) })
+  }
+
+  delete(key: Bytes): void {
+    this.#open().write(copyOf(key, 'key'), undefined)
+  }
+
+  async commit(): Promise<{ readonly revision: number } | undefined> {
+    const preparing = this.#read(transaction => transaction.toRequest())
+    this.#hasEnded = true
+    const request = await preparing
+    const { succeeded, header } = await this.#parts.writes.run((store, session) =>
+      store.transact(request, session),
+    )
+    return succeeded ? { revision: header!.revision! } : undefined
+  }
+
+  #open(): InteractiveTransaction {
+    if (this.#hasEnded) throw new Error('the transaction has ended with its commit: begin another one')
+    return this.#transaction
+  }
+
+  /** Lets the transaction read from the broker that leads now. */
+  #read<T>(read: (transaction: InteractiveTransaction) => Promise<T>): Promise<T> {
+    const transaction = this.#open()
+    return this.#parts.access.repeat(async store => {
+      // After a snapshot was restored, the revision means something else.
+      if (!transaction.continueIn(store)) throw new KvError('COMPACTED')
+      return read(transaction)
+    })
+  }
+}
