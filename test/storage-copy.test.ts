@@ -91,7 +91,10 @@ test('a backup has every record that was acknowledged before it began', () =>
     await original.workDuring(copying)
     // This directory is in use without a lock, so the backup may take it for a stopped one. Then it cannot
     // explain a topic that was deleted meanwhile, and reports it. A broker always holds the lock.
-    const deleted = deletedModels(original).filter(model => !deletedBefore.includes(model))
+    // The folder of a topic that was deleted just before is also removed meanwhile.
+    const deleted = deletedModels(original).filter(
+      model => !deletedBefore.includes(model) || !world.models.has(model.topic),
+    )
     const { damaged, flaws } = await copying
     const isExcused = (name: string) =>
       flaws.length === 0 && deleted.some(({ topic }) => name === `${topic}-0`)
