@@ -74,7 +74,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['leadership'],
       ['kafka-import', '.'],
     ],
-    'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['server'], ['access', 'backup']],
+    'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['regions'], ['server'], ['access', 'backup']],
     'src/services/etcd': [['grpc'], ['http'], ['.']],
     'src/broker': [
       ['settings'],

@@ -10,8 +10,8 @@ export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a read relies on a question that was asked before it',
     file: 'src/kv/region/reads.ts',
-    text: '    this.#next = undefined\n    const running = this.#ask()\n    this.#running = running.catch(() => {})\n    await running\n',
-    instead: '    await this.#ask()\n    this.#next = undefined\n',
+    text: '    this.#next = undefined\n    const running = this.#ask()\n    this.#running = running.catch(() => {})\n    return running\n',
+    instead: '    const answer = await this.#ask()\n    this.#next = undefined\n    return answer\n',
   },
   {
     breaks: 'a replica that has its state from a checkpoint carries out a repeated write again',
@@ -34,8 +34,8 @@ export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a leader that was replaced lets its successor end a lease that was renewed there',
     file: 'src/kv/region/region.ts',
-    text: 'await this.#append(batch, term)',
-    instead: 'await this.#append(batch)',
+    text: 'this.#append(batch, term)',
+    instead: 'this.#append(batch)',
   },
   {
     breaks: 'a leader is replaced while it still answers reads by its lease',

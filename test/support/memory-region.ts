@@ -2,8 +2,10 @@
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
 import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
+import { KvError } from '../../src/kv/errors.ts'
 import type { LimitValues } from '../../src/kv/limits.ts'
 import { Region, type RegionOptions } from '../../src/kv/region/region.ts'
+import { Regions } from '../../src/kv/regions/regions.ts'
 import { KvStore } from '../../src/kv/server/kv-store.ts'
 import { StoreSpace } from '../../src/kv/server/store-space.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
@@ -37,8 +39,22 @@ export function storeOf(
 ): KvStore {
   const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
   const disk = { isDiskFull: () => false, onDiskFull: () => {} }
+  // This store is never split. Tests of regions use whole brokers.
+  const refuse = () => Promise.reject(new KvError('NO_LEADER'))
+  const placeOf = () => ({ leaderId: 1, replicas: [1] })
+  const regions = new Regions({
+    root: region,
+    rootLog: new MemoryRegionLog(),
+    network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, placeOf },
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    featureLevel: () => level,
+    isAutomatic: false,
+  })
   return new KvStore({
     region,
+    regions,
     limits,
     clock,
     featureLevel: () => level,

@@ -20,6 +20,7 @@ import {
   isEngineFolder,
   KV_ENGINE_FOLDER,
   openEngine,
+  REGIONS_ENGINE_FOLDER,
 } from '../../storage/directory/engine-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { EngineStats } from '../../storage/engine.ts'
@@ -83,7 +84,7 @@ export class StateEngines {
       }
       const disk = diskOf(this.#options.directories, root)
       for (const name of await disk.list(root)) {
-        if (!isEngineFolder(name) || name === KV_ENGINE_FOLDER) continue
+        if (!isEngineFolder(name) || name === KV_ENGINE_FOLDER || name === REGIONS_ENGINE_FOLDER) continue
         if (own.length === 0 || name !== engineFolderName(this.#kind))
           await disk.removeDirectory(`${root}/${name}`)
       }

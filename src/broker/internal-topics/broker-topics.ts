@@ -1,8 +1,9 @@
 /** The internal topics of the broker itself. Services add theirs; see `StartOptions.extensions`. */
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
 
@@ -62,10 +63,22 @@ export const kvTopic: InternalTopic = {
   }),
 }
 
+/** Each region of the store but the first has a partition here. A split adds one if none is spare. */
+export const kvRegionsTopic: InternalTopic = {
+  name: KV_REGIONS_TOPIC,
+  placement: 'some brokers',
+  clients: 'administrators',
+  featureLevel: FeatureLevel.REGIONS,
+  hasOwnCounters: true,
+  tailBytesMax: 4 << 20,
+  create: (config, hosts) => ({ ...kvTopic.create!(config, hosts), replicationFactor: Math.min(3, hosts) }),
+}
+
 export const BROKER_TOPICS: readonly InternalTopic[] = [
   offsetsTopic,
   transactionsTopic,
   kvTopic,
+  kvRegionsTopic,
   { name: '__share_group_state', placement: 'some brokers', clients: 'as in Kafka' },
 ]
 

@@ -4,10 +4,11 @@
  */
 
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreStats } from '../../kv/server/store-stats.ts'
-import { kvTopic } from '../internal-topics/broker-topics.ts'
+import { kvRegionsTopic, kvTopic } from '../internal-topics/broker-topics.ts'
 import type { KvNode } from './kv-node.ts'
 import type { KeyValueStoreOptions, RunningStore } from './running-store.ts'
 
@@ -24,7 +25,17 @@ export class KeyValueStore {
     const start = () => void this.#start().catch(() => {}) // the broker stops
     const openLog = async () => (await this.#load()).openLog()
     options.internalTopics.own(kvTopic, { lead: start, follow: start, openLog })
+    // Replicas that come before the store is open are found when it opens.
+    const open = (partition: Partition) => this.#running?.regionReplicas?.open(partition)
+    const leave = ({ index }: Pick<Partition, 'index'>) => this.#running?.regionReplicas?.leave(index, true)
+    options.internalTopics.own(kvRegionsTopic, { lead: open, follow: open, leave })
     const { peers } = options.cluster
+    peers.handle(PeerMethod.CALL_REGION, async ({ body }) =>
+      (this.#running ?? (await this.#load())).serveRegion(body),
+    )
+    peers.handle(PeerMethod.PLACE_REGION, async ({ body }) =>
+      (await this.#load()).network.servePlacement(body),
+    )
     peers.handle(PeerMethod.CHANGE_KV_ACCESS, async ({ body }) => (await this.#load()).accounts.serve(body))
   }
 

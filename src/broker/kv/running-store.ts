@@ -24,10 +24,12 @@ import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import { Regions } from '../../kv/regions/regions.ts'
 import { KvStore } from '../../kv/server/kv-store.ts'
 import { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSpace } from '../../kv/server/store-space.ts'
 import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import type { PasswordLogins } from '../../security/password-logins.ts'
 import { type EngineKind, KV_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -38,8 +40,10 @@ import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import { diskOf } from '../log-directories.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { Config } from '../settings/load.ts'
+import { ClusterRegionNetwork } from './cluster-region-network.ts'
 import type { KvNode, KvReplica } from './kv-node.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
+import { RegionReplicas } from './region-replicas.ts'
 import { StoreAccounts } from './store-accounts.ts'
 import { retentionOf, storeLimitsOf } from './store-limits.ts'
 
@@ -92,10 +96,17 @@ export class RunningStore implements KvNode {
   readonly activity = new StoreActivity()
   readonly onOpen = new Subscribers<[KvReplica]>()
   replica: KvReplica | undefined
+  readonly network: ClusterRegionNetwork
+  /** The replicas of the other regions, while the root is open. */
+  regionReplicas: RegionReplicas | undefined
+  #regions: Regions | undefined
+  /** The log directories in which the engine of these replicas is damaged. */
+  readonly #damagedDirectories = new Set<string>()
 
   constructor(options: KeyValueStoreOptions) {
     this.#options = options
     this.#limits = storeLimitsOf(options.config, options.limitHits)
+    this.network = new ClusterRegionNetwork(options, this.#closing.signal)
     this.accounts = new StoreAccounts(options)
     this.authorizer = new KvAuthorizer(this.accounts)
   }
@@ -145,6 +156,14 @@ export class RunningStore implements KvNode {
     return (await this.#open()).log
   }
 
+  /** Serves a request for the leader of a region. Throws NOT_COORDINATOR if its replica is not open here. */
+  serveRegion(body: Buffer): Promise<Buffer> {
+    const [region, request] = ClusterRegionNetwork.split(body)
+    const server = this.#regions?.serverOf(region)
+    if (!server) throw new KafkaError('NOT_COORDINATOR')
+    return server.serve(request)
+  }
+
   async close(): Promise<void> {
     // The store may still be opening, and waits as long as the disk is full.
     this.#closing.abort()
@@ -160,6 +179,7 @@ export class RunningStore implements KvNode {
     open?.compaction?.close()
     await open?.store.close()
     open?.log.close()
+    await this.regionReplicas?.close()
     await open?.engine.close()
   }
 
@@ -236,11 +256,20 @@ export class RunningStore implements KvNode {
       this.#syncLater(engine)
       const space = this.#watchSpace(region, partition)
       const featureLevel = () => cluster.metadata.featureLevel
-      const store = new KvStore({ ...this.#options, region, limits: this.#limits, space, featureLevel })
+      const regions = this.#openRegions(region, options.log, featureLevel)
+      const store = new KvStore({
+        ...this.#options,
+        region,
+        regions,
+        limits: this.#limits,
+        space,
+        featureLevel,
+      })
       const replica = replicaOf(store, partition, this.#options)
       region.observe(this.activity)
       const retention = retentionOf(config)
-      const compaction = retention && new AutoCompaction({ ...this.#options, region, retention })
+      const compaction =
+        retention && new AutoCompaction({ ...this.#options, store: store.compactable, retention })
       this.replica = replica
       this.onOpen.notify(replica)
       return { replica, store, engine, log, partition, space, compaction }
@@ -250,6 +279,23 @@ export class RunningStore implements KvNode {
       await engine.close().catch(() => {}) // it may be the engine that has failed
       throw error
     }
+  }
+
+  #openRegions(root: Region, rootLog: PartitionRegionLog, featureLevel: () => number): Regions {
+    const { network, activity } = this
+    const isAutomatic = this.#options.config.value('loggerhead.kv.regions') === 'auto'
+    const regions = new Regions({ ...this.#options, root, rootLog, network, featureLevel, isAutomatic })
+    this.#regions = regions
+    this.regionReplicas = new RegionReplicas({
+      ...this.#options,
+      regions,
+      activity,
+      quota: this.#limits.max.quota,
+      timeoutMs: TIMEOUT_MS,
+      damaged: this.#damagedDirectories,
+      onFailed: isDamage => this.#reopenAfter(isDamage ? 0 : RESTART_MS),
+    })
+    return regions
   }
 
   #watchSpace(region: Region, { log }: Partition): StoreSpace {

@@ -182,6 +182,10 @@ export const loggerheadSettings = {
       'Size of the key-value store from which it takes no more keys and leases. ' +
       '0: the default; a negative number: no limit.',
   }),
+  'loggerhead.kv.regions': string('manual', {
+    oneOf: ['manual', 'auto'],
+    doc: 'Whether the regions of the key-value store split and merge by themselves, by their size and load.',
+  }),
   'loggerhead.kv.request.max.bytes': int(1_572_864, {
     min: 1,
     max: 8_388_608,

@@ -49,6 +49,10 @@ export const PeerMethod = {
   CALL_LEADER: numbered(2, FeatureLevel.NUMBERED_CALLS),
   /** A request of etcd's tools to change the members, for the controller; see `member-changes`. */
   CHANGE_MEMBER: numbered(3, FeatureLevel.OBSERVERS),
+  /** A request for the leader of a region of the key-value store. */
+  CALL_REGION: numbered(4, FeatureLevel.REGIONS),
+  /** Asks the controller to add a region, or to give one other replicas. */
+  PLACE_REGION: numbered(5, FeatureLevel.REGIONS),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

@@ -56,6 +56,8 @@ export const FeatureLevel = {
   GOSSIP: 10,
   /** The controller moves replicas by itself, and partitions record who has placed them. */
   BALANCER: 10,
+  /** The key-value store can be split into regions. */
+  REGIONS: 11,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -70,10 +72,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   8: 'transactions of the key-value store can read and delete any number of keys, in little memory',
   9: 'services can reach the partitions and internal topics on other brokers',
   10: 'large clusters: few brokers vote on the metadata, new ones join by one address, all gossip, and the cluster can balance itself',
+  11: 'the key-value store can be split into regions',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 10
+export const NEWEST_LEVEL = 11
 
 /** The levels that a build supports. */
 export interface LevelRange {

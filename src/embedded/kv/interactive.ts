@@ -65,7 +65,7 @@ export class Interactive<Text> implements KvInteractiveTransaction<Text> {
     const { isolation = 'serializable' } = options
     if (!ISOLATION_LEVELS.includes(isolation)) refuse('isolation', isolation, list([...ISOLATION_LEVELS]))
     return parts.access.repeat(async store => {
-      await store.region.whenCurrent()
+      await store.whenCurrent()
       return new Interactive(parts, new InteractiveTransaction(store, isolation))
     })
   }

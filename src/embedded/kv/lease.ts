@@ -97,9 +97,9 @@ export function grantLease(access: StoreAccess, seconds: number): Promise<bigint
 }
 
 /** Ends a lease and deletes its keys, unless it has already ended. */
-export async function revokeLease({ region }: KvStore, lease: bigint): Promise<void> {
+export async function revokeLease(store: KvStore, lease: bigint): Promise<void> {
   try {
-    await region.propose({ revoke: { lease } })
+    await store.revoke(lease, true)
   } catch (error) {
     if (!hasEnded(error)) throw error
   }

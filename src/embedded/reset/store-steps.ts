@@ -25,7 +25,7 @@ export function emptyStore(target: ResetTarget): Promise<void> {
     await Promise.all(region.leases.ids.map(lease => revokeLease(store, lease)))
     const { header } = await store.deleteRange(rangeOf({ prefix: '' }))
     const revision = header!.revision!
-    if (revision > region.machine.compactedRevision) await store.compact(revision)
+    if (revision > store.compactedRevision) await store.compact(revision)
   })
 }
 

@@ -4,7 +4,7 @@ import { nextTurn } from '../../base/clock.ts'
 import { requireSuccess } from '../../client/error-response.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../kv/region/region-log.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopicsThere, deleteTopicsThere } from '../topics.ts'
@@ -15,7 +15,9 @@ import type { ResetTarget } from './reset-target.ts'
 export async function replaceTopics({ nodes, topics, gaps }: ResetTarget): Promise<void> {
   await nodes.onController(context => {
     // The key-value store stays open, and is emptied by its own commands.
-    const old = [...context.cluster.metadata.topics].filter(({ name }) => name !== KV_TOPIC)
+    const old = [...context.cluster.metadata.topics].filter(
+      ({ name }) => name !== KV_TOPIC && name !== KV_REGIONS_TOPIC,
+    )
     // Deletion and creation begin in the same turn of the event loop. Otherwise a client could create one of
     // these topics in between.
     return Promise.all([deleteTopicsThere(context, old), createTopicsThere(context, topics)])

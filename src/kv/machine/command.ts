@@ -23,6 +23,7 @@ import { DecodeError } from '../../protocol/reader.ts'
 import { TxnRequest } from '../messages.ts'
 import { Restore } from './restore.ts'
 import { Session } from './sessions.ts'
+import { shardFields } from './shard-messages.ts'
 
 /** A part of a checkpoint; see `checkpoint.ts`. */
 const CheckpointPart = {
@@ -69,6 +70,7 @@ const Command = {
   level: int64(8),
   /** Adds a part of a snapshot. */
   restore: message(20, Restore),
+  ...shardFields,
 }
 export type Command = DecodedMessage<typeof Command>
 export type NewCommand = EncodableMessage<typeof Command>

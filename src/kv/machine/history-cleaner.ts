@@ -64,7 +64,7 @@ export class HistoryCleaner {
 
   /** Changes when the entries of another store come, which may have other changes with the same revisions. */
   get #store(): string {
-    return `${this.#machine.replacements} ${this.#machine.restores}`
+    return `${this.#machine.replacements} ${this.#machine.restores} ${this.#machine.shard?.layout}`
   }
 
   async #clean(): Promise<void> {

@@ -9,6 +9,7 @@ import {
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { Alarm } from './command.ts'
+import { Shard } from './shard-messages.ts'
 
 const State = {
   /** The log from which the state was made. */
@@ -24,6 +25,10 @@ const State = {
   partialChanges: int64(7),
   /** Number of commands that have put changes of a snapshot into the store. */
   restores: int64(8),
+  /** Undefined until the store is split. */
+  shard: message(9, Shard),
+  /** The generation of regions that the next split begins; see `Shard`. */
+  generations: int64(10),
 }
 export type State = DecodedMessage<typeof State>
 
@@ -49,5 +54,7 @@ export function newState(incarnation: string): State {
     alarms: [],
     partialChanges: 0,
     restores: 0,
+    shard: undefined,
+    generations: 0,
   }
 }

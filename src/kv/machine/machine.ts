@@ -7,16 +7,19 @@
  *   same batch, so no command is applied twice.
  * - Several commands may share a batch. Readers see all of them, or none.
  * - The revision grows by one with each command that has changed keys, as in etcd.
+ *   In a store with regions, a command brings its revision as a stamp instead; see `shard-messages`.
  * - A command that changes much is written in parts. It cannot fail after its first part. Its revision begins
  *   with the last part, so nobody sees the others before. If it is interrupted, it continues after the last
  *   part.
  * - Every command that `checkTxn` accepts can be applied, and everything that is written can be read.
  * - An engine without a position has no state, or an unfinished copy of one. Its entries count for nothing.
+ *
+ * This file is long because the rules of a batch and of its parts hold for every kind of command.
  */
 
 import type { CorruptionError } from '../../base/disk.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import { decodeStored, encodeMessage, int64 } from '../../protocol/protobuf/protobuf-message.ts'
+import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
 import type { KeyValueEngine, Operation } from '../../storage/engine.ts'
 import { KvError, type KvErrorName } from '../errors.ts'
@@ -26,27 +29,32 @@ import { KeyCounter } from '../mvcc/key-counter.ts'
 import {
   ALL_LEASES,
   EVERYTHING,
+  endingLeaseKey,
   keyOfLeased,
   leasedRange,
   leaseKey,
   leaseOfKey,
+  type Span,
   STATE_KEY,
   sessionRange,
 } from '../mvcc/keys.ts'
 import { LEGACY_PLAN_LIMITS, LegacyTransaction } from '../mvcc/legacy-transaction.ts'
+import { ALL_KEYS, storedSpan } from '../mvcc/spans.ts'
 import { type DeferredRead, Transaction } from '../mvcc/transaction.ts'
 import { PLAN_LIMITS, Planner, requireLease } from '../mvcc/transaction-plan.ts'
-import { chunksOf, type EngineReader, entriesOf, type View, viewAt } from '../mvcc/view.ts'
+import { chunksOf, type EngineReader, entriesOf, pastViewAt, type View, viewAt } from '../mvcc/view.ts'
 import { type KvEvent, requireBatchSize, WriteSet } from '../mvcc/write-set.ts'
 import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
 import type { Alarm, AlarmChange, Command } from './command.ts'
+import type { Effects } from './effects.ts'
 import { MachineSnapshot } from './machine-snapshot.ts'
 import { decodeState, encodeState, newState, type State } from './machine-state.ts'
 import { ReadScheduler } from './read-scheduler.ts'
 import { operationsOf } from './restore.ts'
+import { applyInRoot, StoredLease, spanOfLease } from './root-commands.ts'
 import { answerOperation, findAnswer } from './sessions.ts'
-
-const StoredLease = { ttl: int64(1) }
+import { applyBeginCopy, applyCopy, applyPrepare, applyResolve, findRefusal } from './shard-commands.ts'
+import { Shard } from './shard-messages.ts'
 
 /** The result of a command, for its caller. */
 export interface Outcome {
@@ -61,6 +69,11 @@ export interface Outcome {
   readonly hiddenBytes?: number | undefined
   /** The alarm that the command has raised or ended. */
   readonly alarm?: Alarm | undefined
+  readonly result?: Effects['result']
+  /** Whether regions have carried out the command. Its deferred reads are there, and it has no snapshot. */
+  readonly isRouted?: boolean
+  /** Set if a stamped command was refused, and `result` says more. */
+  readonly refusal?: KvErrorName | undefined
 }
 
 /** The result of a command, for its replica. */
@@ -75,16 +88,6 @@ export interface Applied extends Outcome {
 
 /** Called with some changes of a revision that others follow. The first one has the number `firstChange`. */
 export type OnPart = (revision: number, events: readonly KvEvent[], firstChange: number) => void
-
-/** The part of an outcome that is not in the draft. */
-interface Effects {
-  readonly txn?: TxnResponse
-  readonly reads?: readonly DeferredRead[]
-  readonly hiddenBytes?: number
-  readonly alarm?: Alarm | undefined
-  readonly state?: Partial<State>
-  readonly operations?: readonly Operation[]
-}
 
 const NO_EVENTS: readonly KvEvent[] = []
 const NO_READS: readonly DeferredRead[] = []
@@ -161,6 +164,11 @@ export class Machine {
     return this.#state.restores
   }
 
+  /** Undefined until the store is split. */
+  get shard(): Shard | undefined {
+    return this.#state.shard
+  }
+
   get alarms(): readonly Alarm[] {
     return this.#state.alarms
   }
@@ -211,7 +219,8 @@ export class Machine {
    */
   transactUnchanged(txn: TxnRequest): Promise<Outcome | undefined> {
     return this.atOnce(async (engine, revisions) => {
-      const { alarms, revision } = revisions
+      const { alarms, revision, shard } = revisions
+      if (shard) return undefined
       checkAlarms(alarms, { txn })
       const planner = new Planner(engine, revisions, PLAN_LIMITS)
       const plan = await planner.plan(txn)
@@ -236,12 +245,15 @@ export class Machine {
   /** Yields all leases, with their time to live in seconds. */
   async *readLeases(engine: EngineReader): AsyncIterable<{ readonly lease: bigint; readonly ttl: number }[]> {
     for await (const entries of chunksOf(engine, ALL_LEASES))
-      yield entries.map(({ key, value }) => ({ lease: leaseOfKey(key), ...decodeStored(StoredLease, value) }))
+      yield entries.map(({ key, value }) => ({
+        lease: leaseOfKey(key),
+        ttl: decodeStored(StoredLease, value).ttl,
+      }))
   }
 
   /** Yields the keys that end with a lease. */
-  async *keysOf(lease: bigint, engine: EngineReader): AsyncIterable<Buffer[]> {
-    for await (const entries of chunksOf(engine, leasedRange(lease)))
+  async *keysOf(lease: bigint, engine: EngineReader, span?: Span): AsyncIterable<Buffer[]> {
+    for await (const entries of chunksOf(engine, leasedRange(lease, span)))
       yield entries.map(({ key }) => keyOfLeased(key))
   }
 
@@ -272,10 +284,12 @@ export class Machine {
    * error if it has failed: then the command must be applied again.
    */
   async apply(command: Command, offset: number): Promise<Applied> {
-    const { revision: before, partialChanges } = this.#next
-    const writeSet = new WriteSet(viewAt(0, this.#batch, this.#next), before + 1, partialChanges)
-    const { session } = command
+    const { session, stamp } = command
+    const misfit = (stamp > 0 || this.#next.shard) && this.#admit(command)
+    const before = this.#next.revision
+    const writeSet = this.#writeSetFor(command)
     try {
+      if (misfit) throw new KvError(misfit)
       const answer = session && (await findAnswer(this.#batch, session))
       if (answer) {
         this.#next = { ...this.#next, appliedEnd: offset + 1 }
@@ -283,8 +297,9 @@ export class Machine {
         return { ...unchanged(before), ...answer }
       }
       const effects = await this.#carryOut(command, writeSet)
-      const { state, operations = [], txn, reads = NO_READS, hiddenBytes, alarm } = effects
-      const revision = writeSet.isEmpty ? (state?.revision ?? before) : writeSet.revision
+      const { state, operations = [], txn, reads = NO_READS, hiddenBytes, alarm, result } = effects
+      const changed = writeSet.isEmpty ? (state?.revision ?? before) : writeSet.revision
+      const revision = stamp > 0 && !txn ? stamp : changed
       const bytes = operations.reduce((sum, one) => sum + operationBytes(one), writeSet.bytes)
       requireBatchSize(bytes)
       if (bytes > BATCH_BYTES) await this.flush()
@@ -294,12 +309,33 @@ export class Machine {
       this.#batchEvents.push(events)
       this.#batchBytes += bytes
       this.#next = { ...this.#next, ...state, appliedEnd: offset + 1, revision, partialChanges: 0 }
-      return { revision, reads, hiddenBytes, events, firstChange, alarm, txn }
+      if (this.#next.shard?.layout !== this.#state.shard?.layout) this.#batchBytes = BATCH_BYTES // see `EngineBatch`
+      return { revision, reads, hiddenBytes, events, firstChange, alarm, txn, result, refusal: effects.error }
     } catch (error) {
       if (!(error instanceof KvError) || writeSet.firstChange > 0) throw error
       this.#next = { ...this.#next, appliedEnd: offset + 1 }
       return { ...unchanged(before), error: error.error }
     }
+  }
+
+  /** Moves on to the revision before a command's stamp. Returns the error if it must not be applied. */
+  #admit({ stamp, generation, txn, compact, beginCopy }: Command): KvErrorName | undefined {
+    const { revision, shard, generations } = this.#next
+    if (stamp === 0) return txn || compact ? 'WRONG_REGION' : undefined
+    const isNew = beginCopy && generation > (shard?.generation ?? generations)
+    if (!isNew && generation !== shard?.generation) return 'WRONG_REGION'
+    if (!isNew && stamp <= revision) return 'ABORTED'
+    this.#next = { ...this.#next, revision: stamp - 1 }
+    return undefined
+  }
+
+  #writeSetFor({ resolve }: Command): WriteSet {
+    const { revision, partialChanges } = this.#next
+    if (!resolve?.revision)
+      return new WriteSet(viewAt(0, this.#batch, this.#next), revision + 1, partialChanges)
+    const view =
+      partialChanges > 0 ? pastViewAt(resolve.revision - 1, this.#batch) : viewAt(0, this.#batch, this.#next)
+    return new WriteSet(view, resolve.revision, partialChanges, resolve.runs)
   }
 
   /** Writes the changes of all commands since the last call. If that fails, none of them was applied. */
@@ -333,7 +369,8 @@ export class Machine {
       operations.push({ type: 'put', key: STATE_KEY, value: encodeState(state) })
       await this.engine.write(operations)
       for (const events of changes) this.counter.note(events)
-      if (state.restores !== this.#state.restores) this.counter.clear()
+      if (state.restores !== this.#state.restores || state.shard?.layout !== this.#state.shard?.layout)
+        this.counter.clear()
       if (state.compactedRevision !== this.#state.compactedRevision) this.counter.noteCompaction()
       this.#state = state
     } finally {
@@ -350,39 +387,88 @@ export class Machine {
 
   async #carryOut(command: Command, writeSet: WriteSet): Promise<Effects> {
     const { txn, grant, revoke, compact, checkpoint, alarm, restore } = command
+    const { shard } = this.#next
+    if (command.stamp > 0 || command.shard || command.reserve) return this.#carryOutInShard(command, writeSet)
     checkAlarms(this.#next.alarms, command)
     if (txn) return this.#transact(txn, command, writeSet)
     if (grant) {
       if (await this.#batch.get(leaseKey(grant.lease))) throw new KvError('LEASE_EXISTS')
-      const value = encodeMessage(StoredLease, { ttl: grant.ttl })
+      if (shard && (await this.#batch.get(endingLeaseKey(grant.lease)))) throw new KvError('LEASE_EXISTS')
+      const value = encodeMessage(StoredLease, { ttl: grant.ttl, hasSpan: shard !== undefined })
       return { operations: [{ type: 'put', key: leaseKey(grant.lease), value }] }
     }
     if (revoke) return this.#revoke(revoke.lease, writeSet)
-    if (compact) {
-      if (compact.revision > this.#next.revision) throw new KvError('FUTURE_REVISION')
-      if (compact.revision <= this.#next.compactedRevision) throw new KvError('COMPACTED')
-      return { state: { compactedRevision: compact.revision } }
-    }
+    if (compact) return this.#compact(compact.revision)
     if (alarm) return this.#changeAlarms(alarm)
     if (checkpoint?.state) return { state: { checkpointBytes: checkpoint.totalBytes } }
     if (restore) {
       const { replaces, after, revision } = restore
       if (!replaces && after !== this.#next.revision) throw new KvError('NOT_EMPTY')
+      if (shard && !replaces) return this.#skipRevisions(restore, shard)
       if (replaces) this.replacements++
       // Between two parts of a snapshot, the store may be compacted. That cannot be undone.
       const compacted = replaces ? 0 : this.#next.compactedRevision
       const compactedRevision = Math.max(restore.compactedRevision, compacted)
       const operations = await operationsOf({ ...restore, compactedRevision }, this.#batch)
       const restores = this.#next.restores + 1
-      return { state: { revision, compactedRevision, restores }, operations }
+      return { state: { revision, compactedRevision, restores, shard: undefined }, operations }
     }
     return {} // only a replica without a state needs the other parts of a checkpoint
   }
 
-  async #transact(request: TxnRequest, { level, session }: Command, writeSet: WriteSet): Promise<Effects> {
+  async #carryOutInShard(command: Command, writeSet: WriteSet): Promise<Effects> {
+    const { txn, compact, prepare, resolve, stamp } = command
+    const [engine, state] = [this.#batch, this.#next]
+    if (command.shard) return state.shard ? {} : { state: firstShardOf(state) }
+    if (!state.shard && !command.beginCopy) throw new KvError('WRONG_REGION')
+    const shard = state.shard ?? completeMessage(Shard, {})
+    if (txn) {
+      const effects = findRefusal(txn, shard) ?? (await this.#transact(txn, command, writeSet))
+      return writeSet.isEmpty
+        ? effects
+        : { ...effects, state: { shard: { ...shard, changedRevision: stamp } } }
+    }
+    if (compact && shard.locks.some(lock => lock.stamp <= compact.revision)) throw new KvError('LOCKED')
+    if (compact) return this.#compact(compact.revision)
+    const writePart = () => this.#writePart(writeSet)
+    const deleteLeased = (lease: bigint, span: Span) => this.#deleteLeased(lease, writeSet, span)
+    const at = { engine, state, shard, writeSet, writePart, deleteLeased }
+    if (prepare) return applyPrepare(prepare, stamp, at)
+    if (resolve) return applyResolve(resolve, at)
+    if (command.beginCopy) return applyBeginCopy(command, at)
+    return command.copy ? applyCopy(command, at) : applyInRoot(command, shard, engine)
+  }
+
+  #compact(revision: number): Effects {
+    if (revision > this.#next.revision) throw new KvError('FUTURE_REVISION')
+    if (revision <= this.#next.compactedRevision) throw new KvError('COMPACTED')
+    return { state: { compactedRevision: revision } }
+  }
+
+  /** Carries out `bumpRevision` in the root. The regions are compacted later, as always. */
+  #skipRevisions({ changes, revision: wanted }: NonNullable<Command['restore']>, shard: Shard): Effects {
+    if (changes.length > 0) throw new KvError('NOT_EMPTY')
+    const revision = Math.max(wanted, shard.ceiling)
+    // A lost command may have refused an attempt that is still under way.
+    const skipped = {
+      ceiling: revision,
+      horizon: revision,
+      compactedRevision: revision,
+      firstRevision: revision,
+    }
+    return { state: { revision, restores: this.#next.restores + 1, shard: { ...shard, ...skipped } } }
+  }
+
+  async #transact(
+    request: TxnRequest,
+    { level, session, stamp }: Command,
+    writeSet: WriteSet,
+  ): Promise<Effects> {
     const isLegacy = level < FeatureLevel.LARGE_KV_TRANSACTIONS
     const [engine, revisions] = [this.#batch, this.#next]
-    const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS)
+    const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS, {
+      checksLeases: stamp === 0,
+    })
     const options = { engine, revisions, writeSet, writePart: () => this.#writePart(writeSet) }
     const transaction = isLegacy ? new LegacyTransaction(options, request) : new Transaction(options)
     const txn = await transaction.run(await planner.plan(request))
@@ -408,17 +494,38 @@ export class Machine {
     const ended = [leaseKey(lease)]
     for await (const entries of chunksOf(this.#batch, sessionRange(lease)))
       ended.push(...entries.map(({ key }) => key))
+    const operations = ended.map((key): Operation => ({ type: 'delete', key }))
+    const value = (await this.#batch.get(leaseKey(lease)))!
+    if (!this.#next.shard) await this.#deleteLeased(lease, writeSet)
+    else if (spanOfLease(value)) operations.push({ type: 'put', key: endingLeaseKey(lease), value })
+    return { operations }
+  }
+
+  async #deleteLeased(lease: bigint, writeSet: WriteSet, span?: Span): Promise<void> {
     // If the command was interrupted, the keys of its parts no longer belong to the lease.
     writeSet.changeCount = writeSet.firstChange
-    for await (const keys of this.keysOf(lease, this.#batch)) {
+    for await (const keys of this.keysOf(lease, this.#batch, span)) {
       for (const key of keys) {
         const version = (await writeSet.get(key))!
         writeSet.delete(version)
         await (writeSet.hasPart ? this.#writePart(writeSet) : this.#batch.pause(entriesOf(version)))
       }
     }
-    return { operations: ended.map(key => ({ type: 'delete', key })) }
   }
+}
+
+/** Returns the state in which a store is the root of regions, and still has all keys. */
+function firstShardOf({ revision, compactedRevision, generations }: State): Partial<State> {
+  const shard = completeMessage(Shard, {
+    generation: generations + 1,
+    owned: storedSpan(ALL_KEYS),
+    changedRevision: revision,
+    ceiling: revision,
+    compactedRevision,
+    // A restored store lacks the changes of its compacted revision.
+    firstRevision: compactedRevision + 1,
+  })
+  return { shard, generations: shard.generation }
 }
 
 function unchanged(revision: number): Applied {

@@ -32,13 +32,14 @@ import {
   ResponseOp,
   TxnResponse,
 } from '../messages.ts'
-import type { Span } from '../mvcc/keys.ts'
+import { type Span, spanOf } from '../mvcc/keys.ts'
 import { type RangePart, readRange, responseWith, sizeOf } from '../mvcc/range.ts'
 import { DeferredRead } from '../mvcc/transaction.ts'
 import { type EngineReader, viewAt } from '../mvcc/view.ts'
 import type { Machine, Outcome } from './machine.ts'
 import type { MachineSnapshot } from './machine-snapshot.ts'
 import type { State } from './machine-state.ts'
+import { requireOwned } from './shard-commands.ts'
 
 export type Header = EncodableMessage<typeof ResponseHeader>
 /** Returns the header of a response. Servers add what they know of the cluster. */
@@ -50,8 +51,8 @@ export type OperationKind = keyof typeof responseFields
 export type OperationResponse<Kind extends OperationKind> = AnyMessage<(typeof responseFields)[Kind]>
 
 /** Yields the parts of a range, as it was after some changes of the revision that follows the wanted one. */
-type Read = (request: RangeRequest, changes?: number) => AsyncIterable<RangePart>
-type Parts = () => AsyncIterable<MessagePart<ProtobufFields>>
+export type Read = (request: RangeRequest, changes?: number) => AsyncIterable<RangePart>
+export type Parts = () => AsyncIterable<MessagePart<ProtobufFields>>
 
 /** The response to a transaction, with the reads whose results it lacks. */
 const Incomplete = { txn: message(1, TxnResponse), reads: repeated(message(2, DeferredRead)) }
@@ -63,21 +64,66 @@ const IS_LARGE = new Error('the response must be streamed')
 /** Number of sorts that can have 16 MiB at the same time. */
 const SORTS = 2
 
-export class Responder {
+/** Completes the outcomes of commands. A subclass knows where their deferred reads are. */
+export abstract class OutcomeResponder {
+  /** Returns the response to a transaction, and takes over the snapshot of its outcome. */
+  async txn(outcome: Outcome, headerOf: HeaderOf): Promise<AnyMessage<typeof TxnResponse>> {
+    const { reads, revision } = outcome
+    const txn = { ...outcome.txn, header: headerOf(revision) }
+    if (reads.length === 0) return txn
+    // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
+    const encoded = encodeMessage(Incomplete, { txn, reads })
+    return this.complete(TxnResponse, outcome, completing(encoded))
+  }
+
+  /** Like `txn`, for the only operation of a transaction. */
+  async operation<Kind extends OperationKind>(
+    kind: Kind,
+    outcome: Outcome,
+    headerOf: HeaderOf,
+  ): Promise<OperationResponse<Kind>> {
+    const known: object | undefined = outcome.txn!.responses?.[0]?.[kind]
+    const response = { ...known, header: headerOf(outcome.revision) }
+    if (outcome.reads.length === 0) return response as OperationResponse<Kind>
+    const { range, changes } = outcome.reads[0]!
+    return this.complete(responseFields[kind], outcome, read =>
+      partsOf(kind, response, () => read(range!, changes)),
+    )
+  }
+
+  protected abstract complete<F extends ProtobufFields>(
+    fields: F,
+    outcome: Outcome,
+    make: (read: Read) => Parts,
+  ): Promise<AnyMessage<F>>
+}
+
+export class Responder extends OutcomeResponder {
   readonly #machine: Machine
   readonly #sorting = new Semaphore(SORTS)
 
   constructor(machine: Machine) {
+    super()
     this.#machine = machine
   }
 
-  /** Reads a range. The caller must release a streamed response. */
-  async range(request: RangeRequest, headerOf: HeaderOf): Promise<AnyMessage<typeof RangeResponse>> {
+  /**
+   * Reads a range. The caller must release a streamed response. A replica of a region needs its resolved
+   * revision, and throws WRONG_REGION without it, or if it does not own the keys.
+   */
+  async range(
+    wanted: RangeRequest,
+    headerOf: HeaderOf,
+    resolved = 0,
+  ): Promise<AnyMessage<typeof RangeResponse>> {
     const snapshot = this.#machine.snapshot()
     let isStreamed = false
     try {
       const state = await this.#machine.stateOf(snapshot)
-      const header = headerOf(state.revision)
+      if (state.shard && !resolved) throw new KvError('WRONG_REGION')
+      if (resolved) requireOwned(state.shard, [spanOf(wanted.key, wanted.rangeEnd)])
+      const request = resolved ? { ...wanted, revision: resolved } : wanted
+      const header = headerOf(resolved || state.revision)
       const view = viewAt(request.revision, snapshot, state)
       if (request.rangeEnd.length === 0) {
         // Hot path: a single key needs no parts.
@@ -96,32 +142,7 @@ export class Responder {
     }
   }
 
-  /** Returns the response to a transaction, and takes over the snapshot of its outcome. */
-  async txn(outcome: Outcome, headerOf: HeaderOf): Promise<AnyMessage<typeof TxnResponse>> {
-    const { snapshot, reads, revision } = outcome
-    const txn = { ...outcome.txn, header: headerOf(revision) }
-    if (!snapshot) return txn
-    // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
-    const encoded = encodeMessage(Incomplete, { txn, reads })
-    return this.#complete(TxnResponse, outcome, completing(encoded))
-  }
-
-  /** Like `txn`, for the only operation of a transaction. */
-  async operation<Kind extends OperationKind>(
-    kind: Kind,
-    outcome: Outcome,
-    headerOf: HeaderOf,
-  ): Promise<OperationResponse<Kind>> {
-    const known: object | undefined = outcome.txn!.responses?.[0]?.[kind]
-    const response = { ...known, header: headerOf(outcome.revision) }
-    if (!outcome.snapshot) return response as OperationResponse<Kind>
-    const { range, changes } = outcome.reads[0]!
-    return this.#complete(responseFields[kind], outcome, read =>
-      partsOf(kind, response, () => read(range!, changes)),
-    )
-  }
-
-  async #complete<F extends ProtobufFields>(
+  protected override async complete<F extends ProtobufFields>(
     fields: F,
     { snapshot, reads }: Outcome,
     make: (read: Read) => Parts,
@@ -180,7 +201,7 @@ export class Responder {
 }
 
 /** Returns the parts of the response to an operation. `known` has everything except the keys. */
-function partsOf(kind: OperationKind, known: object, read: () => AsyncIterable<RangePart>): Parts {
+export function partsOf(kind: OperationKind, known: object, read: () => AsyncIterable<RangePart>): Parts {
   return async function* () {
     yield known as MessagePart<ProtobufFields>
     for await (const part of read()) {

@@ -23,7 +23,7 @@ import { type EngineReader, encodeVersion, entriesOf, LatestView, type Version }
 import { requireBatchSize } from '../mvcc/write-set.ts'
 
 /** A change of a key. If the key was deleted, `kv` has only its name and the revision. */
-const RestoredChange = { kv: message(1, KeyValue), change: int64(2), isDeletion: bool(3) }
+export const RestoredChange = { kv: message(1, KeyValue), change: int64(2), isDeletion: bool(3) }
 
 export const Restore = {
   /** Revision that the store must have, unless `replaces` is set. */
@@ -72,13 +72,26 @@ export function checkRestore({ revision, compactedRevision, changes }: Restore):
 
 /** Returns what a restore writes to the engine. */
 export async function operationsOf(restore: Restore, engine: EngineReader): Promise<readonly Operation[]> {
-  const { replaces, changes } = restore
+  return operationsOfChanges(
+    restore.changes,
+    await findFirstListed(restore, engine),
+    engine,
+    restore.replaces,
+  )
+}
+
+/** Returns what writes changes with their revisions. Those before `firstListed` leave no history. */
+export async function operationsOfChanges(
+  changes: Restore['changes'],
+  firstListed: number,
+  engine: EngineReader,
+  replaces = false,
+): Promise<readonly Operation[]> {
   const view = new LatestView(engine)
   const operations: Operation[] = replaces ? [EVERYTHING] : []
   /** The keys that this command has changed, as latin1 strings; undefined if a key was deleted. */
   const changed = new Map<string, Version | undefined>()
   let keptBytes = 0
-  const firstListed = await findFirstListed(restore, engine)
   for (const { kv, change, isDeletion } of changes) {
     const version = { ...kv!, change }
     const { key, modRevision, lease } = version

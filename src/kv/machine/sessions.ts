@@ -45,7 +45,7 @@ const StoredResponse = {
   reads: repeated(message(4, DeferredRead)),
 }
 
-interface RepeatedResponse {
+export interface Answer {
   readonly revision: number
   readonly txn: TxnResponse
   readonly reads: readonly DeferredRead[]
@@ -55,23 +55,27 @@ interface RepeatedResponse {
 export async function findAnswer(
   engine: EngineReader,
   { lease, sequence, user = '' }: Session,
-): Promise<RepeatedResponse | undefined> {
+): Promise<Answer | undefined> {
   await requireLease(engine, lease)
   // The session may have begun before users had to log in, or before they had sessions of their own.
   const stored = (await engine.get(sessionKey(lease, user))) ?? (await engine.get(sessionKey(lease, '')))
   if (!stored) return undefined
   const last = decodeStored(StoredSequence, stored).sequence
   if (last > sequence) throw new KvError('OLD_SEQUENCE')
-  if (last < sequence) return undefined
+  return last < sequence ? undefined : decodeAnswer(stored)
+}
+
+export function encodeAnswer(answer: Answer): Buffer {
+  return encodeMessage(StoredResponse, answer)
+}
+
+export function decodeAnswer(stored: Buffer): Answer {
   const { revision, txn, reads } = decodeStored(StoredResponse, stored)
   return { revision, txn: txn!, reads }
 }
 
 /** Returns the operation that stores the answer to a write. */
-export function answerOperation(
-  { lease, sequence, user = '' }: Session,
-  answer: RepeatedResponse,
-): Operation {
+export function answerOperation({ lease, sequence, user = '' }: Session, answer: Answer): Operation {
   return {
     type: 'put',
     key: sessionKey(lease, user),

@@ -48,7 +48,7 @@ export class EngineBatch implements EngineReader {
     for (const operation of operations) {
       this.#operations.push(operation)
       if (operation.type === 'deleteRange') {
-        assert(operation === EVERYTHING, 'a command deletes keys one by one, or all of them')
+        if (operation !== EVERYTHING) continue // the machine writes the batch before the next command
         this.#values.clear()
         this.#isEmptied = true
         continue

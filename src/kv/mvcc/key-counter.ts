@@ -198,7 +198,9 @@ function indexOf(segments: readonly Segment[], name: string): number {
 
 function noteIn(segments: readonly Segment[], { name, revision, isCreation }: Change): void {
   const { counts } = segments[indexOf(segments, name)]!
-  counts?.[isCreation ? 'created' : 'deleted'].push(revision)
+  const revisions = counts?.[isCreation ? 'created' : 'deleted']
+  // A transaction across regions may be resolved after later revisions.
+  revisions?.splice(countUpTo(revisions, revision), 0, revision)
 }
 
 function countAt({ base, created, deleted }: Counts, revision: number): number {

@@ -7,6 +7,10 @@
  *     l LEASE                            the time to live of a lease
  *     k LEASE KEY                        a key that ends with a lease
  *     s LEASE USER                       the last answer to a user whose session is this lease
+ *     x ID                               a prepared transaction; see `shard-messages`
+ *     d ID                               the decision of a transaction, in the root
+ *     z LEASE                            a lease whose keys are still to be deleted, in the root
+ *     m                                  the map of the regions, in the root
  *     a                                  how far the log is applied, and the revision of the store
  *
  * A revision may have several changes, which are numbered from 0. `^` means that all bits are inverted, so
@@ -25,7 +29,11 @@ const EVENT = 0x65
 const LEASE = 0x6c
 const LEASED = 0x6b
 const SESSION = 0x73
+const PREPARED = 0x78
+const DECISION = 0x64
+const ENDING_LEASE = 0x7a
 export const STATE_KEY = Buffer.from('a')
+export const MAP_KEY = Buffer.from('m')
 
 /** Removes all entries. */
 export const EVERYTHING: Operation = { type: 'deleteRange', from: Buffer.of(0), to: Buffer.of(0xff) }
@@ -192,10 +200,18 @@ export function leasedKey(lease: bigint, key: Buffer): Buffer {
   return Buffer.concat([prefixed(LEASED, leaseBytes(lease)), key])
 }
 
-/** Returns the range of all keys of a lease, in their order. */
-export function leasedRange(lease: bigint): Required<KeyRange> {
-  return prefixRange(leasedKey(lease, Buffer.alloc(0)))
+/** Returns the range of the keys of a lease, in their order. Without a span, it has all of them. */
+export function leasedRange(lease: bigint, span?: Span): Required<KeyRange> {
+  const all = prefixRange(leasedKey(lease, Buffer.alloc(0)))
+  return span ? { from: leasedKey(lease, span.from), to: span.to ? leasedKey(lease, span.to) : all.to } : all
 }
+
+export const endingLeaseKey = (lease: bigint): Buffer => prefixed(ENDING_LEASE, leaseBytes(lease))
+export const preparedKey = (id: number): Buffer => prefixed(PREPARED, leaseBytes(BigInt(id)))
+export const decisionKey = (id: number): Buffer => prefixed(DECISION, leaseBytes(BigInt(id)))
+
+export const ALL_ENDING_LEASES: Required<KeyRange> = prefixRange(Buffer.of(ENDING_LEASE))
+export const ALL_DECISIONS: Required<KeyRange> = prefixRange(Buffer.of(DECISION))
 
 export function keyOfLeased(engineKey: Buffer): Buffer {
   return engineKey.subarray(9)

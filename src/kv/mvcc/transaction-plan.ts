@@ -51,7 +51,15 @@ export const PLAN_LIMITS: PlanLimits = {
   copiedBytes: 64 << 20,
 }
 
+/** Replaces what a planner finds in its engine, because a store with regions has that elsewhere. */
+export interface PlanSource {
+  readonly before?: View
+  /** False if the root checks the leases. */
+  readonly checksLeases?: boolean
+}
+
 export class Planner {
+  readonly #checksLeases: boolean
   readonly #engine: EngineReader
   readonly #revisions: Revisions
   readonly #before: View
@@ -66,10 +74,11 @@ export class Planner {
   hasWrites = false
 
   /** `revisions` are those of the store before the command. */
-  constructor(engine: EngineReader, revisions: Revisions, limits: PlanLimits) {
+  constructor(engine: EngineReader, revisions: Revisions, limits: PlanLimits, source: PlanSource = {}) {
+    this.#checksLeases = source.checksLeases ?? true
     this.#engine = engine
     this.#revisions = revisions
-    this.#before = viewAt(0, engine, revisions)
+    this.#before = source.before ?? viewAt(0, engine, revisions)
     this.#limits = limits
   }
 
@@ -106,7 +115,7 @@ export class Planner {
       if (ignoreValue) this.copiedBytes += present.value.length
       if (this.copiedBytes > this.#limits.copiedBytes) throw new KvError('CHANGE_TOO_LARGE')
     }
-    if (wanted !== 0n) await requireLease(this.#engine, wanted)
+    if (wanted !== 0n && this.#checksLeases) await requireLease(this.#engine, wanted)
   }
 
   async #get(key: Buffer): Promise<Version | undefined> {

@@ -57,6 +57,8 @@ export interface TransactionOptions {
   readonly writeSet: WriteSet
   /** Writes what the draft has. Undefined if the command must be written in one piece. */
   readonly writePart: (() => Promise<void>) | undefined
+  /** Returns the view of an earlier revision, if `engine` does not have the keys. */
+  readonly viewAt?: (revision: number) => View
 }
 
 export class Transaction {
@@ -115,7 +117,10 @@ export class Transaction {
     const { engine, revisions, writeSet } = this.options
     const { revision } = request
     const isCurrent = revision <= 0 || revision === writeSet.revision
-    const result = await this.read(isCurrent ? writeSet : viewAt(revision, engine, revisions), request)
+    const view = isCurrent
+      ? writeSet
+      : (this.options.viewAt?.(revision) ?? viewAt(revision, engine, revisions))
+    const result = await this.read(view, request)
     if (!result && isCurrent) this.#defer(request, writeSet.changeCount)
     else if (!result) this.reads.push({ operation: this.#operation, range: request, changes: 0 })
     return { header: this.#header, ...result }

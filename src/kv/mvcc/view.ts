@@ -96,6 +96,11 @@ export function viewAt(wanted: number, engine: EngineReader, revisions: Revision
   return new PastView(engine, last, revisions.revision - revision <= RECENT_CHANGES)
 }
 
+/** Returns a view of a revision that the store has, although it may have parts of later ones. */
+export function pastViewAt(revision: number, engine: EngineReader): View {
+  return new PastView(engine, endOf(revision), false)
+}
+
 /** Largest number of entries that are read at once. */
 const CHUNK = 256
 /** Number of entries that are read at first, because many ranges have only a few. */

@@ -26,6 +26,7 @@ export interface KvEvent {
 }
 
 const NO_VALUE = Buffer.alloc(0)
+const NO_RUNS: readonly number[] = []
 const DELETED = Buffer.alloc(0)
 /** A part has about this many changes, */
 const PART_CHANGES = 500
@@ -59,8 +60,12 @@ export class WriteSet implements View {
   readonly #puts = new Map<string, Version>()
   readonly #deleted = new SpanSet()
 
+  /** The numbers of the changes, if other regions have changes of this revision too; see `Share`. */
+  readonly #runs: readonly number[]
+
   /** `view` shows the state before the command. It may also show the parts that are taken from here. */
-  constructor(view: View, revision: number, writtenChanges = 0) {
+  constructor(view: View, revision: number, writtenChanges = 0, runs: readonly number[] = NO_RUNS) {
+    this.#runs = runs
     this.#view = view
     this.revision = revision
     this.firstChange = writtenChanges
@@ -112,7 +117,7 @@ export class WriteSet implements View {
       version: (previous?.version ?? 0) + 1,
       value,
       lease,
-      change: this.changeCount,
+      change: this.#nextNumber,
     }
     this.#puts.set(nameOf(key), version)
     if (this.changeCount++ < this.firstChange) return
@@ -143,10 +148,20 @@ export class WriteSet implements View {
     this.#deleted.add(...namesOf(span))
   }
 
+  get #nextNumber(): number {
+    const runs = this.#runs
+    let left = this.changeCount
+    for (let at = 0; at < runs.length; at += 2) {
+      if (left < runs[at + 1]!) return runs[at]! + left
+      left -= runs[at + 1]!
+    }
+    return left
+  }
+
   /** Returns false if the change is written already. */
   #noteDeletion(previous: Version): boolean {
     const { key } = previous
-    const place = { modRevision: this.revision, change: this.changeCount }
+    const place = { modRevision: this.revision, change: this.#nextNumber }
     if (this.changeCount++ < this.firstChange) return false
     const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
     // The deletion comes before the previous version in the engine, which adds ascending keys fastest.

@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { storeOf } from '../../../test/support/memory-region.ts'
 import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -27,7 +28,8 @@ async function start(retention: Retention) {
     timeoutMs: 1_000,
     logBytesMin: 1 << 30,
   })
-  open.push(new AutoCompaction({ region, clock, retention }), region)
+  const store = storeOf(region, clock).compactable
+  open.push(new AutoCompaction({ store, clock, retention }), region)
   await clock.advance(MINUTE_MS / 2)
   /** Returns the compacted revision after a number of minutes. */
   const after = async (minutes: number) => {

@@ -7,13 +7,20 @@
  * Every replica notes the revisions, so that a new leader can continue. Only the leader compacts.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Region } from './region.ts'
 
 /** The history that stays: a number of revisions, or those of a time. */
 export type Retention = { readonly revisions: number } | { readonly ms: number }
 
+/** The store, as it is compacted. */
+export interface Compactable {
+  readonly isLeading: boolean
+  readonly revision: number
+  readonly compactedRevision: number
+  compact(revision: number): Promise<unknown>
+}
+
 export interface AutoCompactionOptions {
-  region: Region
+  store: Compactable
   clock: Clock
   retention: Retention
 }
@@ -60,12 +67,12 @@ export class AutoCompaction {
   }
 
   async #round(): Promise<void> {
-    const { region, clock } = this.#options
+    const { store, clock } = this.#options
     this.#note()
     const revision = this.#findRevision()
-    if (region.isLeading && revision > region.machine.compactedRevision) {
+    if (store.isLeading && revision > store.compactedRevision) {
       try {
-        await region.propose({ compact: { revision } })
+        await store.compact(revision)
         this.#lastAt = clock.mono()
       } catch {
         // The next round tries again.
@@ -75,14 +82,14 @@ export class AutoCompaction {
   }
 
   #note(): void {
-    const { region, clock } = this.#options
-    this.#notes.push({ at: clock.mono(), revision: region.machine.revision })
+    const { store, clock } = this.#options
+    this.#notes.push({ at: clock.mono(), revision: store.revision })
   }
 
   /** Returns the revision up to which the store may be compacted now; 0 if there is none. */
   #findRevision(): number {
-    const { region, clock, retention } = this.#options
-    if ('revisions' in retention) return region.machine.revision - retention.revisions
+    const { store, clock, retention } = this.#options
+    if ('revisions' in retention) return store.revision - retention.revisions
     const now = clock.mono()
     const young = this.#notes.findIndex(({ at }) => at > now - retention.ms)
     if (young < 1 || now - this.#lastAt < Math.min(retention.ms, HOUR_MS)) return 0

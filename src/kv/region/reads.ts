@@ -60,26 +60,26 @@ export class Reads {
 }
 
 /** Lets all callers who come while a question is under way share the next one. */
-class SharedQuestion {
-  readonly #ask: () => Promise<void>
-  #running: Promise<void> | undefined
-  #next: Promise<void> | undefined
+export class SharedQuestion<T = void> {
+  readonly #ask: () => Promise<T>
+  #running: Promise<unknown> | undefined
+  #next: Promise<T> | undefined
 
-  constructor(ask: () => Promise<void>) {
+  constructor(ask: () => Promise<T>) {
     this.#ask = ask
   }
 
   /** Resolves with the answer to a question that was asked after the call. */
-  ask(): Promise<void> {
+  ask(): Promise<T> {
     this.#next ??= this.#askNext()
     return this.#next
   }
 
-  async #askNext(): Promise<void> {
+  async #askNext(): Promise<T> {
     await this.#running
     this.#next = undefined
     const running = this.#ask()
     this.#running = running.catch(() => {})
-    await running
+    return running
   }
 }

@@ -58,6 +58,8 @@ export type LeaseTime = DecodedMessage<typeof LeaseTime>
 export interface RevisionChanges {
   readonly revision: number
   readonly events: readonly KvEvent[]
+  /** The revision with the changes before these, if it may not be `revision` − 1. */
+  readonly previous?: number
   /** Number of the first change; 0 if there was no part before. */
   readonly firstChange: number
   /** Whether no part follows. Then the changes can be read. */
@@ -66,11 +68,13 @@ export interface RevisionChanges {
 
 export interface RegionObserver {
   /** Called with the changes of each revision. */
-  onChanges(changes: RevisionChanges): void
+  onChanges?(changes: RevisionChanges): void
   /** Called when changes were skipped, because this replica got its state from a checkpoint. */
   onRestored?(): void
   /** Called when a snapshot has replaced the store, so that its revisions have another meaning. */
   onReplaced?(): void
+  /** Called when the machine has applied a part of the log. */
+  onProgress?(): void
   /** Called when the region is closed, so that nothing follows. */
   onClosed?(): void
 }
@@ -132,9 +136,9 @@ export class Region {
       clock,
       catchUp: async byLease => {
         const end = await log.readIndex(byLease)
-        await this.#untilSoon(() => machine.appliedEnd >= end)
+        await this.untilSoon(() => machine.appliedEnd >= end)
       },
-      whenRevision: revision => this.#untilSoon(() => machine.revision >= revision),
+      whenRevision: revision => this.untilSoon(() => machine.revision >= revision),
     })
     this.#trimmer = new LogTrimmer({ ...options, machine })
     this.#applier = new Applier({
@@ -221,11 +225,21 @@ export class Region {
    * new leader received these commands, a lease that was renewed there would end. So they name the term.
    */
   async #revoke(leases: readonly bigint[], term: number, onCommitted: () => void): Promise<void> {
-    const batch: Proposal[] = []
     const commands = leases.map(lease => encodeCommand({ revoke: { lease } }))
-    const outcomes = Promise.allSettled(commands.map(one => this.#carryOut(one, named => batch.push(named))))
-    if (batch.length > 0 && (await this.#append(batch, term))) onCommitted()
-    await outcomes
+    const { outcomes, committed } = this.proposeInTerm(commands, term)
+    const settled = Promise.allSettled(outcomes)
+    if (await committed) onCommitted()
+    await settled
+  }
+
+  /**
+   * Appends commands as one batch, if this node still leads in a term. Returns their outcomes, and a promise
+   * of whether the batch is known to be committed.
+   */
+  proposeInTerm(commands: readonly Buffer[], term: number) {
+    const batch: Proposal[] = []
+    const outcomes = commands.map(one => this.#carryOut(one, named => batch.push(named)))
+    return { outcomes, committed: batch.length > 0 ? this.#append(batch, term) : Promise.resolve(false) }
   }
 
   /** Whether this node leads the region. */
@@ -328,8 +342,8 @@ export class Region {
     if (!isMet()) await this.#until(isMet, Promise.withResolvers())
   }
 
-  /** Like `#until`, but rejects after the timeout. */
-  async #untilSoon(isMet: () => boolean): Promise<void> {
+  /** Resolves when the machine has reached a state. Rejects after the timeout. */
+  async untilSoon(isMet: () => boolean): Promise<void> {
     if (isMet()) return
     const wait = this.#timeouts.begin()
     await this.#until(isMet, wait).finally(() => this.#timeouts.end(wait.number))
@@ -397,19 +411,22 @@ export class Region {
     this.#trimmer.note(length, command.checkpoint?.state !== undefined)
     if (!outcome.error) this.#noteSideEffects(command)
     this.#leaseCommands.noteApplied(command, offset)
-    const { revision, events, firstChange, txn, alarm, reads, hiddenBytes } = outcome
+    const { revision, events, firstChange, txn, alarm, reads, hiddenBytes, refusal } = outcome
     if (firstChange + events.length > 0) this.#tell({ revision, events, firstChange, isLast: true })
     const caller = this.#longCaller ?? this.#takeCaller(origin)
     this.#longCaller = undefined
     if (!caller) return
     // The promise may be old by now. Then it keeps its result in memory until the next full collection.
-    const result = { revision, txn, alarm, reads, hiddenBytes }
+    const result = { revision, txn, alarm, reads, hiddenBytes, refusal, result: outcome.result }
     if (outcome.error) caller.reject(new KvError(outcome.error))
-    else caller.resolve(reads.length > 0 ? { ...result, snapshot: this.machine.snapshot() } : result)
+    else
+      caller.resolve(
+        reads.length > 0 && command.stamp === 0 ? { ...result, snapshot: this.machine.snapshot() } : result,
+      )
   }
 
   #tell(changes: RevisionChanges): void {
-    for (const observer of this.#observers) observer.onChanges(changes)
+    for (const observer of this.#observers) observer.onChanges?.(changes)
   }
 
   #noteSideEffects({ grant, revoke, compact, restore }: Command): void {
@@ -427,6 +444,7 @@ export class Region {
 
   #wake(): void {
     for (const [{ resolve }, isMet] of this.#waiting) if (isMet()) resolve(undefined)
+    for (const observer of this.#observers) observer.onProgress?.()
   }
 
   /** Without a state that it can change, this replica serves nobody. */

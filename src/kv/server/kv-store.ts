@@ -22,7 +22,13 @@ import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protob
 import type { Limits } from '../limits.ts'
 import type { NewCommand } from '../machine/command.ts'
 import type { Outcome } from '../machine/machine.ts'
-import { type HeaderOf, type OperationKind, type OperationResponse, Responder } from '../machine/responder.ts'
+import {
+  type HeaderOf,
+  type OperationKind,
+  type OperationResponse,
+  type OutcomeResponder,
+  Responder,
+} from '../machine/responder.ts'
 import type { Session } from '../machine/sessions.ts'
 import {
   Compare,
@@ -38,15 +44,24 @@ import {
 } from '../messages.ts'
 import { checkTxn } from '../mvcc/check.ts'
 import { checkRange, type RangePart, sizeOf } from '../mvcc/range.ts'
+import { requireRevision, type View } from '../mvcc/view.ts'
+import type { Compactable } from '../region/auto-compaction.ts'
 import type { Reading } from '../region/reads.ts'
 import type { Region } from '../region/region.ts'
+import type { RegionAdmin } from '../regions/region-admin.ts'
+import type { Regions } from '../regions/regions.ts'
+import { RoutedView } from '../regions/routed-reads.ts'
+import { isKvError } from '../regions/router.ts'
 import { Contention } from './contention.ts'
 import { RequestLimiter } from './request-limiter.ts'
+import { RoutedResponder } from './routed-responder.ts'
 import type { StoreSpace } from './store-space.ts'
 import { Watches } from './watches.ts'
 
 export interface KvStoreOptions {
+  /** The replica of the whole store, or of its root once it is split. */
   readonly region: Region
+  readonly regions: Regions
   readonly limits: Limits
   readonly space: StoreSpace
   readonly clock: Clock
@@ -77,15 +92,20 @@ export class KvStore {
   readonly contention: Contention
   readonly limits: Limits
   readonly space: StoreSpace
+  /** The parts of a store that is split. */
+  readonly routing: Regions
   readonly #responder: Responder
+  readonly #routed: RoutedResponder
   readonly #paging = new Semaphore(PAGES)
 
-  constructor({ region, limits, space, clock, featureLevel }: KvStoreOptions) {
+  constructor({ region, regions, limits, space, clock, featureLevel }: KvStoreOptions) {
     this.#responder = new Responder(region.machine)
+    this.#routed = new RoutedResponder(regions, clock)
+    this.routing = regions
     this.region = region
     this.limits = limits
     this.space = space
-    this.watches = new Watches(region, limits)
+    this.watches = new Watches(region, limits, { router: regions.router, clock })
     this.contention = new Contention({
       clock,
       isLeading: () => region.isLeading,
@@ -97,12 +117,64 @@ export class KvStore {
       },
     })
     region.observe({ onChanges: ({ events }) => this.contention.notice(events) })
-    this.limiter = new RequestLimiter({ region, limits, space, contention: this.contention, featureLevel })
+    const route = async (encoded: Buffer) => {
+      const outcome = await regions.transactions.run(encoded)
+      this.#routed.writtenRevision = Math.max(this.#routed.writtenRevision, outcome.revision)
+      return outcome
+    }
+    this.limiter = new RequestLimiter({
+      region,
+      route,
+      limits,
+      space,
+      contention: this.contention,
+      featureLevel,
+    })
   }
 
-  /** Newest revision that this broker has applied. */
+  /** Newest revision that this broker has applied, or of which it has heard if the store is split. */
   get revision(): number {
-    return this.region.machine.revision
+    return this.routing.isSplit ? this.routing.revision : this.region.machine.revision
+  }
+
+  get compactedRevision(): number {
+    return (this.region.machine.shard ?? this.region.machine).compactedRevision
+  }
+
+  get regions(): RegionAdmin {
+    return this.routing.admin
+  }
+
+  /** The store as it compacts itself. That needs no room among the requests of clients. */
+  get compactable(): Compactable {
+    const store = this
+    return {
+      get isLeading() {
+        return store.region.isLeading
+      },
+      get revision() {
+        return store.revision
+      },
+      get compactedRevision() {
+        return store.compactedRevision
+      },
+      compact: revision => this.#compact(revision, command => this.region.propose(command)),
+    }
+  }
+
+  /** Resolves when `revision` has every write that was answered before the call. */
+  async whenCurrent(): Promise<void> {
+    await this.region.whenCurrent()
+    if (this.routing.isSplit) await this.routing.router.now()
+  }
+
+  /** Lets a reader see one revision of all keys. 0 means the newest that this broker knows. */
+  async read<T>(wanted: number, run: (view: View, newest: number) => Promise<T>): Promise<T> {
+    if (!this.routing.isSplit) return this.region.machine.read(wanted, run)
+    const { router } = this.routing
+    const now = await router.now()
+    requireRevision(wanted, { ...now, partialChanges: 0 })
+    return run(new RoutedView(router, { revision: wanted || now.revision }), now.revision)
   }
 
   /** Reads keys. Without `reading`, the request says whether it must see every write. */
@@ -144,9 +216,17 @@ export class KvStore {
     checkRange(request)
     if (reading?.level === 'log') return this.serveOperation('range', request, call)
     return this.limiter.run(0, async () => {
-      await this.region.whenReadable(reading ?? { level: request.serializable ? 'local' : 'index' })
+      const wanted = reading ?? { level: request.serializable ? 'local' : 'index' }
+      if (!this.routing.isSplit) await this.region.whenReadable(wanted)
       await this.region.machine.readScheduler.begin()
-      return call.caller?.hasGone ? {} : this.#responder.range(request, call.headerOf)
+      if (call.caller?.hasGone) return {}
+      try {
+        if (!this.routing.isSplit) return await this.#responder.range(request, call.headerOf)
+      } catch (error) {
+        if (!isKvError(error, 'WRONG_REGION')) throw error
+        await this.region.machine.writing
+      }
+      return this.#routed.range(request, wanted, call.headerOf)
     })
   }
 
@@ -174,7 +254,7 @@ export class KvStore {
   ): Promise<OperationResponse<Kind>> {
     const txn = { compare: [], success: [completeMessage(RequestOp, { [kind]: request })], failure: [] }
     checkTxn(txn, this.limits)
-    const respond = (outcome: Outcome) => this.#responder.operation(kind, outcome, call.headerOf)
+    const respond = (outcome: Outcome) => this.#responderOf(outcome).operation(kind, outcome, call.headerOf)
     return this.limiter.transact(txn, call, respond)
   }
 
@@ -186,13 +266,35 @@ export class KvStore {
 
   async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {
     checkTxn(txn, this.limits)
-    const respond = (outcome: Outcome) => this.#responder.txn(outcome, call.headerOf)
+    const respond = (outcome: Outcome) => this.#responderOf(outcome).txn(outcome, call.headerOf)
     return this.limiter.transact(txn, call, respond)
   }
 
   /** Forgets what was replaced before a revision. Returns the newest revision. */
-  async compact(revision: number): Promise<number> {
-    return (await this.propose({ compact: { revision } })).revision
+  async compact(revision: number, isPhysical = false): Promise<number> {
+    const newest = await this.#compact(revision, command => this.propose(command), isPhysical)
+    if (isPhysical) await this.region.cleaner.run()
+    return newest
+  }
+
+  /** Ends a lease, and deletes its keys. Returns the revision of the store. `isOwn` passes the limits. */
+  async revoke(lease: bigint, isOwn = false): Promise<number> {
+    const { revision } = await (isOwn ? this.region : this).propose({ revoke: { lease } })
+    return this.routing.isSplit ? this.routing.transactions.endLease(lease) : revision
+  }
+
+  /** Returns the keys of a lease as this broker knows them. They can be read until they are released. */
+  async keysOf(
+    lease: bigint,
+  ): Promise<{ read(): AsyncIterable<Buffer[]> | Iterable<Buffer[]>; release(): void }> {
+    const { machine } = this.region
+    if (machine.shard) {
+      // Regions know only the keys that a lease has now, so a second reading could differ.
+      const pages = await Array.fromAsync(this.routing.keysOf(lease))
+      return { read: () => pages, release: () => {} }
+    }
+    const snapshot = machine.snapshot()
+    return { read: () => machine.keysOf(lease, snapshot), release: () => snapshot.release() }
   }
 
   /**
@@ -201,8 +303,7 @@ export class KvStore {
    * what this broker has. Throws if that is nothing, because its state is still to come from a checkpoint.
    */
   async whenWatchable(startRevision: number): Promise<void> {
-    if (startRevision === 0)
-      await this.region.whenCurrent().catch(() => this.region.machine.requireComplete())
+    if (startRevision === 0) await this.whenCurrent().catch(() => this.region.machine.requireComplete())
   }
 
   /** Carries out the command of a client, if the limits allow it. */
@@ -221,5 +322,18 @@ export class KvStore {
   async close(): Promise<void> {
     this.contention.close()
     await this.region.close()
+  }
+
+  #responderOf({ isRouted }: Outcome): OutcomeResponder {
+    return isRouted ? this.#routed : this.#responder
+  }
+
+  async #compact(revision: number, propose: (command: NewCommand) => Promise<Outcome>, isPhysical = false) {
+    try {
+      if (!this.routing.isSplit) return (await propose({ compact: { revision } })).revision
+    } catch (error) {
+      if (!isKvError(error, 'WRONG_REGION')) throw error
+    }
+    return this.routing.compact(revision, isPhysical)
   }
 }

@@ -24,6 +24,7 @@ import type { TxnRequest } from '../messages.ts'
 import { KEY_BYTES_MAX } from '../mvcc/range.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
 import type { Region } from '../region/region.ts'
+import { isKvError } from '../regions/router.ts'
 import type { Contention } from './contention.ts'
 import type { StoreSpace } from './store-space.ts'
 
@@ -32,6 +33,8 @@ export interface RequestLimiterOptions {
   readonly limits: Limits
   readonly space: StoreSpace
   readonly contention: Contention
+  /** Carries out a transaction if the store is split. */
+  readonly route: (encoded: Buffer) => Promise<Outcome>
   /** Returns the feature level of the cluster. */
   readonly featureLevel: () => number
 }
@@ -49,6 +52,7 @@ interface Submission {
   /** Bytes of the memory for requests that it takes. */
   readonly weight: number
   readonly hasSession: boolean
+  readonly isTxn: boolean
   /** Whether it is a transaction with comparisons, which may have to wait for its turn. */
   readonly competes: boolean
   /** Such a transaction, if it is small. */
@@ -126,6 +130,7 @@ export class RequestLimiter {
       cost: costOf(command),
       weight: encoded.length + items * ITEM_BYTES + copiedBytes,
       hasSession: command.session !== undefined,
+      isTxn: txn !== undefined,
       competes: txn !== undefined && txn.compare.length > 0,
       txn: txn?.compare.length && items <= KEPT_ITEMS_MAX ? txn : undefined,
     }
@@ -137,14 +142,19 @@ export class RequestLimiter {
     caller: RpcCaller | undefined,
     respond: (outcome: Outcome) => Promise<T>,
   ) {
-    const { encoded, cost, weight, hasSession, competes } = submission
-    const { space } = this.#options
+    const { encoded, cost, weight, hasSession, competes, isTxn } = submission
+    const { space, region } = this.#options
     return this.run(weight, async () => {
       // The client may have sent its next write meanwhile.
       if (caller?.hasGone) throw new KvError('TIMED_OUT')
       // The machine knows whether a session repeats a write that was carried out when there was room.
       if (cost > 0) await (hasSession ? space.require(cost).catch(() => {}) : space.require(cost))
-      const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded))
+      const isLocal = !isTxn || !region.machine.shard
+      const outcome = await (!isLocal
+        ? this.#route(encoded)
+        : competes
+          ? this.#compete(submission, caller)
+          : this.#propose(encoded))
       if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
       return respond(outcome)
     })
@@ -161,7 +171,16 @@ export class RequestLimiter {
   }
 
   #propose(encoded: Buffer): Promise<Outcome> {
-    return this.#options.region.proposeEncoded(encoded).catch(this.#noteFailure)
+    return this.#options.region.proposeEncoded(encoded).catch(error =>
+      // The store was split while the command was on its way.
+      isKvError(error, 'WRONG_REGION') && decodeCommand(encoded).txn
+        ? this.#route(encoded)
+        : this.#noteFailure(error),
+    )
+  }
+
+  #route(encoded: Buffer): Promise<Outcome> {
+    return this.#options.route(encoded).catch(this.#noteFailure)
   }
 
   readonly #noteFailure = (error: unknown): never => {

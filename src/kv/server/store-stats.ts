@@ -1,5 +1,6 @@
 /** The state of a store in numbers, for the metrics. Reading them costs no scan. */
 import { isOutOfSpace } from '../machine/alarms.ts'
+import type { RegionStats } from '../regions/region-admin.ts'
 import type { KvStore } from './kv-store.ts'
 import { engineBytesOf } from './store-size.ts'
 
@@ -33,14 +34,16 @@ export interface StoreStats {
   /** Infinite if there is no quota. */
   readonly quotaBytes: number
   readonly isOutOfSpace: boolean
+  readonly regions: RegionStats
 }
 
-export function statsOf({ region, watches, limiter, limits, space }: KvStore): StoreStats {
+export function statsOf(store: KvStore): StoreStats {
+  const { region, watches, limiter, limits, space, routing } = store
   const { machine, leases } = region
   return {
     isLeading: region.isLeading,
-    revision: machine.revision,
-    compactedRevision: machine.compactedRevision,
+    revision: store.revision,
+    compactedRevision: store.compactedRevision,
     committedOffset: region.committedEnd,
     appliedOffset: machine.appliedEnd,
     leases: leases.count,
@@ -59,5 +62,6 @@ export function statsOf({ region, watches, limiter, limits, space }: KvStore): S
     bytes: space.bytes,
     quotaBytes: limits.max.quota,
     isOutOfSpace: isOutOfSpace(machine.alarms),
+    regions: routing.stats,
   }
 }

@@ -7,9 +7,9 @@
  *
  * Invariant: a step ends between two revisions, and sees one moment of the store.
  */
-import { CompactedError, History, type ListedChange } from '../machine/history.ts'
+import { CompactedError, type ListedChange } from '../machine/history.ts'
 import { SpanIndex } from '../mvcc/span-index.ts'
-import type { Region } from '../region/region.ts'
+import type { ChangeReader, ChangeSource, OpenChanges } from './change-source.ts'
 import type { WatchFeed } from './watch-feed.ts'
 import { share, type Watcher, type WatchSource } from './watcher.ts'
 
@@ -25,7 +25,7 @@ const LEAVING_WORK = 2
 export class WatchCatchUp implements WatchSource {
   /** Each watcher is at a revision of its own. */
   readonly revision = 0
-  readonly #region: Region
+  readonly #source: ChangeSource
   readonly #feed: WatchFeed
   readonly #index = new SpanIndex<Watcher>()
   /** Watchers that are not in the index yet. */
@@ -37,8 +37,8 @@ export class WatchCatchUp implements WatchSource {
   #steps = 0
   #isRunning = false
 
-  constructor(region: Region, feed: WatchFeed) {
-    this.#region = region
+  constructor(source: ChangeSource, feed: WatchFeed) {
+    this.#source = source
     this.#feed = feed
   }
 
@@ -61,20 +61,19 @@ export class WatchCatchUp implements WatchSource {
   }
 
   async #run(): Promise<void> {
-    const { machine } = this.#region
     this.#isRunning = true
     do {
-      await this.#region.pause() // also for watchers that come together
-      await machine.whenComplete()
-      this.#admit()
-      const from = this.#findStart()
+      await this.#source.pause() // also for watchers that come together
+      let open: OpenChanges | undefined
       try {
-        if (from !== undefined)
-          await machine.atOnce((engine, state) =>
-            this.#step(new History(engine, state), from, state.revision),
-          )
+        this.#admit()
+        open = this.#served.size > 0 ? await this.#source.open() : undefined
+        const from = open && this.#findStart(open.revision)
+        if (from !== undefined) await this.#step(open!.history, from, open!.revision)
       } catch (error) {
         for (const watcher of this.#watchers) watcher.fail(error as Error)
+      } finally {
+        open?.release()
       }
       this.#handOver()
     } while (this.#hasWork)
@@ -86,7 +85,7 @@ export class WatchCatchUp implements WatchSource {
   }
 
   get #hasWork(): boolean {
-    const { revision } = this.#region.machine
+    const { revision } = this.#source
     const canMove = (watcher: Watcher) => watcher.nextRevision <= revision || this.#feed.accepts(watcher)
     return this.#arrivals.size > 0 || this.#watchers.some(canMove)
   }
@@ -109,8 +108,7 @@ export class WatchCatchUp implements WatchSource {
   }
 
   /** Returns the revision with which the next step begins, or undefined if there is nothing to read. */
-  #findStart(): number | undefined {
-    const { revision } = this.#region.machine
+  #findStart(revision: number): number | undefined {
     const isForLast = this.#steps++ % 2 === 0
     let start: number | undefined
     let lowest = Infinity
@@ -123,7 +121,7 @@ export class WatchCatchUp implements WatchSource {
     return start
   }
 
-  async #step(history: History, from: number, lastRevision: number): Promise<void> {
+  async #step(history: ChangeReader, from: number, lastRevision: number): Promise<void> {
     const firstRevision = await history.findFirstRevision()
     if (from < firstRevision) {
       const error = new CompactedError(firstRevision)
@@ -145,7 +143,7 @@ export class WatchCatchUp implements WatchSource {
   }
 
   /** Offers the changes of some revisions to the cohort. Returns the first revision that is left. */
-  async #offerFrom(history: History, from: number, lastRevision: number): Promise<number> {
+  async #offerFrom(history: ChangeReader, from: number, lastRevision: number): Promise<number> {
     let [revision, count] = [from, 0]
     for await (const changes of history.changes({ modRevision: from, change: 0 }, lastRevision)) {
       for (const listed of changes) {
@@ -159,7 +157,7 @@ export class WatchCatchUp implements WatchSource {
     return lastRevision + 1
   }
 
-  async #offer(history: History, listed: ListedChange, watchers: readonly Watcher[]): Promise<void> {
+  async #offer(history: ChangeReader, listed: ListedChange, watchers: readonly Watcher[]): Promise<void> {
     const { modRevision } = listed
     const needsIt = (watcher: Watcher) => watcher.nextRevision <= modRevision && this.#cohort.has(watcher)
     await history.spend(watchers.length / OFFERS_PER_ENTRY)

@@ -9,7 +9,8 @@
  */
 import { Queue } from '../../base/queue.ts'
 import { SpanIndex } from '../mvcc/span-index.ts'
-import type { Region, RevisionChanges } from '../region/region.ts'
+import type { RevisionChanges } from '../region/region.ts'
+import type { ChangeSource } from './change-source.ts'
 import { type SharedChange, share, type Watcher, type WatchSource } from './watcher.ts'
 
 /** Number of offers in one turn of the event loop. */
@@ -20,7 +21,7 @@ const STEP_WORK = 8
 const WAITING_BYTES_MAX = 16 << 20
 
 export class WatchFeed implements WatchSource {
-  readonly #region: Region
+  readonly #source: ChangeSource
   readonly #onRevision: () => void
   revision: number
   #index = new SpanIndex<Watcher>()
@@ -39,10 +40,10 @@ export class WatchFeed implements WatchSource {
   #isResting = false
 
   /** `onRevision` is called when `revision` has grown. */
-  constructor(region: Region, onRevision: () => void) {
-    this.#region = region
+  constructor(source: ChangeSource, onRevision: () => void) {
+    this.#source = source
     this.#onRevision = onRevision
-    this.revision = region.machine.revision
+    this.revision = source.revision
     this.#begunRevision = this.revision
     this.#arrived = { revision: this.revision, changes: 0 }
   }
@@ -70,12 +71,13 @@ export class WatchFeed implements WatchSource {
   }
 
   /** Takes in the changes of a new revision, or a part of them. */
-  notice({ revision, events, firstChange, isLast }: RevisionChanges): void {
+  notice({ revision, previous = revision - 1, events, firstChange, isLast }: RevisionChanges): void {
     const arrived = this.#arrived
     if (revision <= arrived.revision) return
-    const isNext = revision === arrived.revision + 1 && firstChange === arrived.changes
+    const isNext = previous === arrived.revision && firstChange === arrived.changes
     if (!isNext || this.#index.size === 0 || this.#waitingBytes > WAITING_BYTES_MAX) {
-      this.skipTo(isLast ? revision : revision - 1, isLast ? 0 : firstChange + events.length)
+      if (isLast) this.skipTo(revision)
+      else this.skipTo(previous, { revision, changes: firstChange + events.length })
       return
     }
     for (const event of events) {
@@ -93,11 +95,11 @@ export class WatchFeed implements WatchSource {
   }
 
   /** Goes on after a revision, and after some changes of the next one. */
-  skipTo(revision: number, changes = 0): void {
+  skipTo(revision: number, begun = { revision, changes: 0 }): void {
     const missed = this.revision + 1
     this.revision = revision
-    this.#begunRevision = changes > 0 ? revision + 1 : revision
-    this.#arrived = { revision, changes }
+    this.#begunRevision = begun.revision
+    this.#arrived = { revision, changes: begun.changes }
     if (this.#waiting.length > 0) this.#waiting = new Queue()
     this.#waitingBytes = 0
     this.#unserved = undefined
@@ -117,7 +119,7 @@ export class WatchFeed implements WatchSource {
     }
     // The work may have been that of many turns. To know that, each turn would need a timer.
     this.#isResting = true
-    void this.#region.pause().then(() => {
+    void this.#source.pause().then(() => {
       this.#isResting = false
       this.#work = 0
       this.#run()

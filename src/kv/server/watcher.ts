@@ -11,11 +11,11 @@
 
 import type { Limits } from '../limits.ts'
 import { sizeOf } from '../machine/history.ts'
-import type { Machine } from '../machine/machine.ts'
 import type { ReadScheduler } from '../machine/read-scheduler.ts'
-import { StoredChanges } from '../machine/stored-changes.ts'
 import type { Span } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
+import type { ChangeSource } from './change-source.ts'
+import { StoredChanges } from './stored-changes.ts'
 
 export interface WatchOptions {
   readonly span: Span
@@ -53,7 +53,9 @@ export interface WatchSource {
 
 /** The parts that all watchers of a store share. */
 export interface WatcherContext {
-  readonly machine: Machine
+  /** Returns the newest revision that this broker knows. */
+  readonly revision: () => number
+  readonly changesOf: (watcher: Watcher) => ChangeSource
   readonly memory: WatchMemory
   /** Spreads the answers of many watchers over several turns of the event loop. */
   readonly turns: ReadScheduler
@@ -157,7 +159,7 @@ export class Watcher {
     this.#options = options
     this.#context = context
     this.#onReady = onReady
-    this.nextRevision = options.startRevision > 0 ? options.startRevision : context.machine.revision + 1
+    this.nextRevision = options.startRevision > 0 ? options.startRevision : context.revision() + 1
   }
 
   /** Revision up to which all wanted changes are taken or can be taken. */
@@ -277,10 +279,12 @@ export class Watcher {
   }
 
   async #takeStored(): Promise<StoredChanges | undefined> {
-    this.#stored = await StoredChanges.open(this.#context.machine, this.nextRevision, this.#options)
+    this.#stored = await StoredChanges.open(this.#context.changesOf(this), this.nextRevision, this.#options)
     if (this.#isClosed) this.release()
     // The snapshot may show the store that has replaced the one of this watch.
     if (this.#failure) throw this.#failure
+    // The watcher has got another source meanwhile, which offers the revision again.
+    if (!this.#isNextStored || !this.#stored) return undefined
     this.#isNextStored = false
     this.nextRevision++
     return this.#stored

@@ -5,6 +5,8 @@
  *       ▲                                                                       │
  *       └─────────────── too many changes wait for a slow reader ◄──────────────┘
  *
+ * In a store with regions, each `watch-lane` has a feed and a catch-up of its own.
+ *
  * Invariants:
  * - A watcher gets every change of its keys once, in the order of the revisions. If it cannot, it ends with
  *   an error.
@@ -12,14 +14,22 @@
  * - The changes that wait for slow readers take a limited amount of memory. The rest is read again later.
  * - A revision can have any size. One that is too large for the memory is streamed from the engine.
  */
+
+import type { Clock } from '../../base/clock.ts'
+import { withinTime } from '../../base/clock.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { ReadScheduler } from '../machine/read-scheduler.ts'
-import { StoredChanges } from '../machine/stored-changes.ts'
 import type { Span } from '../mvcc/keys.ts'
+import { namesOf } from '../mvcc/span-set.ts'
+import { hullOf } from '../mvcc/spans.ts'
 import type { Region } from '../region/region.ts'
+import type { Router } from '../regions/router.ts'
+import { changesOf } from './change-source.ts'
+import { StoredChanges } from './stored-changes.ts'
 import { WatchCatchUp } from './watch-catch-up.ts'
 import { WatchFeed } from './watch-feed.ts'
+import { WatchLane } from './watch-lane.ts'
 import {
   ANSWER_PRICE,
   type Changes,
@@ -32,7 +42,15 @@ import {
 /** Maximum size of the keys that all watchers together watch. */
 const SPAN_BYTES_MAX = 32 << 20
 
+/** Time for which a question for progress waits for a region. */
+const PROGRESS_MS = 1_000
+
 export class Watches {
+  readonly #routing: { readonly router: Router; readonly clock: Clock } | undefined
+  /** The lanes by their spans, and the lane of each watcher. Both are empty until the store is split. */
+  readonly #lanes = new Map<string, WatchLane>()
+  readonly #laneOf = new Map<Watcher, readonly [name: string, WatchLane]>()
+  #isSplit: boolean
   readonly #limits: Limits
   readonly #watchers = new Set<Watcher>()
   readonly #feed: WatchFeed
@@ -40,27 +58,45 @@ export class Watches {
   #spanBytes = 0
   #isClosed = false
 
-  constructor(region: Region, limits: Limits) {
+  constructor(region: Region, limits: Limits, routing?: { readonly router: Router; readonly clock: Clock }) {
     const { machine } = region
-    const feed = new WatchFeed(region, () => catchUp.run())
-    const catchUp: WatchCatchUp = new WatchCatchUp(region, feed)
+    const source = changesOf(region)
+    const feed = new WatchFeed(source, () => catchUp.run())
+    const catchUp: WatchCatchUp = new WatchCatchUp(source, feed)
     this.#limits = limits
     this.#feed = feed
+    this.#routing = routing
+    this.#isSplit = machine.shard !== undefined
     this.#context = {
-      machine,
+      revision: () => (machine.shard ? routing!.router.revision : machine.revision),
+      changesOf: watcher => (this.#isSplit ? this.#laneFor(watcher) : source),
       memory: new WatchMemory(limits),
       turns: new ReadScheduler(() => region.pause()),
-      resume: watcher => (feed.accepts(watcher) ? feed : catchUp).add(watcher),
+      resume: watcher => {
+        const lane = this.#isSplit ? this.#laneFor(watcher) : { feed, catchUp }
+        ;(lane.feed.accepts(watcher) ? lane.feed : lane.catchUp).add(watcher)
+      },
       onClosed: watcher => {
         this.#watchers.delete(watcher)
+        this.#leaveLane(watcher)
         this.#spanBytes -= sizeOfSpan(watcher.span)
       },
     }
+    /** Moves the watchers into lanes when the store is split. Returns whether it is. */
+    const followSplit = () => {
+      const isNew = machine.shard !== undefined && !this.#isSplit
+      this.#isSplit = machine.shard !== undefined
+      if (isNew) for (const watcher of this.#watchers) watcher.leave(watcher.knownRevision + 1)
+      return this.#isSplit
+    }
     region.observe({
-      onChanges: changes => feed.notice(changes),
-      onRestored: () => feed.skipTo(machine.revision),
+      onChanges: changes => followSplit() || feed.notice(changes),
+      onProgress: followSplit,
+      onRestored: () => followSplit() || feed.skipTo(machine.revision),
       onReplaced: () => {
         this.#failAll(new KvError('COMPACTED'))
+        for (const watcher of this.#watchers) this.#leaveLane(watcher)
+        followSplit()
         feed.skipTo(machine.revision)
       },
       onClosed: () => {
@@ -75,14 +111,14 @@ export class Watches {
     return this.#watchers.size
   }
 
-  /** Revision that the watchers have reached that are up to date. */
+  /** Revision that the watchers have reached that are up to date; 0 if each lane has its own. */
   get revision(): number {
-    return this.#feed.revision
+    return this.#isSplit ? 0 : this.#feed.revision
   }
 
   /** Number of watchers that are behind, and read what they have missed. */
   get slowCount(): number {
-    return this.#watchers.size - this.#feed.size
+    return this.#feeds.reduce((count, { size }) => count - size, this.#watchers.size)
   }
 
   /** Number of changes that watchers have not sent yet. */
@@ -92,7 +128,7 @@ export class Watches {
 
   /** Memory for these changes. */
   get pendingBytes(): number {
-    return this.#context.memory.bytes + this.#feed.waitingBytes
+    return this.#feeds.reduce((bytes, { waitingBytes }) => bytes + waitingBytes, this.#context.memory.bytes)
   }
 
   /** Returns the error for the next watcher if there are too many, or if their keys are too long. */
@@ -150,6 +186,43 @@ export class Watches {
       }
     }
     return follow()
+  }
+
+  /** Lets some watchers learn that they have all changes up to now. Quiet regions do not say so unasked. */
+  async advance(watchers: readonly Watcher[]): Promise<void> {
+    if (!this.#isSplit || watchers.length === 0) return
+    const { router, clock } = this.#routing!
+    const lanes = new Set(watchers.flatMap(watcher => this.#laneOf.get(watcher)?.[1] ?? []))
+    const reached = router
+      .now()
+      .then(({ revision }) => Promise.all(Array.from(lanes, lane => lane.reach(revision))))
+    await withinTime(clock, PROGRESS_MS, reached, () => new KvError('TIMED_OUT'), 'watch-advance').catch(
+      () => {},
+    )
+  }
+
+  get #feeds(): WatchFeed[] {
+    return [this.#feed, ...Array.from(this.#lanes.values(), ({ feed }) => feed)]
+  }
+
+  /** Returns the lane of a watcher. It has the whole regions of its keys, so that many watchers share it. */
+  #laneFor(watcher: Watcher): WatchLane {
+    const known = this.#laneOf.get(watcher)
+    if (known) return known[1]
+    const { router, clock } = this.#routing!
+    const span = hullOf([watcher.span, ...router.lastMap.ownersOf(watcher.span).map(one => one.span)])
+    const name = namesOf(span).join('\u0101')
+    const lane = this.#lanes.get(name) ?? new WatchLane(span, router, clock)
+    lane.users++
+    this.#lanes.set(name, lane)
+    this.#laneOf.set(watcher, [name, lane])
+    return lane
+  }
+
+  #leaveLane(watcher: Watcher): void {
+    const [name, lane] = this.#laneOf.get(watcher) ?? []
+    this.#laneOf.delete(watcher)
+    if (lane && --lane.users === 0) this.#lanes.delete(name!)
   }
 
   #failAll(error: KvError): void {

@@ -25,6 +25,16 @@ export function engineFolderName(kind: EngineKind): string {
 /** The folder of the engine in which the key-value store keeps its state. */
 export const KV_ENGINE_FOLDER = `${PREFIX}kv`
 
+/** The folder of the engine that the other regions of the store share. */
+export const REGIONS_ENGINE_FOLDER = `${PREFIX}regions`
+
+/** Returns the bytes with which the keys of a region begin in that engine. */
+export function regionPrefixOf(region: number): Buffer {
+  const prefix = Buffer.alloc(4)
+  prefix.writeUInt32BE(region)
+  return prefix
+}
+
 export function isEngineFolder(name: string): boolean {
   return name.startsWith(PREFIX)
 }

@@ -75,15 +75,18 @@ async function requireLease(rights: ClientRights, lease: bigint, store: KvStore)
 async function checkLeased(
   { isRoot }: ClientRights,
   lease: bigint,
-  { region }: KvStore,
+  store: KvStore,
   check: (key: Buffer) => void,
   reading: Reading = { level: 'index' },
 ): Promise<void> {
   if (isRoot || lease === 0n) return
-  await region.whenReadable(reading)
-  await region.machine.atOnce(async engine => {
-    for await (const keys of region.machine.keysOf(lease, engine)) keys.forEach(check)
-  })
+  await store.region.whenReadable(reading)
+  const leased = await store.keysOf(lease)
+  try {
+    for await (const keys of leased.read()) keys.forEach(check)
+  } finally {
+    leased.release()
+  }
 }
 
 const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {

@@ -57,9 +57,8 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
     Compact: unary(CompactionRequest, CompactionResponse, async ({ revision, physical }) => {
       if (revision === 0) await store.region.whenCurrent()
       // In etcd, a new store counts as compacted at −1, so this succeeds and has nothing to do.
-      const isIdle = revision === 0 && store.region.machine.compactedRevision === 0
-      const newest = isIdle ? undefined : await store.compact(revision)
-      if (physical) await store.region.cleaner.run()
+      const isIdle = revision === 0 && store.compactedRevision === 0
+      const newest = isIdle ? undefined : await store.compact(revision, physical)
       return { header: headerOf(node, newest) }
     }),
   }

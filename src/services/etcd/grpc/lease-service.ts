@@ -61,8 +61,7 @@ export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
       return { header: headerOf(node), ...granted }
     }),
     LeaseRevoke: unary(LeaseRequest, LeaseRevokeResponse, async ({ id }) => {
-      const { revision } = await store.propose({ revoke: { lease: id } })
-      return { header: headerOf(node, revision) }
+      return { header: headerOf(node, await store.revoke(id)) }
     }),
     LeaseKeepAlive: streaming(LeaseRequest, LeaseKeepAliveResponse, async ({ requests, send }) => {
       for await (const batch of batchesOf(requests, () => region.pause())) {
@@ -78,12 +77,12 @@ export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
       const { left, granted } = await region.askForLease(id, false)
       const response = { header: headerOf(node), id, ttl: left, grantedTtl: granted }
       if (!keys || left < 0) return response
-      const snapshot = region.machine.snapshot()
+      const leased = await store.keysOf(id)
       const parts = async function* () {
         yield response
-        for await (const keys of region.machine.keysOf(id, snapshot)) yield { keys }
+        for await (const keys of leased.read()) yield { keys }
       }
-      return new StreamedMessage(parts, () => snapshot.release())
+      return new StreamedMessage(parts, () => leased.release())
     }),
     LeaseLeases: unary({}, LeaseLeasesResponse, async () => {
       await region.whenCurrent()

@@ -63,7 +63,7 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
   const soon = () => nextTurn(clock)
   const hashAt = (revision: number) =>
     hashes.run(() =>
-      region.machine.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest })),
+      node.store.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest })),
     )
   return {
     Status: unary({}, StatusResponse, async () => {
@@ -90,9 +90,9 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
     }),
     HashKV: unary({ revision: id64(1) }, HashKvResponse, async ({ revision }) => {
       // Before the first revision, there were no keys.
-      const nothing = { hash: EMPTY_HASH, newest: region.machine.revision }
+      const nothing = { hash: EMPTY_HASH, newest: node.store.revision }
       const { hash, newest } = revision < 0n ? nothing : await hashAt(Number(revision))
-      const compactRevision = region.machine.compactedRevision || -1
+      const compactRevision = node.store.compactedRevision || -1
       const hashRevision = revision || BigInt(newest)
       return { header: headerOf(node, newest), hash, compactRevision, hashRevision }
     }),

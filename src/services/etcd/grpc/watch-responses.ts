@@ -6,8 +6,8 @@
  */
 
 import { sizeOf } from '../../../kv/machine/history.ts'
-import { type NumberedEvent, StoredChanges } from '../../../kv/machine/stored-changes.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
+import { type NumberedEvent, StoredChanges } from '../../../kv/server/stored-changes.ts'
 import type { HeldChanges } from '../../../kv/server/watcher.ts'
 import { encodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import {

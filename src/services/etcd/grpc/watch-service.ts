@@ -217,7 +217,7 @@ class WatchStream {
     watcher.close()
     this.#running.delete(watchId)
     this.#failed.add(watchId)
-    const { compactedRevision } = this.#node.store.region.machine
+    const { compactedRevision } = this.#node.store
     const compactRevision = error instanceof CompactedError ? error.firstRevision : compactedRevision
     const reason = error.error === 'COMPACTED' ? { compactRevision } : { cancelReason: error.message }
     await this.#send({ watchId, canceled: true, ...reason }, 0)
@@ -238,6 +238,7 @@ class WatchStream {
     const all = [...this.#running.values()]
     this.#retry?.cancel()
     if (all.length === 0 || all.some(one => this.#isFuture(one))) return // etcd does not answer either
+    await this.#node.store.watches.advance(all.map(({ watcher }) => watcher))
     const revision = all.reduce((lowest, { watcher }) => Math.min(lowest, watcher.knownRevision), Infinity)
     if (revision < Math.max(revisionMin, this.#sentRevision)) {
       const retry = () => void this.#inTurn(() => this.#tellProgress(revisionMin))
@@ -261,6 +262,8 @@ class WatchStream {
   /** Tells the progress of each quiet watch that wants it, unless it is behind. */
   async #endPeriod(): Promise<void> {
     const { watches } = this.#node.store
+    const due = [...this.#running.values()].filter(one => one.progressNotify && one.isQuiet)
+    await watches.advance(due.map(({ watcher }) => watcher))
     for (const running of this.#running.values()) {
       const { watchId, watcher, progressNotify, isQuiet } = running
       running.isQuiet = true

@@ -123,7 +123,7 @@ export class Transactions {
 
   async #begin({ query, store, rights: { user } }: TransactionRequest): Promise<HttpResponse> {
     const isolation = isolationOf(query)
-    await store.region.whenCurrent()
+    await store.whenCurrent()
     const { limits } = store
     const { transactions: max } = limits.max
     if (this.#open.size >= max || this.#ofUser(user).length >= Math.ceil(max / 2))

@@ -5,11 +5,10 @@
  * Invariant: a reading yields all changes, or throws. It throws if the snapshot is released.
  */
 
+import { CompactedError, sizeOf } from '../machine/history.ts'
 import { isIn, type Span } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
-import { CompactedError, History, sizeOf } from './history.ts'
-import type { Machine } from './machine.ts'
-import type { MachineSnapshot } from './machine-snapshot.ts'
+import type { ChangeSource, OpenChanges } from './change-source.ts'
 
 /** An event with the number at which a reading can begin with it. */
 export interface NumberedEvent extends KvEvent {
@@ -26,34 +25,37 @@ const PART_BYTES = 64 << 10
 
 export class StoredChanges {
   readonly revision: number
-  readonly #history: History
+  readonly #open: OpenChanges
   readonly #selection: Selection
-  readonly #snapshot: MachineSnapshot
 
-  private constructor(snapshot: MachineSnapshot, history: History, revision: number, selection: Selection) {
-    this.#snapshot = snapshot
-    this.#history = history
+  private constructor(open: OpenChanges, revision: number, selection: Selection) {
+    this.#open = open
     this.revision = revision
     this.#selection = selection
   }
 
-  /** Keeps a revision readable until `release` is called. Throws if it is compacted. */
-  static async open(machine: Machine, revision: number, selection: Selection): Promise<StoredChanges> {
-    await machine.whenComplete()
-    const snapshot = machine.snapshot()
+  /**
+   * Keeps a revision readable until `release` is called. Throws if it is compacted. Returns undefined if
+   * another source has it.
+   */
+  static async open(
+    source: ChangeSource,
+    revision: number,
+    selection: Selection,
+  ): Promise<StoredChanges | undefined> {
+    const open = await source.open()
     try {
-      const history = new History(snapshot, await machine.stateOf(snapshot))
-      const firstRevision = await history.findFirstRevision()
+      const firstRevision = (await open?.history.findFirstRevision()) ?? 0
       if (revision < firstRevision) throw new CompactedError(firstRevision)
-      return new StoredChanges(snapshot, history, revision, selection)
+      return open && new StoredChanges(open, revision, selection)
     } catch (error) {
-      snapshot.release()
+      open?.release()
       throw error
     }
   }
 
   release(): void {
-    this.#snapshot.release()
+    this.#open.release()
   }
 
   /** Yields the events from a number on. Without `needsPrevious`, they lack the previous versions. */
@@ -61,13 +63,13 @@ export class StoredChanges {
     const { span, isWanted } = this.#selection
     let part: NumberedEvent[] = []
     let bytes = 0
-    for await (const changes of this.#history.changes(
+    for await (const changes of this.#open.history.changes(
       { modRevision: this.revision, change: from },
       this.revision,
     )) {
       for (const change of changes) {
         if (!isIn(change.key, span)) continue
-        const event = await this.#history.eventOf(change, needsPrevious)
+        const event = await this.#open.history.eventOf(change, needsPrevious)
         if (!isWanted(event)) continue
         part.push({ type: event.type, kv: event.kv, prevKv: event.prevKv, number: change.change })
         bytes += sizeOf(event)

@@ -1,0 +1,150 @@
+/**
+ * Lets the regions of the key-value store use the cluster: finds their leaders, and asks the controller for
+ * their partitions. A request for a leader begins with the id of its region (4 bytes).
+ */
+import { type Clock, pause } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { nodesOf } from '../../cluster/metadata/metadata.ts'
+import { KvError } from '../../kv/errors.ts'
+import { ROOT } from '../../kv/machine/region-map.ts'
+import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../kv/region/region-log.ts'
+import type { RegionNetwork } from '../../kv/regions/messages.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { decodeStored, encodeMessage, int64, repeated } from '../../protocol/protobuf/protobuf-message.ts'
+import { kvRegionsTopic } from '../internal-topics/broker-topics.ts'
+import type { InternalTopics } from '../internal-topics/internal-topics.ts'
+
+/** Without brokers, the region is created. The response is the reason for a refusal, as text. */
+const Placement = { region: int64(1), brokerIds: repeated(int64(2)) }
+
+const ID_BYTES = 4
+const CONTROLLER_MS = 5_000
+const POLL_MS = 20
+
+export class ClusterRegionNetwork implements RegionNetwork {
+  readonly nodeId: number
+  readonly #cluster: Cluster
+  readonly #internalTopics: InternalTopics
+  readonly #clock: Clock
+  readonly #signal: AbortSignal
+
+  /** `signal` is aborted when the broker stops. */
+  constructor(
+    options: { cluster: Cluster; internalTopics: InternalTopics; clock: Clock },
+    signal: AbortSignal,
+  ) {
+    this.nodeId = options.cluster.nodeId
+    this.#cluster = options.cluster
+    this.#internalTopics = options.internalTopics
+    this.#clock = options.clock
+    this.#signal = signal
+  }
+
+  static split(body: Buffer): [region: number, request: Buffer] {
+    return [body.readUInt32BE(0), body.subarray(ID_BYTES)]
+  }
+
+  async call(region: number, request: Buffer, timeoutMs: number): Promise<Buffer> {
+    const leaderId = this.#leaderOf(region)
+    if (leaderId < 0) throw new KvError('NO_LEADER')
+    const body = Buffer.allocUnsafe(ID_BYTES + request.length)
+    body.writeUInt32BE(region)
+    body.set(request, ID_BYTES)
+    try {
+      return await this.#cluster.peers.call(leaderId, PeerMethod.CALL_REGION, body, timeoutMs)
+    } catch (error) {
+      const code = errorCodeOf(error)
+      if (code === ErrorCode.UNSUPPORTED_VERSION) throw new KvError('REGIONS_NEED_UPGRADE')
+      throw new KvError(
+        code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.NOT_CONTROLLER ? 'NO_LEADER' : 'TIMED_OUT',
+      )
+    }
+  }
+
+  isAlive(nodeId: number): boolean {
+    return nodeId === this.nodeId || (this.#cluster.quorum?.isAlive(nodeId) ?? false)
+  }
+
+  placeOf(region: number) {
+    const { topic, index } = this.#partitionOf(region)
+    const image = topic?.partitions[index]
+    return { leaderId: this.#leaderOf(region), replicas: image ? nodesOf(image) : [] }
+  }
+
+  async create(region: number): Promise<void> {
+    const refusal = await this.#internalTopics.require(kvRegionsTopic).then(
+      topic => (topic.partitions.length < region ? this.#place(region, []) : ''),
+      error => String(error.message),
+    )
+    if (refusal) throw new KvError('TIMED_OUT', `${KV_REGIONS_TOPIC} cannot get a partition now: ${refusal}`)
+    await this.#until(() => this.#leaderOf(region) >= 0, CONTROLLER_MS)
+  }
+
+  async move(region: number, brokerIds: readonly number[]): Promise<void> {
+    const { metadata, quorum } = this.#cluster
+    const isUp = (id: number) => id === this.nodeId || (metadata.brokers.has(id) && !!quorum?.gossip.isUp(id))
+    const requireUp = () => {
+      const down = brokerIds.find(id => !isUp(id))
+      if (down === undefined) return
+      throw new KvError(
+        'REGION_NOT_MOVED',
+        `broker ${down} ${metadata.brokers.has(down) ? 'is down' : 'does not exist'}`,
+      )
+    }
+    if (brokerIds.length === 0) throw new KvError('REGION_NOT_MOVED', 'it needs at least one broker')
+    requireUp()
+    const refusal = await this.#place(region, brokerIds)
+    if (refusal) throw new KvError('REGION_NOT_MOVED', refusal)
+    const isMoved = () => {
+      requireUp()
+      const { topic, index } = this.#partitionOf(region)
+      return !topic?.partitions[index]?.wanted.length
+    }
+    await this.#until(isMoved, Infinity)
+  }
+
+  /** Serves `#place` on the controller. */
+  async servePlacement(body: Buffer): Promise<Buffer> {
+    const { admin, assignments, metadata, isController } = this.#cluster
+    if (!isController) throw new KafkaError('NOT_CONTROLLER')
+    const { region, brokerIds: nodes } = decodeStored(Placement, body)
+    const move = { topic: KV_REGIONS_TOPIC, partitionIndex: region - 1, nodes }
+    const hasLog = () => (metadata.findTopic(KV_REGIONS_TOPIC)?.partitions.length ?? 0) >= region
+    const [error] =
+      nodes.length > 0
+        ? await assignments.reassign([move], { allowsOtherFactor: true, isByPerson: true })
+        : [
+            await admin
+              .createPartitions(KV_REGIONS_TOPIC, region, null, false)
+              .catch(error => !hasLog() && error),
+          ]
+    return Buffer.from(error ? (error as Error).message : '')
+  }
+
+  async #place(region: number, brokerIds: readonly number[]): Promise<string> {
+    const body = encodeMessage(Placement, { region, brokerIds })
+    const ask = async () =>
+      (await this.#cluster.peers.callController(PeerMethod.PLACE_REGION, body, CONTROLLER_MS)).toString()
+    await this.#until(() => this.#cluster.controllerId >= 0, CONTROLLER_MS)
+    return ask().catch(() => 'the controller does not answer; try again')
+  }
+
+  async #until(isMet: () => boolean, timeoutMs: number): Promise<void> {
+    for (const end = this.#clock.mono() + timeoutMs; !isMet() && this.#clock.mono() < end; ) {
+      if (this.#signal.aborted) throw new KvError('STOPPED')
+      await pause(this.#clock, POLL_MS, 'kv-placement')
+    }
+  }
+
+  #partitionOf(region: number) {
+    const topic = this.#cluster.metadata.findTopic(region === ROOT ? KV_TOPIC : KV_REGIONS_TOPIC)
+    return { topic, index: Math.max(0, region - 1) }
+  }
+
+  #leaderOf(region: number): number {
+    const { topic, index } = this.#partitionOf(region)
+    return topic?.partitions[index] ? this.#cluster.leadershipOf(topic, index).leaderId : -1
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Opens and closes this broker's replicas of the regions besides the root, as it gets and loses their
+ * partitions.
+ *
+ * The regions of a log directory share one engine, in which each has the keys that begin with its id. So an
+ * idle region costs no files and no cache. Each log can rebuild its part.
+ */
+import { isError } from '../../base/built-ins.ts'
+import type { Timer } from '../../base/clock.ts'
+import { CorruptionError } from '../../base/disk.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { readCommitted } from '../../cluster/partitions/committed-records.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
+import { EVERYTHING } from '../../kv/mvcc/keys.ts'
+import { Region } from '../../kv/region/region.ts'
+import { KV_REGIONS_TOPIC } from '../../kv/region/region-log.ts'
+import type { Regions } from '../../kv/regions/regions.ts'
+import { isKvError } from '../../kv/regions/router.ts'
+import type { StoreActivity } from '../../kv/server/store-activity.ts'
+import { StoreSize } from '../../kv/server/store-size.ts'
+import {
+  type EngineKind,
+  openEngine,
+  REGIONS_ENGINE_FOLDER,
+  regionPrefixOf,
+} from '../../storage/directory/engine-folder.ts'
+import { prefixedEngine } from '../../storage/engine/prefixed-engine.ts'
+import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
+import { diskOf } from '../log-directories.ts'
+import { PartitionRegionLog } from './partition-region-log.ts'
+import type { KeyValueStoreOptions } from './running-store.ts'
+
+export interface RegionReplicasOptions extends KeyValueStoreOptions {
+  readonly regions: Regions
+  readonly activity: StoreActivity
+  readonly quota: number
+  readonly timeoutMs: number
+  /** Called when a replica or an engine has failed. The owner closes this object, and makes a new one. */
+  readonly onFailed: (isDamage: boolean) => void
+  /** The log directories whose engines are damaged. The next object rebuilds them. */
+  readonly damaged: Set<string>
+}
+
+interface Replica {
+  readonly partition: Partition
+  readonly log: PartitionReplicatedLog
+  readonly closing: AbortController
+  /** Undefined if it could not be opened. */
+  readonly region: Promise<Region | undefined>
+}
+
+const SYNC_MS = 60_000
+
+export class RegionReplicas {
+  readonly #options: RegionReplicasOptions
+  /** By the index of the partition. */
+  readonly #replicas = new Map<number, Replica>()
+  /** Resolves when the last replica of a partition has closed. */
+  readonly #closing = new Map<number, Promise<void>>()
+  /** By the path of the log directory. */
+  readonly #engines = new Map<string, Promise<KeyValueEngine>>()
+  #syncs: Timer | undefined
+  #isClosed = false
+
+  constructor(options: RegionReplicasOptions) {
+    this.#options = options
+    for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.open(partition)
+  }
+
+  /** Opens a replica, unless it is open. */
+  open(partition: Partition): void {
+    const { index } = partition
+    if (this.#isClosed || partition.log.isClosed || this.#replicas.get(index)?.partition === partition) return
+    // Before that level, a user may have had a topic of this name.
+    if (this.#options.cluster.metadata.featureLevel < FeatureLevel.REGIONS) return
+    this.leave(index)
+    const log = this.#options.internalTopics.logOf(partition, { jump: () => this.#jump() })
+    const closing = new AbortController()
+    const region = this.#open(partition, log, closing.signal).catch(error => {
+      if (!closing.signal.aborted && isError(error)) this.#fail(error, partition)
+      return undefined
+    })
+    this.#replicas.set(index, { partition, log, closing, region })
+  }
+
+  /** Closes a replica. With `isGone`, its entries are removed. */
+  leave(index: number, isGone = false): void {
+    const replica = this.#replicas.get(index)
+    if (!replica) return
+    this.#replicas.delete(index)
+    replica.closing.abort()
+    replica.log.close()
+    const close = async (region: Region | undefined) => {
+      await region?.close()
+      if (isGone) await region?.machine.engine.write([EVERYTHING])
+    }
+    // Entries that remain belong to no log, and are removed when the region comes back.
+    this.#closing.set(
+      index,
+      replica.region.then(close).catch(() => {}),
+    )
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#syncs?.cancel()
+    for (const index of [...this.#replicas.keys()]) this.leave(index)
+    await Promise.all(this.#closing.values())
+    await Promise.allSettled(Array.from(this.#engines.values(), async engine => (await engine).close()))
+  }
+
+  async #open(
+    partition: Partition,
+    partitionLog: PartitionReplicatedLog,
+    signal: AbortSignal,
+  ): Promise<Region> {
+    const { config, clock, regions, activity, quota, space } = this.#options
+    const [id, { root }] = [partition.index + 1, partition.log]
+    await this.#closing.get(partition.index)
+    if (!this.#engines.has(root)) this.#engines.set(root, this.#openEngine(root))
+    const engine = prefixedEngine(await this.#engines.get(root)!, regionPrefixOf(id))
+    const log = new PartitionRegionLog(partitionLog)
+    const logBytesMin = config.value('loggerhead.kv.log.bytes')
+    const onFailed = (error: Error) => this.#fail(error, partition)
+    const region = await Region.open({ ...this.#options, log, engine, logBytesMin, onFailed }, signal)
+    const size = new StoreSize(region, clock, quota)
+    region.observe(activity)
+    regions.add({ id, region, log, hasRoom: bytes => !space.refusalOf(root) && size.add(bytes) })
+    return region
+  }
+
+  /** After a forced recovery, clients must not rely on what they have read, so the whole past is compacted. */
+  async #jump(): Promise<void> {
+    const { regions } = this.#options
+    if (!regions.isSplit) return
+    await regions.compact(await regions.router.take(1)).catch(error => {
+      if (!isKvError(error, 'COMPACTED')) throw error
+    })
+  }
+
+  async #openEngine(root: string): Promise<KeyValueEngine> {
+    const { config, directories, clock, damaged, cluster, logger } = this.#options
+    const [disk, folder] = [diskOf(directories, root), folderIn(root)]
+    if (damaged.has(root)) {
+      // If a log is damaged too, the engine may be all that is left. Reading verifies the checksums.
+      for (const partition of cluster.partitions.ofTopic(KV_REGIONS_TOPIC))
+        if (partition.log.root === root) for await (const _ of readCommitted(partition, 0));
+      const text = 'the state of the key-value store is damaged, and is built again from its log'
+      logger.warn({ event: 'kv-rebuilt', error: `${folder} is damaged` }, text)
+      await disk.removeDirectory(folder)
+      damaged.delete(root)
+    }
+    const kind = config.value('loggerhead.offsets.engine') as EngineKind
+    this.#syncs ??= this.#syncLater()
+    return openEngine(kind, { disk, clock, folder, memoryBytes: config.value('loggerhead.kv.memory.bytes') })
+  }
+
+  /** Makes the state durable now and then, so that a start after a crash has less to repeat. */
+  #syncLater(): Timer | undefined {
+    const sync = async () => {
+      await Promise.allSettled(Array.from(this.#engines.values(), async engine => (await engine).sync()))
+      this.#syncs = this.#syncLater()
+    }
+    return this.#isClosed ? undefined : this.#options.clock.after(SYNC_MS, () => void sync(), 'kv-sync')
+  }
+
+  #fail(error: Error, { log: { root }, index }: Partition): void {
+    const { damaged, logger, onFailed } = this.#options
+    if (this.#isClosed) return
+    const cause = error instanceof EngineFailedError ? error.cause : error
+    const isDamage = cause instanceof CorruptionError && cause.file.startsWith(`${folderIn(root)}/`)
+    if (isDamage) damaged.add(root)
+    const text = `region ${index + 1} of the key-value store cannot be opened: ${String(error)}`
+    logger.limited('kv-region', { event: 'kv-unavailable', error: String(error) }, text)
+    onFailed(isDamage)
+  }
+}
+
+const folderIn = (root: string) => `${root}/${REGIONS_ENGINE_FOLDER}`

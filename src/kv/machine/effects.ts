@@ -1,0 +1,21 @@
+/** What a command does besides changing keys. Those changes are in its write set. */
+import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import type { Operation } from '../../storage/engine.ts'
+import type { KvErrorName } from '../errors.ts'
+import type { TxnResponse } from '../messages.ts'
+import type { DeferredRead } from '../mvcc/transaction.ts'
+import type { Alarm } from './command.ts'
+import type { State } from './machine-state.ts'
+import type { ShardResult } from './shard-messages.ts'
+
+export interface Effects {
+  readonly txn?: TxnResponse
+  readonly reads?: readonly DeferredRead[]
+  readonly hiddenBytes?: number
+  readonly alarm?: Alarm | undefined
+  readonly result?: EncodableMessage<typeof ShardResult>
+  /** Set if the command is refused, and `result` says more. */
+  readonly error?: KvErrorName
+  readonly state?: Partial<State>
+  readonly operations?: readonly Operation[]
+}

@@ -1,0 +1,75 @@
+/**
+ * Says which region owns which keys. Pure. The root stores the map, and each broker routes by its replica of
+ * the root. That may be stale: a region refuses keys that it does not own.
+ *
+ * Invariants: the spans cover all keys without overlap, a region has one span, and the root has the first.
+ */
+import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import type { Span } from '../mvcc/keys.ts'
+import { partitionPoint } from '../mvcc/span-set.ts'
+import { ALL_KEYS, intersect } from '../mvcc/spans.ts'
+import { StoredMap } from './shard-messages.ts'
+
+export const ROOT = 0
+
+/** Some keys of one region. */
+export interface Piece {
+  readonly region: number
+  readonly span: Span
+}
+
+export class RegionMap {
+  /** The regions with all their keys, in the order of the keys. */
+  readonly pieces: readonly Piece[]
+
+  private constructor(starts: readonly { readonly from: Buffer; readonly id: number }[]) {
+    this.pieces = starts.map(({ from, id }, at) => {
+      const to = starts[at + 1]?.from
+      return { region: id, span: to ? { from, to } : { from } }
+    })
+  }
+
+  /** Without a stored map, the root has all keys. */
+  static decode(stored: Buffer | undefined): RegionMap {
+    return new RegionMap(stored ? decodeStored(StoredMap, stored).regions : [{ ...ALL_KEYS, id: ROOT }])
+  }
+
+  encode(): Buffer {
+    const regions = this.pieces.map(({ region, span }) => ({ from: span.from, id: region }))
+    return encodeMessage(StoredMap, { regions })
+  }
+
+  ownerOf(key: Buffer): Piece {
+    return this.pieces[this.#indexOf(key)]!
+  }
+
+  /** Returns the regions that have keys of a span, each with all its keys. */
+  ownersOf({ from, to }: Span): readonly Piece[] {
+    const end = to ? partitionPoint(this.pieces, ({ span }) => span.from.compare(to) < 0) : undefined
+    return this.pieces.slice(this.#indexOf(from), end)
+  }
+
+  /** Cuts a span at the boundaries of the regions. */
+  cut(wanted: Span): Piece[] {
+    return this.ownersOf(wanted).flatMap(({ region, span }) => {
+      const shared = intersect(span, wanted)
+      return shared ? { region, span: shared } : []
+    })
+  }
+
+  /** Returns the map in which a region has got the last keys of another one, or all of them. */
+  handOver({ from }: Span, region: number): RegionMap {
+    const starts = this.pieces.map(({ region: id, span }) => ({ from: span.from, id }))
+    const before = starts.filter(one => one.from.compare(from) < 0)
+    const after = starts.filter(one => one.from.compare(from) > 0)
+    return new RegionMap([
+      ...before,
+      ...(before.at(-1)!.id === region ? [] : [{ from, id: region }]),
+      ...after,
+    ])
+  }
+
+  #indexOf(key: Buffer): number {
+    return partitionPoint(this.pieces, ({ span }) => span.from.compare(key) <= 0) - 1
+  }
+}

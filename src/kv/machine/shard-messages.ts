@@ -1,0 +1,163 @@
+/**
+ * The commands and the state of a store that has regions (feature level 11). docs/internals/kv-regions.md
+ * follows a transaction through them.
+ *
+ * Every such command has a stamp: a revision from the oracle. Stamps rise along each log.
+ */
+import {
+  bool,
+  bytes,
+  type DecodedMessage,
+  encoded,
+  id64,
+  int64,
+  message,
+  repeated,
+} from '../../protocol/protobuf/protobuf-message.ts'
+import { TxnRequest, TxnResponse } from '../messages.ts'
+import { StoredSpan } from '../mvcc/spans.ts'
+import { DeferredRead } from '../mvcc/transaction.ts'
+import { RestoredChange } from './restore.ts'
+import { Session } from './sessions.ts'
+
+/** The keys that a prepared transaction holds in one region. */
+export const Lock = {
+  /** A revision from the oracle. Each attempt has a new one. */
+  id: int64(1),
+  /** The id of the first attempt. In a conflict, the older transaction waits and the younger one gives up. */
+  age: int64(2),
+  /** The stamp of the `prepare`. The transaction gets a higher revision. */
+  stamp: int64(3),
+  reads: repeated(message(4, StoredSpan)),
+  writes: repeated(message(5, StoredSpan)),
+  /** The leases to which the transaction may attach keys. */
+  leases: repeated(id64(6)),
+  /** The broker that coordinates the transaction, and the time after which it is taken for dead. */
+  nodeId: int64(7),
+  patienceMs: int64(8),
+}
+export type Lock = DecodedMessage<typeof Lock>
+
+/** The keys that a region has, and its locks. A store has none of this until its first split. */
+export const Shard = {
+  /** Grows when a snapshot replaces the store. A region of an earlier generation belongs to nobody. */
+  generation: int64(1),
+  /** Undefined while the region is spare. */
+  owned: message(2, StoredSpan),
+  locks: repeated(message(3, Lock)),
+  /** The name of the copy that is coming in; 0 if there is none. */
+  copy: int64(4),
+  /** Grows whenever a hand-over has added or removed entries. */
+  layout: int64(5),
+  /** The highest revision with a change. */
+  changedRevision: int64(6),
+  // Only the root uses the other fields.
+  /** The oracle may hand out revisions up to this one. */
+  ceiling: int64(7),
+  /** No transaction with an id up to this one can be decided any more. */
+  horizon: int64(8),
+  /** The compacted revision as clients see it. Each region follows a little later. */
+  compactedRevision: int64(9),
+  /** The first revision from which a watch can begin. */
+  firstRevision: int64(10),
+  /** The stamp of the last change of the map. */
+  mapRevision: int64(11),
+}
+export type Shard = DecodedMessage<typeof Shard>
+
+/** Locks keys, and stores what `resolve` shall do. It has one of `txn`, `endedLease`, `gives` and `takes`. */
+export const Prepare = {
+  lock: message(1, Lock),
+  /** The keys that the coordinator takes this region to own. */
+  span: message(2, StoredSpan),
+  txn: message(3, TxnRequest),
+  endedLease: id64(4),
+  gives: bool(5),
+  /** The name of the copy, and the revision from which on it has the history. */
+  takes: message(6, { copy: int64(1), compactedRevision: int64(2) }),
+}
+export type Prepare = DecodedMessage<typeof Prepare>
+
+/** A region's part of a decision. */
+export const Share = {
+  region: int64(1),
+  /** The numbers that its changes have in their revision, as pairs: the first of a run, and its length. */
+  runs: repeated(int64(2)),
+}
+
+export const Decision = {
+  id: int64(1),
+  revision: int64(2),
+  branches: repeated(bool(3)),
+  shares: repeated(message(4, Share)),
+}
+export type Decision = DecodedMessage<typeof Decision>
+
+/** Commits a transaction at the stamp of this command. */
+export const Decide = {
+  decision: message(1, Decision),
+  /** The leases that get keys, each with a span that has these keys. */
+  attached: repeated(message(2, { lease: id64(1), span: message(2, StoredSpan) })),
+  endedLease: id64(3),
+  /** The keys that a hand-over gives to a region. */
+  handOver: message(4, { span: message(1, StoredSpan), region: int64(2) }),
+  session: message(5, Session),
+  /** The response for the session, as if the transaction had the revision after `readRevision`. */
+  answer: message(6, {
+    readRevision: int64(1),
+    txn: message(2, TxnResponse),
+    reads: repeated(message(3, DeferredRead)),
+    hasChanges: bool(4),
+  }),
+}
+export type Decide = DecodedMessage<typeof Decide>
+
+/** Carries out a region's share, and unlocks. Without a revision, it only unlocks. */
+export const Resolve = {
+  id: int64(1),
+  revision: int64(2),
+  branches: repeated(bool(3)),
+  runs: repeated(int64(4)),
+}
+export type Resolve = DecodedMessage<typeof Resolve>
+
+/** The fields that regions add to a command. */
+export const shardFields = {
+  stamp: int64(21),
+  generation: int64(22),
+  /** Makes a store the root of regions. It has no stamp. */
+  shard: message(23, {}),
+  /** Raises the oracle's ceiling. It has no stamp. */
+  reserve: message(24, { ceiling: int64(1) }),
+  prepare: message(25, Prepare),
+  decide: message(26, Decide),
+  resolve: message(27, Resolve),
+  /** Returns the decision of a transaction, or makes sure that none can follow. */
+  settle: message(28, { id: int64(1) }),
+  /** Removes decisions that all their regions have resolved. */
+  forget: message(29, { ids: repeated(int64(1)) }),
+  /** Compacts the store, as clients see it. `compact` then follows in each region. */
+  compactStore: message(30, { revision: int64(1) }),
+  /** Names a copy, and removes the remains of earlier ones. */
+  beginCopy: message(31, { copy: int64(1), span: message(2, StoredSpan) }),
+  copy: message(32, {
+    copy: int64(1),
+    /** The first revision whose changes are history. Older ones are the state at that revision. */
+    firstListed: int64(2),
+    changes: repeated(message(3, RestoredChange)),
+  }),
+}
+
+/** The result of such a command, for its caller. */
+export const ShardResult = {
+  /** With LOCKED: the age of the lock in the way. */
+  blockerAge: int64(1),
+  decision: message(2, Decision),
+  /** The number of keys that a region has of an ended lease. */
+  count: int64(3),
+  /** The response to a write that its session has had before. */
+  repeated: encoded(4),
+}
+
+/** The regions in the order of their keys. Each ends where the next one begins. */
+export const StoredMap = { regions: repeated(message(1, { from: bytes(1), id: int64(2) })) }

@@ -1,0 +1,65 @@
+/**
+ * Finds the keys that a transaction can touch. A request names all of them, so a transaction across regions
+ * can lock first, and is then evaluated once. Pure.
+ */
+import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
+import { CompareTarget, type RequestOp, TxnRequest } from '../messages.ts'
+import { type Span, spanOf } from './keys.ts'
+import type { Plan } from './transaction-plan.ts'
+
+const NO_END = Buffer.alloc(0)
+
+/** Has the operations of all branches. */
+export interface Footprint {
+  readonly reads: Span[]
+  readonly writes: Span[]
+  /** The single keys among both. */
+  readonly keys: Buffer[]
+  /** The leases that puts name. */
+  readonly leases: bigint[]
+  /** Whether a range names a revision. */
+  readsPast: boolean
+  /** Whether a comparison or a deletion needs the values of a range. */
+  scansValues: boolean
+}
+
+export function footprintOf(txn: TxnRequest): Footprint {
+  const found = { reads: [], writes: [], keys: [], leases: [], readsPast: false, scansValues: false }
+  addTo(found, txn)
+  return found
+}
+
+function addTo(found: Footprint, { compare, success, failure }: TxnRequest): void {
+  const add = (spans: Span[], key: Buffer, rangeEnd: Buffer, hasValues = false) => {
+    const span = spanOf(key, rangeEnd)
+    if (rangeEnd.length === 0) found.keys.push(key)
+    else found.scansValues ||= hasValues
+    if (!span.to || key.compare(span.to) < 0) spans.push(span)
+  }
+  for (const { key, rangeEnd, target } of compare)
+    add(found.reads, key, rangeEnd, target === CompareTarget.VALUE)
+  for (const { range, put, deleteRange, txn } of [...success, ...failure]) {
+    if (range) {
+      add(found.reads, range.key, range.rangeEnd)
+      found.readsPast ||= range.revision > 0
+    } else if (put) {
+      add(found.writes, put.key, NO_END)
+      if (put.lease !== 0n) found.leases.push(put.lease)
+    } else if (deleteRange) add(found.writes, deleteRange.key, deleteRange.rangeEnd, deleteRange.prevKv)
+    else if (txn) addTo(found, decodeStored(TxnRequest, txn))
+  }
+}
+
+/** Returns the outcomes of the comparisons in a plan. An outer transaction comes before its nested ones. */
+export function branchesOf({ succeeded, steps }: Plan): boolean[] {
+  return [succeeded, ...steps.flatMap(step => ('steps' in step ? branchesOf(step) : []))]
+}
+
+/** Yields the puts and deletions that a transaction carries out with these branches. */
+export function* writesOf(txn: TxnRequest, branches: Iterator<boolean>): Iterable<RequestOp> {
+  for (const operation of branches.next().value ? txn.success : txn.failure) {
+    if (operation.range) continue
+    if (operation.put ?? operation.deleteRange) yield operation
+    else if (operation.txn) yield* writesOf(decodeStored(TxnRequest, operation.txn), branches)
+  }
+}

@@ -1,0 +1,121 @@
+/** The requests that brokers send to the leader of a region, and the network that carries them. */
+import {
+  bool,
+  bytes,
+  type DecodedMessage,
+  type EncodableMessage,
+  id64,
+  int64,
+  message,
+  repeated,
+  string,
+} from '../../protocol/protobuf/protobuf-message.ts'
+import { ShardResult } from '../machine/shard-messages.ts'
+import { Event, KeyValue, TxnResponse } from '../messages.ts'
+import { StoredSpan } from '../mvcc/spans.ts'
+import { DeferredRead } from '../mvcc/transaction.ts'
+
+/** The cluster, as the regions use it. `broker/kv` implements it. */
+export interface RegionNetwork {
+  readonly nodeId: number
+  /**
+   * Sends a request to the leader of a region, once. Rejects with NO_LEADER if it was certainly not served,
+   * and otherwise with TIMED_OUT.
+   */
+  call(region: number, request: Buffer, timeoutMs: number): Promise<Buffer>
+  isAlive(nodeId: number): boolean
+  /** Makes sure that a region has a log. Its id is at most one above those that have one. */
+  create(region: number): Promise<void>
+  placeOf(region: number): { readonly leaderId: number; readonly replicas: readonly number[] }
+  move(region: number, brokerIds: readonly number[]): Promise<void>
+}
+
+/** Reads keys of one region at a revision. It has one of `versions`, `count`, `changes` and `lease`. */
+export const Read = {
+  span: message(1, StoredSpan),
+  revision: int64(2),
+  /** Number of changes of the next revision that are seen, too. */
+  ownChanges: int64(3),
+  /** The transaction that reads keys which it has locked. */
+  ownLock: int64(4),
+  versions: message(5, { isReverse: bool(1), expected: int64(2), keysOnly: bool(3) }),
+  /** Single keys in the span. */
+  keys: repeated(bytes(6)),
+  count: bool(7),
+  /** The changes from a place on, up to `revision`. */
+  changes: message(8, { modRevision: int64(1), change: int64(2), hasPrevious: bool(3) }),
+  /** The keys of a lease. */
+  lease: id64(9),
+}
+export type Read = DecodedMessage<typeof Read>
+
+export const Page = {
+  versions: repeated(message(1, { ...KeyValue, change: int64(7) })),
+  keys: repeated(bytes(2)),
+  count: int64(3),
+  changes: repeated(message(4, { ...Event, change: int64(4) })),
+  /** Whether the span has more after this page. */
+  hasMore: bool(5),
+}
+export type Page = DecodedMessage<typeof Page>
+
+/** What the leader of a region knows about it. */
+export const Report = {
+  region: int64(1),
+  owned: message(2, StoredSpan),
+  generation: int64(3),
+  compactedRevision: int64(4),
+  bytes: int64(5),
+  /** The key that halves the bytes; empty if there is only one key. */
+  middleKey: bytes(6),
+  /** Requests in each second since the last report, and some of their keys in the order of time. */
+  rate: int64(7),
+  samples: repeated(bytes(8)),
+}
+export type Report = DecodedMessage<typeof Report>
+
+/** The outcome of a stamped command. */
+export const Result = {
+  revision: int64(1),
+  error: string(2),
+  txn: message(3, TxnResponse),
+  reads: repeated(message(4, DeferredRead)),
+  result: message(5, ShardResult),
+}
+export type Result = DecodedMessage<typeof Result>
+
+/** A request has a generation, and one other field. */
+export const Request = {
+  generation: int64(1),
+  /** Encoded commands without their stamps. */
+  commands: repeated(bytes(2)),
+  /** A command that waits for the locks in its way, unless one is older than `yieldsBelow`. */
+  patient: message(3, { command: bytes(1), age: int64(2), yieldsBelow: int64(3) }),
+  read: message(4, Read),
+  /** Waits until a span has a change after a revision. */
+  poll: message(5, { span: message(1, StoredSpan), after: int64(2) }),
+  describe: message(6, {}),
+  /** Waits until the region has removed what compactions have made unnecessary. */
+  clean: message(7, {}),
+  // Only the root serves the other fields.
+  /** Asks the oracle for some revisions, all above one. */
+  take: message(8, { count: int64(1), above: int64(2) }),
+  report: message(9, Report),
+}
+export type Request = DecodedMessage<typeof Request>
+export type NewRequest = EncodableMessage<typeof Request>
+
+/** The state of the whole store at one moment. */
+export const Now = { revision: int64(1), compactedRevision: int64(2), firstRevision: int64(3) }
+export type Now = DecodedMessage<typeof Now>
+
+export const Response = {
+  error: string(1),
+  results: repeated(message(2, Result)),
+  page: message(3, Page),
+  changedRevision: int64(4),
+  report: message(5, Report),
+  now: message(6, Now),
+}
+export type Response = DecodedMessage<typeof Response>
+export type NewResponse = EncodableMessage<typeof Response>

@@ -1,0 +1,153 @@
+/**
+ * Splits, merges, moves and lists regions, for operators and for the policy.
+ *
+ * A broker runs one hand-over at a time. Those of two brokers may meet in a region. Then one of them is
+ * refused before it has changed anything, and begins again.
+ */
+import { type Clock, pause } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { KvError } from '../errors.ts'
+import { type Piece, type RegionMap, ROOT } from '../machine/region-map.ts'
+import type { Span } from '../mvcc/keys.ts'
+import { checkKeys } from '../mvcc/range.ts'
+import { contains } from '../mvcc/spans.ts'
+import type { Region } from '../region/region.ts'
+import type { Commits } from './commit.ts'
+import { handOver } from './hand-over.ts'
+import type { RegionNetwork, Report } from './messages.ts'
+import type { RegionAdmin, RegionStatus } from './region-admin.ts'
+import { isKvError } from './router.ts'
+
+export interface OperationsOptions {
+  readonly root: Region
+  readonly commits: Commits
+  readonly network: RegionNetwork
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  readonly featureLevel: () => number
+}
+
+const ATTEMPTS = 8
+const RETRY_MS = 100
+/** Time for which a list waits for a region without a leader, and the number that it asks together. */
+const DESCRIBE_MS = 1_000
+const AT_ONCE = 64
+const NO_END = Buffer.alloc(0)
+
+export class Operations implements RegionAdmin {
+  readonly #options: OperationsOptions
+  readonly #mutex = new Semaphore(1)
+  readonly handOvers = { split: 0, merge: 0, failed: 0 }
+
+  constructor(options: OperationsOptions) {
+    this.#options = options
+  }
+
+  async list(): Promise<RegionStatus[]> {
+    const { network, commits } = this.#options
+    const { pieces } = await this.#currentMap()
+    const reports = new Map<number, Report | undefined>()
+    await forEachConcurrently(AT_ONCE, pieces, async ({ region }) => {
+      reports.set(region, await this.describe(region).catch(() => undefined))
+    })
+    const isSplit = commits.router.generation > 0
+    return pieces.map(({ region: id, span }) => {
+      const report = reports.get(id)
+      const problem = !report ? 'its leader does not answer' : isSplit ? findProblem(report, span) : undefined
+      return { id, from: span.from, to: span.to, ...network.placeOf(id), bytes: report?.bytes, problem }
+    })
+  }
+
+  async describe(region: number): Promise<Report> {
+    const { router } = this.#options.commits
+    return (await router.repeat(() => router.ask(region, { describe: {} }), DESCRIBE_MS)).report!
+  }
+
+  async split(key: Buffer): Promise<number> {
+    const { root, network, featureLevel } = this.#options
+    if (key.length > 0) checkKeys({ key, rangeEnd: NO_END })
+    if (featureLevel() < FeatureLevel.REGIONS) throw new KvError('REGIONS_NEED_UPGRADE')
+    const taken = new Set<number>()
+    return this.#run('split', async map => {
+      const { region, span } = map.ownerOf(key)
+      if (span.from.equals(key)) throw new KvError('REGION_EXISTS', `region ${region}`)
+      for (const piece of map.pieces) taken.add(piece.region)
+      let spare = 1
+      while (taken.has(spare)) spare++
+      await network.create(spare)
+      if (!root.machine.shard) await root.propose({ shard: {} })
+      // If the region is not spare after all, or has no leader, the next attempt takes another one.
+      taken.add(spare)
+      return { span: { ...span, from: key }, giver: region, receiver: spare }
+    })
+  }
+
+  merge(one: number, other: number): Promise<number> {
+    return this.#run('merge', async map => {
+      const [left, right] = [indexOf(map, one), indexOf(map, other)].sort((a, b) => a - b)
+      if (right! - left! !== 1) throw new KvError('REGIONS_APART', `regions ${one} and ${other} are not`)
+      const { region: giver, span } = map.pieces[right!]!
+      return { span, giver, receiver: map.pieces[left!]!.region }
+    })
+  }
+
+  async move(region: number, brokerIds: readonly number[]): Promise<void> {
+    indexOf(await this.#currentMap(), region)
+    if (region === ROOT) throw new KvError('REGION_NOT_MOVED', 'region 0 has a replica on every broker')
+    await this.#options.network.move(region, brokerIds)
+  }
+
+  #run(
+    kind: 'split' | 'merge',
+    plan: (map: RegionMap) => Promise<{ span: Span; giver: number; receiver: number }>,
+  ) {
+    const { commits, clock, random, logger } = this.#options
+    return this.#mutex.run(async () => {
+      for (let attempt = 1; ; attempt++) {
+        const { span, giver, receiver } = await plan(await this.#currentMap())
+        try {
+          await handOver(commits, span, giver, receiver)
+        } catch (error) {
+          const isUndone = isKvError(error, 'WRONG_REGION', 'LOCKED', 'ABORTED', 'COMPACTED', 'NO_LEADER')
+          if (isUndone && attempt < ATTEMPTS) {
+            await pause(clock, random.below(attempt * RETRY_MS), 'kv-hand-over')
+            continue
+          }
+          this.handOvers.failed++
+          throw isUndone
+            ? new KvError('TIMED_OUT', `nothing has changed (${error.message}); try again`)
+            : error
+        }
+        this.handOvers[kind]++
+        logger.info(
+          { event: 'kv-handed-over', kind, from: giver, to: receiver },
+          `region ${receiver} has got keys of region ${giver}`,
+        )
+        await this.#currentMap().catch(() => {}) // so that this broker routes by the new map at once
+        return receiver
+      }
+    })
+  }
+
+  #currentMap(): Promise<RegionMap> {
+    return this.#options.commits.router.refresh()
+  }
+}
+
+function indexOf({ pieces }: RegionMap, region: number): number {
+  const at = pieces.findIndex((piece: Piece) => piece.region === region)
+  if (at < 0) throw new KvError('REGION_NOT_FOUND', `region ${region}`)
+  return at
+}
+
+function findProblem({ owned }: Report, span: Span): string | undefined {
+  if (owned && contains(owned, span) && contains(span, owned)) return undefined
+  const keys = owned
+    ? `the keys from ${JSON.stringify(owned.from.toString())} to ${JSON.stringify(owned.to.toString())}`
+    : 'no keys'
+  return `it has ${keys}: a hand-over is under way, or a forced recovery has lost one`
+}

@@ -1,0 +1,113 @@
+/**
+ * Reads one page of a region at a revision. Pages are stateless, so the next one may come from another
+ * replica, or from another region.
+ *
+ * The caller makes sure that the replica has every command with a stamp up to that revision. On one snapshot
+ * of the engine, a read then checks that the region owns the span, and that no older lock writes there.
+ */
+import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { KvError } from '../errors.ts'
+import { History, sizeOf as sizeOfEvent } from '../machine/history.ts'
+import { resolvedRevisionOf } from '../machine/locks.ts'
+import type { Machine } from '../machine/machine.ts'
+import type { MachineSnapshot } from '../machine/machine-snapshot.ts'
+import type { State } from '../machine/machine-state.ts'
+import { requireOwned } from '../machine/shard-commands.ts'
+import type { Shard } from '../machine/shard-messages.ts'
+import { isIn, type Span, spanOf } from '../mvcc/keys.ts'
+import { sizeOf } from '../mvcc/range.ts'
+import { spanFrom } from '../mvcc/spans.ts'
+import { type Version, type View, viewAt } from '../mvcc/view.ts'
+import type { Region } from '../region/region.ts'
+import type { Page, Read } from './messages.ts'
+
+type NewPage = EncodableMessage<typeof Page>
+
+const PAGE_BYTES = 256 << 10
+const NOTHING = Buffer.alloc(0)
+
+export async function readPage(region: Region, read: Read, generation: number): Promise<NewPage> {
+  const { machine } = region
+  const span = spanFrom(read.span!)
+  const spans = read.keys.length > 0 ? read.keys.map(key => spanOf(key, NOTHING)) : [span]
+  const needed = read.revision + (read.ownChanges > 0 ? 1 : 0)
+  const isFree = (shard: Shard | undefined) =>
+    !shard || resolvedRevisionOf(shard, spans, needed, read.ownLock) === needed
+  for (;;) {
+    await region.untilSoon(() => isFree(machine.shard))
+    await machine.readScheduler.begin()
+    const snapshot = machine.snapshot()
+    try {
+      const state = await machine.stateOf(snapshot)
+      if (state.shard?.generation !== generation) throw new KvError('WRONG_REGION')
+      requireOwned(state.shard, [span])
+      if (isFree(state.shard)) return await readFrom(machine, snapshot, state, read, span)
+    } finally {
+      snapshot.release()
+    }
+  }
+}
+
+async function readFrom(machine: Machine, snapshot: MachineSnapshot, state: State, read: Read, span: Span) {
+  const { ownChanges, changes, lease } = read
+  if (changes) return readChanges(new History(snapshot, state), state, read, span)
+  if (lease) {
+    for await (const keys of machine.keysOf(lease, snapshot, span)) return { keys, hasMore: true }
+    return {}
+  }
+  // The region has no change between its last stamp and a later revision.
+  const revision = Math.min(read.revision, state.revision)
+  const view = viewAt(revision, snapshot, state, ownChanges)
+  if (read.keys.length > 0) return readKeys(view, read.keys)
+  if (!read.count) return readVersions(view, span, read.versions!)
+  const { counter } = machine
+  return {
+    count: await (ownChanges > 0
+      ? view.count(span)
+      : counter.count(span, view, revision, snapshot.generation)),
+  }
+}
+
+/** Returns the versions of the first `count` keys. */
+async function readKeys(view: View, keys: readonly Buffer[]): Promise<NewPage> {
+  const versions: Version[] = []
+  let [count, bytes] = [0, 0]
+  while (count < keys.length && bytes < PAGE_BYTES) {
+    const version = await view.get(keys[count++]!)
+    if (version) versions.push(version)
+    bytes += version ? sizeOf(version) : 0
+  }
+  return { versions, count }
+}
+
+async function readVersions(view: View, span: Span, wanted: NonNullable<Read['versions']>): Promise<NewPage> {
+  const { isReverse: reverse, expected, keysOnly } = wanted
+  const versions: Version[] = []
+  let bytes = 0
+  for await (const chunk of view.scan(span, { reverse, ...(expected > 0 && { expected }) })) {
+    for (const version of chunk) {
+      if (bytes >= PAGE_BYTES) return { versions, hasMore: true }
+      versions.push(keysOnly ? { ...version, value: NOTHING } : version)
+      bytes += sizeOf(versions.at(-1)!)
+    }
+    if (expected > 0 && versions.length >= expected) return { versions, hasMore: true }
+  }
+  return { versions }
+}
+
+async function readChanges(history: History, state: State, read: Read, span: Span): Promise<NewPage> {
+  const from = read.changes!
+  if (from.modRevision < state.compactedRevision) throw new KvError('COMPACTED')
+  const changes: NonNullable<NewPage['changes']>[number][] = []
+  let bytes = 0
+  for await (const listed of history.changes(from, read.revision)) {
+    for (const change of listed) {
+      if (!isIn(change.key, span)) continue
+      if (bytes >= PAGE_BYTES) return { changes, hasMore: true }
+      const event = await history.eventOf(change, from.hasPrevious)
+      changes.push({ ...event, change: change.change })
+      bytes += sizeOfEvent(event)
+    }
+  }
+  return { changes }
+}

@@ -1,0 +1,279 @@
+/**
+ * Serves the requests of brokers on one replica of a region, while it leads. It also settles the locks whose
+ * coordinator is gone.
+ *
+ * Timers here affect only speed. A region without clients and without locks has none, and sends nothing.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import {
+  decodeStored,
+  type EncodableMessage,
+  encodeMessage,
+} from '../../protocol/protobuf/protobuf-message.ts'
+import { KvError } from '../errors.ts'
+import { decodeCommand } from '../machine/command.ts'
+import { costOf } from '../machine/cost.ts'
+import { ROOT } from '../machine/region-map.ts'
+import { requireOwned } from '../machine/shard-commands.ts'
+import type { Lock } from '../machine/shard-messages.ts'
+import { footprintOf } from '../mvcc/footprint.ts'
+import { spanFrom } from '../mvcc/spans.ts'
+import type { Region } from '../region/region.ts'
+import type { RegionLog } from '../region/region-log.ts'
+import type { Commits } from './commit.ts'
+import { Leadership } from './leadership.ts'
+import { LockQueue } from './lock-queue.ts'
+import {
+  type NewResponse,
+  type Read,
+  type RegionNetwork,
+  type Report,
+  Request,
+  Response,
+  type Result,
+} from './messages.ts'
+import { Oracle } from './oracle.ts'
+import { REPORT_MS } from './policy.ts'
+import { RegionMeter } from './region-meter.ts'
+import { readPage } from './region-reads.ts'
+import { requireSuccess } from './router.ts'
+import { Stamper } from './stamper.ts'
+
+export interface RegionServerOptions {
+  readonly id: number
+  readonly region: Region
+  readonly log: RegionLog
+  readonly commits: Commits
+  readonly network: RegionNetwork
+  readonly clock: Clock
+  readonly random: Random
+  /** Returns whether the region may grow by some bytes. */
+  readonly hasRoom: (bytes: number) => boolean
+  /** Whether the root's leader wants reports, because it splits and merges by itself. */
+  readonly reports: boolean
+  /** Takes in a report. Only the root has this. */
+  readonly onReport?: (report: Report) => void
+}
+
+type NewResult = EncodableMessage<typeof Result>
+
+/** Time between two looks at the locks. */
+const SETTLE_MS = 100
+/** Time after which a poll is answered although nothing has changed. */
+export const POLL_MS = 5_000
+
+export class RegionServer {
+  readonly region: Region
+  readonly #options: RegionServerOptions
+  readonly #oracle: Oracle
+  readonly #stamper: Stamper
+  readonly #queue: LockQueue
+  readonly #meter: RegionMeter
+  /** The times at which this replica has first seen each lock, by its id. */
+  #seenAt = new Map<number, number>()
+  readonly #settling = new Set<number>()
+  #settleTimer: Timer | undefined
+  #reportTimer: Timer | undefined
+  readonly #polls = new Set<() => void>()
+  #isMetering = false
+  #isClosed = false
+
+  constructor(options: RegionServerOptions) {
+    const { id, region, log, commits, clock, random } = options
+    const { machine } = region
+    this.#options = options
+    this.region = region
+    const leadership = new Leadership(region, log)
+    this.#oracle = new Oracle(region, leadership)
+    const take = (count: number, term: number) =>
+      id === ROOT ? this.#oracle.allocate(count, 0, term) : commits.router.take(count, machine.revision)
+    this.#stamper = new Stamper({ region, leadership, clock, take })
+    this.#queue = new LockQueue(machine, clock)
+    this.#meter = new RegionMeter(region, clock, random)
+    if (options.reports || id !== ROOT || machine.shard) this.#watchMeter()
+    const onProgress = () => this.#progress()
+    region.observe({ onProgress, onClosed: () => this.#close() })
+    onProgress()
+  }
+
+  /** The oracle's newest revision, if this is the leader of the root; otherwise 0. */
+  get oracleRevision(): number {
+    return this.region.isLeading ? this.#oracle.peek(this.#options.log.term) : 0
+  }
+
+  /** The locks, for the metrics. */
+  get lockStats() {
+    const { shard, revision } = this.region.machine
+    const now = this.#options.clock.mono()
+    const locks = shard?.locks ?? []
+    const oldestLockMs = Math.max(0, ...locks.map(({ id }) => now - (this.#seenAt.get(id) ?? now)))
+    return {
+      locks: locks.length,
+      oldestLockMs,
+      resolvedLag: Math.max(0, ...locks.map(one => revision - one.stamp)),
+    }
+  }
+
+  async serve(encoded: Buffer): Promise<Buffer> {
+    const response = await this.#serve(decodeStored(Request, encoded)).catch(errorOf)
+    return encodeMessage(Response, response)
+  }
+
+  async #serve(request: Request): Promise<NewResponse> {
+    const { generation, commands, patient, read, poll, take, report } = request
+    if (this.#isClosed || !this.region.isLeading) throw new KvError('NO_LEADER')
+    if (commands.length > 0) return { results: await Promise.all(commands.map(one => this.#propose(one))) }
+    if (patient) return { results: [await this.#proposePatiently(patient)] }
+    if (read) return { page: await this.#read(read, generation) }
+    if (take) return { now: await this.#oracle.take(take.count, take.above, generation) }
+    if (poll) return { changedRevision: await this.#poll(poll, generation) }
+    if (report) this.#options.onReport?.(report)
+    if (request.clean) await this.region.cleaner.run()
+    if (!request.describe) return {}
+    await this.#stamper.barrier()
+    return { report: await this.#describe() }
+  }
+
+  async #propose(encoded: Buffer, isAdmitted = false): Promise<NewResult> {
+    try {
+      const { txn, prepare } = decodeCommand(encoded)
+      const cost = costOf({ txn: txn ?? prepare?.txn })
+      if (cost > 0 && !this.#options.hasRoom(cost)) throw new KvError('NO_SPACE')
+      const blockerAge = prepare && !isAdmitted && this.#queue.findOlder(prepare.lock!, prepare.lock!.age)
+      if (blockerAge) return { error: 'LOCKED', result: { blockerAge } }
+      const { refusal, ...outcome } = await this.#stamper.submit(encoded)
+      return { ...outcome, error: refusal }
+    } catch (error) {
+      return errorOf(error)
+    }
+  }
+
+  async #proposePatiently({
+    command,
+    age,
+    yieldsBelow,
+  }: NonNullable<Request['patient']>): Promise<NewResult> {
+    const { txn, prepare } = decodeCommand(command)
+    const claim = txn ? footprintOf(txn) : { ...prepare!.lock!, endedLease: prepare!.endedLease }
+    const result = await this.#queue.run(claim, age, yieldsBelow, () => this.#propose(command, true))
+    return typeof result === 'number' ? { error: 'LOCKED', result: { blockerAge: result } } : result
+  }
+
+  async #read(read: Read, generation: number) {
+    // Stamps rise along the log, so a replica with a later one has all that the read needs.
+    const needed = read.revision + (read.ownChanges > 0 ? 1 : 0)
+    if (this.region.machine.revision < needed) await this.#stamper.barrier()
+    if (!read.changes) this.#noteRead(read.span!.from)
+    return readPage(this.region, read, generation)
+  }
+
+  /** Resolves with the highest revision that has a change, as soon as that is above `after`. */
+  async #poll({ span, after }: NonNullable<Request['poll']>, generation: number): Promise<number> {
+    const { machine } = this.region
+    const { promise, resolve } = Promise.withResolvers<void>()
+    if (machine.shard) requireOwned(machine.shard, [spanFrom(span!)])
+    const check = () => {
+      const { shard } = machine
+      if (this.#isClosed || !shard || shard.changedRevision > after || shard.generation !== generation)
+        resolve()
+    }
+    const timer = this.#options.clock.after(POLL_MS, resolve, 'kv-poll')
+    this.#polls.add(check)
+    check()
+    await promise
+    this.#polls.delete(check)
+    timer.cancel()
+    if (machine.shard?.generation !== generation) throw new KvError('WRONG_REGION')
+    return machine.shard.changedRevision
+  }
+
+  async #describe(): Promise<EncodableMessage<typeof Report>> {
+    const { shard, compactedRevision } = this.region.machine
+    const { owned, generation } = shard ?? {}
+    return {
+      region: this.#options.id,
+      owned,
+      generation,
+      compactedRevision,
+      ...(await this.#meter.measure()),
+    }
+  }
+
+  // --- Work that no request asks for
+
+  /** A store that is not split, and never splits by itself, pays nothing for each change. */
+  #watchMeter(): void {
+    if (!this.#isMetering) this.region.observe(this.#meter)
+    this.#isMetering = true
+  }
+
+  #noteRead(key: Buffer): void {
+    this.#meter.noteRequest(key)
+    this.#planReport()
+  }
+
+  #progress(): void {
+    const { shard } = this.region.machine
+    this.#planReport()
+    if (!shard) return
+    this.#watchMeter()
+    this.#queue.check()
+    for (const check of this.#polls) check()
+    if (shard.locks.length > 0 && !this.#isClosed)
+      this.#settleTimer ??= this.#options.clock.after(SETTLE_MS, () => this.#settleOld(), 'kv-settle')
+  }
+
+  #settleOld(): void {
+    const { clock, network } = this.#options
+    const locks = this.region.machine.shard?.locks ?? []
+    const now = clock.mono()
+    this.#seenAt = new Map(locks.map(({ id }) => [id, this.#seenAt.get(id) ?? now]))
+    const isLeft = ({ id, nodeId, patienceMs }: Lock) => {
+      const age = now - this.#seenAt.get(id)!
+      return age >= patienceMs || (age > 0 && !network.isAlive(nodeId))
+    }
+    if (this.region.isLeading) for (const lock of locks) if (isLeft(lock)) void this.#settle(lock.id)
+    this.#settleTimer = undefined
+    this.#progress()
+  }
+
+  async #settle(id: number): Promise<void> {
+    if (this.#settling.has(id)) return
+    this.#settling.add(id)
+    const { commits } = this.#options
+    try {
+      const { result } = requireSuccess(await commits.router.propose(ROOT, { settle: { id } }))
+      await commits.resolve(this.#options.id, id, result?.decision)
+    } catch {
+      // The next look tries again.
+    }
+    this.#settling.delete(id)
+  }
+
+  #planReport(): void {
+    const { reports, clock, commits } = this.#options
+    if (!reports || this.#reportTimer || this.#isClosed || !this.#meter.hasNews || !this.region.isLeading)
+      return
+    const send = async () =>
+      commits.router.call(ROOT, { report: { ...this.#meter.takeLoad(), ...(await this.#describe()) } })
+    const report = async () => {
+      await send().catch(() => {}) // the next report has the same size
+      this.#reportTimer = undefined
+      this.#planReport()
+    }
+    this.#reportTimer = clock.after(REPORT_MS, () => void report(), 'kv-report')
+  }
+
+  #close(): void {
+    this.#isClosed = true
+    this.#settleTimer?.cancel()
+    this.#reportTimer?.cancel()
+    for (const check of this.#polls) check()
+  }
+}
+
+function errorOf(error: unknown): { readonly error: string } {
+  if (error instanceof KvError) return { error: error.error }
+  throw error
+}

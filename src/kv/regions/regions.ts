@@ -1,0 +1,188 @@
+/**
+ * The regions of the store on one broker. It connects the broker's parts, which route and coordinate, with the
+ * servers of its replicas. Until the first split, nothing here runs.
+ *
+ *     KvStore ─► Transactions, RoutedView ─► Router ─► RegionServer (the leader) ─► Stamper ─► log ─► Machine
+ */
+import type { Timer } from '../../base/clock.ts'
+import { KvError } from '../errors.ts'
+import { resolvedRevisionOf } from '../machine/locks.ts'
+import { ROOT } from '../machine/region-map.ts'
+import { spanOfLease } from '../machine/root-commands.ts'
+import { leaseKey, type Span } from '../mvcc/keys.ts'
+import { contains } from '../mvcc/spans.ts'
+import type { Region } from '../region/region.ts'
+import type { RegionLog } from '../region/region-log.ts'
+import { Commits } from './commit.ts'
+import { Janitor } from './janitor.ts'
+import { Operations, type OperationsOptions } from './operations.ts'
+import { Policy } from './policy.ts'
+import type { RegionStats } from './region-admin.ts'
+import { RegionServer, type RegionServerOptions } from './region-server.ts'
+import { RoutedView } from './routed-reads.ts'
+import { Router, requireSuccess } from './router.ts'
+import { Transactions } from './transactions.ts'
+
+export interface RegionsOptions extends Omit<OperationsOptions, 'commits'> {
+  readonly rootLog: RegionLog
+  /** Whether regions split and merge by the policy. */
+  readonly isAutomatic: boolean
+}
+
+const POLICY_MS = 1_000
+
+export class Regions {
+  readonly router: Router
+  readonly transactions: Transactions
+  readonly admin: Operations
+  readonly #options: RegionsOptions
+  readonly #commits: Commits
+  readonly #janitor: Janitor
+  readonly #servers = new Map<number, RegionServer>()
+  #policy = new Policy()
+  readonly #timers = new Set<Timer>()
+  #hasRounds = false
+
+  constructor(options: RegionsOptions) {
+    const { root, rootLog, clock, network } = options
+    this.#options = options
+    this.router = new Router(options)
+    const commits = new Commits(this.router, clock, network.nodeId)
+    this.#commits = commits
+    this.transactions = new Transactions(root, commits, clock)
+    this.admin = new Operations({ ...options, commits })
+    this.#janitor = new Janitor({ root, commits, transactions: this.transactions, clock })
+    // The store watches the room of the root.
+    this.add({ id: ROOT, region: root, log: rootLog, hasRoom: () => true })
+    root.observe({ onProgress: () => this.#startRounds(), onClosed: () => this.#close() })
+    this.#startRounds()
+    if (options.isAutomatic) this.#every(POLICY_MS, () => this.#followPolicy())
+  }
+
+  /** Whether the store has been split, as far as this broker has applied the root. */
+  get isSplit(): boolean {
+    return this.#options.root.machine.shard !== undefined
+  }
+
+  /** The newest revision of which this broker knows. The store must be split. */
+  get revision(): number {
+    this.router.note(this.#servers.get(ROOT)?.oracleRevision ?? 0)
+    return this.router.revision
+  }
+
+  get stats(): RegionStats {
+    const led = [...this.#servers.values()].filter(({ region }) => region.isLeading).map(one => one.lockStats)
+    return {
+      regions: this.router.lastMap.pieces.length,
+      leading: led.length,
+      locks: led.reduce((sum, { locks }) => sum + locks, 0),
+      oldestLockMs: Math.max(0, ...led.map(one => one.oldestLockMs)),
+      resolvedLag: Math.max(0, ...led.map(one => one.resolvedLag)),
+      handOvers: this.admin.handOvers,
+      retries: this.router.retries,
+    }
+  }
+
+  /** Serves a replica of a region until it is closed. */
+  add(replica: Pick<RegionServerOptions, 'id' | 'region' | 'log' | 'hasRoom'>): void {
+    const { id, region } = replica
+    const { clock, isAutomatic: reports } = this.#options
+    const onReport: RegionServerOptions['onReport'] = report => this.#policy.note(report, clock.mono())
+    const server = new RegionServer({
+      ...this.#options,
+      ...replica,
+      commits: this.#commits,
+      reports,
+      onReport,
+    })
+    this.#servers.set(id, server)
+    region.observe({ onClosed: () => this.#servers.get(id) === server && this.#servers.delete(id) })
+  }
+
+  /** Returns the server of a region, if this broker has an open replica. */
+  serverOf(region: number): RegionServer | undefined {
+    return this.#servers.get(region)
+  }
+
+  /** Returns a replica on this broker that has a span, and the revision up to which it can read it at once. */
+  findLocal(span: Span): { readonly region: Region; readonly revision: number } | undefined {
+    const region = this.#servers.get(this.router.lastMap.ownerOf(span.from).region)?.region
+    const { shard, revision = 0 } = region?.machine ?? {}
+    if (
+      !region ||
+      !shard?.owned ||
+      shard.generation !== this.router.generation ||
+      !contains(shard.owned, span)
+    )
+      return undefined
+    return { region, revision: resolvedRevisionOf(shard, [span], revision) }
+  }
+
+  /** Compacts the store, and returns its revision. With `isPhysical`, waits until the regions have done so. */
+  async compact(revision: number, isPhysical = false): Promise<number> {
+    const { router } = this
+    const result = await router.repeat(() =>
+      router.propose(ROOT, { compactStore: { revision } }).then(requireSuccess),
+    )
+    router.note(result.revision)
+    if (isPhysical) await this.#janitor.compactRegions(revision, true)
+    return result.revision
+  }
+
+  /** Yields the keys of a lease that this broker knows. */
+  async *keysOf(lease: bigint): AsyncIterable<Buffer[]> {
+    const { root } = this.#options
+    const stored = await root.machine.atOnce(async engine => engine.get(leaseKey(lease)))
+    const span = stored && spanOfLease(stored)
+    if (span) yield* new RoutedView(this.router, await this.router.now()).keysOf(lease, span)
+  }
+
+  #startRounds(): void {
+    if (!this.isSplit) return
+    this.router.map().catch(() => {}) // for `lastMap`
+    if (this.#hasRounds) return
+    this.#hasRounds = true
+    for (const [ms, run] of this.#janitor.rounds) this.#every(ms, async () => this.isSplit && run())
+  }
+
+  /** Runs some work again and again, whenever this broker leads the root. */
+  #every(ms: number, run: () => Promise<unknown>): void {
+    if (this.router.isClosed) return
+    const { clock } = this.#options
+    const round = async () => {
+      this.#timers.delete(timer)
+      if (this.#options.root.isLeading)
+        await run().catch(() => {}) // the next round tries again
+      else this.#policy = new Policy()
+      this.#every(ms, run)
+    }
+    const timer = clock.after(ms, () => void round(), 'kv-regions')
+    this.#timers.add(timer)
+  }
+
+  async #followPolicy(): Promise<void> {
+    const { clock, logger } = this.#options
+    const { pieces } = await this.router.map()
+    // A leader reports only news, so a new leader of the root asks for the rest.
+    const unknown = pieces.filter(({ region }) => !this.#policy.knows(region))
+    const ask = async (region: number) => this.#policy.note(await this.admin.describe(region), clock.mono())
+    await Promise.allSettled(unknown.map(({ region }) => ask(region)))
+    const step = this.#policy.next(pieces, clock.mono())
+    if (!step) return
+    const changed = 'split' in step ? [this.router.lastMap.ownerOf(step.split).region] : step.merge
+    try {
+      await ('split' in step ? this.admin.split(step.split) : this.admin.merge(...step.merge))
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error
+      const text = `the regions of the key-value store stay as they are for now: ${error.message}`
+      logger.limited('kv-policy', { event: 'kv-not-handed-over', error: error.message }, text)
+    } finally {
+      for (const region of changed) this.#policy.forget(region)
+    }
+  }
+
+  #close(): void {
+    this.router.isClosed = true
+    for (const timer of this.#timers) timer.cancel()
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * Reads keys at one revision from the regions that have them. If keys move meanwhile, the next page comes
+ * from their new region: a hand-over copies the history too.
+ */
+import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import type { Piece } from '../machine/region-map.ts'
+import { EventType } from '../messages.ts'
+import { type ChangePlace, nameOf, restOf, type Span, spanOf } from '../mvcc/keys.ts'
+import { hullOf } from '../mvcc/spans.ts'
+import type { ChunkOptions, Version, View } from '../mvcc/view.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
+import type { Page, Read } from './messages.ts'
+import type { Router } from './router.ts'
+
+type NewRead = EncodableMessage<typeof Read>
+
+/** The fields that all reads of a view share. */
+export interface Moment extends Pick<NewRead, 'ownChanges' | 'ownLock'> {
+  readonly revision: number
+  /** Whether scans may leave out the values. */
+  readonly keysOnly?: boolean
+}
+
+/** A change with its place in its revision. */
+export interface PlacedEvent extends KvEvent, ChangePlace {
+  readonly key: Buffer
+}
+
+const NO_END = Buffer.alloc(0)
+
+export class RoutedView implements View {
+  readonly #router: Router
+  readonly #moment: Moment
+  /** The keys that `prefetch` has read. */
+  readonly #known = new Map<string, Version | undefined>()
+
+  constructor(router: Router, moment: Moment) {
+    this.#router = router
+    this.#moment = moment
+  }
+
+  /** Reads single keys with one request for each region. `get` reads those for which a page has no room. */
+  prefetch(keys: readonly Buffer[]): Promise<void> {
+    return this.#router.repeat(async () => {
+      const map = await this.#router.map()
+      const groups = Map.groupBy(keys, key => map.ownerOf(key).region)
+      await Promise.all(Array.from(groups, ([region, some]) => this.#fetch(region, some)))
+    })
+  }
+
+  async get(key: Buffer): Promise<Version | undefined> {
+    const name = nameOf(key)
+    if (this.#known.has(name)) return this.#known.get(name)
+    const read = async () => this.#readKeys((await this.#router.map()).ownerOf(key).region, [key])
+    return (await this.#router.repeat(read)).versions[0]
+  }
+
+  async *scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+    const { reverse: isReverse = false } = options
+    let { expected = 0 } = options
+    const { keysOnly } = this.#moment
+    const read = () => ({ versions: { isReverse, expected, keysOnly } })
+    for await (const { versions } of this.#pages(span, isReverse, read)) {
+      expected = Math.max(0, expected - versions.length)
+      if (versions.length > 0) yield versions
+    }
+  }
+
+  count(span: Span): Promise<number> {
+    return this.#router.repeat(async () => {
+      const pieces = (await this.#router.map()).cut(span)
+      const pages = await Promise.all(pieces.map(piece => this.#read(piece, { count: true })))
+      return pages.reduce((sum, { count }) => sum + count, 0)
+    })
+  }
+
+  /** Yields the keys of a span that end with a lease now. */
+  async *keysOf(lease: bigint, span: Span): AsyncIterable<Buffer[]> {
+    for await (const { keys } of this.#pages(span, false, () => ({ lease }))) yield [...keys]
+  }
+
+  /** Yields the changes of a span from a place on, up to the revision of the view, in their order. */
+  async *changes(span: Span, from: ChangePlace, hasPrevious: boolean): AsyncIterable<readonly PlacedEvent[]> {
+    for (let next: ChangePlace | undefined = from; next; ) {
+      const changes = { ...next, hasPrevious }
+      const pages: readonly Page[] = await this.#router.repeat(async () => {
+        const pieces = (await this.#router.map()).cut(span)
+        return Promise.all(pieces.map(piece => this.#read(piece, { changes })))
+      })
+      // After the last change of a full page, its region may have some that come before those of the others.
+      const ends = pages.flatMap(page => (page.hasMore ? placed(page.changes.at(-1)!) : []))
+      const [last] = ends.sort(byPlace)
+      const events = pages.flatMap(page => page.changes.map(placed)).sort(byPlace)
+      if (events.length > 0) yield last ? events.filter(one => byPlace(one, last) <= 0) : events
+      next = last && { modRevision: last.modRevision, change: last.change + 1 }
+    }
+  }
+
+  /** Yields all that a store needs of a span: its keys at a compacted revision, and the changes from there on. */
+  async *history(span: Span, compactedRevision: number) {
+    if (compactedRevision > 0) {
+      const base = new RoutedView(this.#router, { revision: compactedRevision })
+      // The changes of that revision follow below. But a store that was restored does not list them.
+      const listed = new Set<string>()
+      for await (const changes of base.historyFrom(span, compactedRevision))
+        for (const { kv, isDeletion } of changes) if (!isDeletion) listed.add(nameOf(kv.key))
+      for await (const versions of base.scan(span))
+        yield versions
+          .filter(({ key }) => !listed.has(nameOf(key)))
+          .map(kv => ({ kv, modRevision: kv.modRevision, change: kv.change, isDeletion: false }))
+    }
+    yield* this.historyFrom(span, compactedRevision)
+  }
+
+  /** Like `history`, with only the changes from a revision on. */
+  async *historyFrom(span: Span, modRevision: number) {
+    for await (const events of this.changes(span, { modRevision, change: 0 }, false))
+      yield events.map(({ type, kv, change }) => ({
+        kv,
+        modRevision: kv.modRevision,
+        change,
+        isDeletion: type === EventType.DELETE,
+      }))
+  }
+
+  async #fetch(region: number, keys: readonly Buffer[]): Promise<void> {
+    const { versions, count } = await this.#readKeys(region, keys)
+    for (const key of keys.slice(0, count)) this.#known.set(nameOf(key), undefined)
+    for (const version of versions) this.#known.set(nameOf(version.key), version)
+  }
+
+  #readKeys(region: number, keys: readonly Buffer[]): Promise<Page> {
+    return this.#read({ region, span: hullOf(keys.map(key => spanOf(key, NO_END))) }, { keys })
+  }
+
+  /** Yields the pages of one region after another. */
+  async *#pages(span: Span, isReverse: boolean, read: () => NewRead): AsyncIterable<Page> {
+    for (let rest: Span | undefined = span; rest; ) {
+      const wanted: Span = rest
+      const [piece, page, isLast] = await this.#router.repeat(async () => {
+        const pieces = (await this.#router.map()).cut(wanted)
+        const piece = pieces.at(isReverse ? -1 : 0)
+        return [piece, piece && (await this.#read(piece, read())), pieces.length <= 1] as const
+      })
+      if (!piece || !page) return
+      yield page
+      if (page.hasMore) rest = restOf(wanted, page.keys.at(-1) ?? page.versions.at(-1)!.key, isReverse)
+      else if (isLast) rest = undefined
+      else rest = isReverse ? { from: wanted.from, to: piece.span.from } : { ...wanted, from: piece.span.to! }
+    }
+  }
+
+  async #read({ region, span }: Piece, read: NewRead): Promise<Page> {
+    return (await this.#router.ask(region, { read: { ...this.#moment, ...read, span } })).page!
+  }
+}
+
+function placed({ type, kv, prevKv, change }: Page['changes'][number]): PlacedEvent {
+  return { type, kv: kv!, prevKv, key: kv!.key, modRevision: kv!.modRevision, change }
+}
+
+function byPlace(one: ChangePlace, other: ChangePlace): number {
+  return one.modRevision - other.modRevision || one.change - other.change
+}

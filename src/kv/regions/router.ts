@@ -1,0 +1,195 @@
+/**
+ * Sends the requests of one broker to the leaders of the regions.
+ *
+ * Invariants:
+ * - A command is sent again only if it was certainly not carried out. A read is sent until its time is up.
+ * - The broker has one question to the oracle under way. So the oracle's load grows with the brokers, and not
+ *   with the requests.
+ */
+import { type Clock, nextTurn, pause } from '../../base/clock.ts'
+import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { KvError, type KvErrorName } from '../errors.ts'
+import { encodeCommand, type NewCommand } from '../machine/command.ts'
+import { RegionMap, ROOT } from '../machine/region-map.ts'
+import { MAP_KEY } from '../mvcc/keys.ts'
+import { SharedQuestion } from '../region/reads.ts'
+import type { Region } from '../region/region.ts'
+import { type NewRequest, type Now, type RegionNetwork, Request, Response, type Result } from './messages.ts'
+import type { RetryCause } from './region-admin.ts'
+import { BATCH_BYTES } from './stamper.ts'
+
+export interface RouterOptions {
+  /** This broker's replica of the root. It has the map. */
+  readonly root: Region
+  readonly network: RegionNetwork
+  readonly clock: Clock
+}
+
+/** Time after which a client's request has failed. */
+const TIMEOUT_MS = 7_000
+/** Time after which a question to the oracle is asked again. */
+const ORACLE_MS = 1_500
+const RETRY_MS = 20
+
+const causes: Partial<Record<KvErrorName, RetryCause>> = {
+  WRONG_REGION: 'wrong_region',
+  LOCKED: 'locked',
+  ABORTED: 'aborted',
+  NO_LEADER: 'no_leader',
+  NOT_CAPABLE: 'no_leader',
+}
+
+export function isKvError(error: unknown, ...names: KvErrorName[]): error is KvError {
+  return error instanceof KvError && names.includes(error.error)
+}
+
+/** Returns a result, or throws its error. */
+export function requireSuccess(result: Result): Result {
+  if (result.error) throw new KvError(result.error as KvErrorName)
+  return result
+}
+
+export class Router {
+  readonly #options: RouterOptions
+  readonly retries: Record<RetryCause, number> = { wrong_region: 0, locked: 0, no_leader: 0, aborted: 0 }
+  #map = { name: '', value: RegionMap.decode(undefined) }
+  #newest = { generation: 0, revision: 0 }
+  /** The revisions that the callers of the next question want. */
+  #wanted = { count: 0, above: 0 }
+  readonly #oracle = new SharedQuestion(() => this.#askOracle())
+  /** The commands of this turn, for each region. */
+  readonly #batches = new Map<number, { commands: Buffer[]; bytes: number; sent: Promise<Response> }>()
+  isClosed = false
+
+  constructor(options: RouterOptions) {
+    this.#options = options
+  }
+
+  /** 0 if the store has no regions. */
+  get generation(): number {
+    return this.#options.root.machine.shard?.generation ?? 0
+  }
+
+  /** The newest revision of which this broker has heard. */
+  get revision(): number {
+    const { generation, revision } = this.#newest
+    return Math.max(generation === this.generation ? revision : 0, this.#options.root.machine.revision)
+  }
+
+  note(revision: number, generation = this.generation): void {
+    if (generation === this.generation)
+      this.#newest = { generation, revision: Math.max(this.revision, revision) }
+  }
+
+  /** The map as it was last read. */
+  get lastMap(): RegionMap {
+    return this.#map.value
+  }
+
+  /** Returns the map of this broker's replica. */
+  async map(): Promise<RegionMap> {
+    const { machine } = this.#options.root
+    const name = `${this.generation} ${machine.shard?.mapRevision}`
+    if (name !== this.#map.name)
+      this.#map = { name, value: RegionMap.decode(await machine.atOnce(async engine => engine.get(MAP_KEY))) }
+    return this.#map.value
+  }
+
+  /** Returns the map with all hand-overs that were decided before the call. */
+  async refresh(): Promise<RegionMap> {
+    await this.#options.root.whenCurrent()
+    return this.map()
+  }
+
+  /** Returns the newest revision: no write with a higher one was answered before the call. */
+  now(): Promise<Now> {
+    return this.#oracle.ask()
+  }
+
+  /** Returns the last of some new revisions, which are all above one. */
+  async take(count: number, above = 0): Promise<number> {
+    const wanted = this.#wanted
+    wanted.above = Math.max(wanted.above, above)
+    wanted.count += count
+    const upTo = wanted.count
+    return (await this.#oracle.ask()).revision - wanted.count + upTo
+  }
+
+  /** Runs `attempt` until it is no longer refused for a reason that time mends. */
+  async repeat<T>(attempt: () => Promise<T>, timeoutMs = TIMEOUT_MS): Promise<T> {
+    const { clock } = this.#options
+    const { generation } = this
+    for (let [deadline, count] = [clock.mono() + timeoutMs, 0]; ; count++) {
+      try {
+        return await attempt()
+      } catch (error) {
+        const cause = error instanceof KvError ? causes[error.error] : undefined
+        if (this.isClosed && cause) throw new KvError('STOPPED')
+        if (!cause) throw error
+        this.retries[cause]++
+        if (clock.mono() >= deadline) throw new KvError(cause === 'no_leader' ? 'NO_LEADER' : 'TIMED_OUT')
+        if (cause === 'wrong_region') await this.refresh()
+        // A snapshot has replaced the store, so the revisions of this request mean nothing any more.
+        if (generation !== this.generation) throw new KvError('LEADER_CHANGED')
+        if (cause === 'no_leader' || count > 0)
+          await pause(clock, Math.min(count + 1, RETRY_MS), 'kv-region-retry')
+      }
+    }
+  }
+
+  /** Sends a request once. */
+  async call(region: number, request: NewRequest, timeoutMs = TIMEOUT_MS): Promise<Response> {
+    if (this.isClosed) throw new KvError('STOPPED')
+    const encoded = encodeMessage(Request, { ...request, generation: this.generation })
+    const response = decodeStored(Response, await this.#options.network.call(region, encoded, timeoutMs))
+    if (response.error) throw new KvError(response.error as KvErrorName)
+    return response
+  }
+
+  /** Like `call`, for a request that changes nothing. So `repeat` may send it again if it has no answer. */
+  ask(region: number, request: NewRequest, timeoutMs?: number): Promise<Response> {
+    return this.call(region, request, timeoutMs).catch(error => {
+      const isLost = !this.isClosed && isKvError(error, 'TIMED_OUT', 'LEADER_CHANGED', 'STOPPED')
+      throw isLost ? new KvError('NO_LEADER') : error
+    })
+  }
+
+  encode(command: NewCommand): Buffer {
+    return encodeCommand({ ...command, generation: this.generation })
+  }
+
+  /** Lets the leader of a region stamp and append a command. The commands of one turn travel together. */
+  async propose(region: number, command: NewCommand | Buffer): Promise<Result> {
+    const encoded = Buffer.isBuffer(command) ? command : this.encode(command)
+    let batch = this.#batches.get(region)
+    if (!batch || batch.bytes >= BATCH_BYTES) {
+      const commands: Buffer[] = []
+      const send = () => {
+        if (this.#batches.get(region)?.commands === commands) this.#batches.delete(region)
+        return this.call(region, { commands })
+      }
+      batch = { commands, bytes: 0, sent: nextTurn(this.#options.clock).then(send) }
+      this.#batches.set(region, batch)
+    }
+    batch.bytes += encoded.length
+    const at = batch.commands.push(encoded) - 1
+    return (await batch.sent).results[at]!
+  }
+
+  /** Like `propose`. If a lock is in the way, the command waits, unless that lock is older than `yieldsBelow`. */
+  async proposePatiently(region: number, command: Buffer, age: number, yieldsBelow = 0): Promise<Result> {
+    const first = await this.propose(region, command)
+    if (first.error !== 'LOCKED' || first.result!.blockerAge < yieldsBelow) return first
+    this.retries.locked++
+    return (await this.call(region, { patient: { command, age, yieldsBelow } })).results[0]!
+  }
+
+  async #askOracle(): Promise<Now> {
+    const take = this.#wanted
+    this.#wanted = { count: 0, above: 0 }
+    const { generation } = this
+    const { now } = await this.repeat(() => this.ask(ROOT, { take }, ORACLE_MS), 3 * ORACLE_MS)
+    this.note(now!.revision, generation)
+    return now!
+  }
+}

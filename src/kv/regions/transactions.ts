@@ -1,0 +1,209 @@
+/**
+ * Carries out the transactions of clients in a store with regions, in the cheapest of three ways:
+ *
+ *     no write in any branch   read at the oracle's newest revision
+ *     keys of one region       one stamped command
+ *     anything else            lock, evaluate here, and commit; see `commit`
+ *
+ * Leases and sessions are in the root, so a write that names one takes the third way.
+ */
+import { type Clock, nextTurn } from '../../base/clock.ts'
+import { KvError } from '../errors.ts'
+import { checkAlarms } from '../machine/alarms.ts'
+import { type Command, decodeCommand } from '../machine/command.ts'
+import { claimIn } from '../machine/locks.ts'
+import type { Outcome } from '../machine/machine.ts'
+import { type Evaluation, rebase } from '../machine/rebase.ts'
+import type { RegionMap } from '../machine/region-map.ts'
+import { spanOfLease } from '../machine/root-commands.ts'
+import { type Answer, decodeAnswer, findAnswer } from '../machine/sessions.ts'
+import type { TxnRequest } from '../messages.ts'
+import { branchesOf, type Footprint, footprintOf, writesOf } from '../mvcc/footprint.ts'
+import { endingLeaseKey, type Span, spanOf } from '../mvcc/keys.ts'
+import { hullOf } from '../mvcc/spans.ts'
+import { Transaction } from '../mvcc/transaction.ts'
+import { PLAN_LIMITS, Planner } from '../mvcc/transaction-plan.ts'
+import { WriteSet } from '../mvcc/write-set.ts'
+import type { Region } from '../region/region.ts'
+import type { Attempt, Commits } from './commit.ts'
+import { RoutedView } from './routed-reads.ts'
+import { isKvError, type Router, requireSuccess } from './router.ts'
+
+const NO_END = Buffer.alloc(0)
+/** Time in which a transaction must get its locks and be evaluated, if that makes progress. */
+const LEASE_END_MS = 30_000
+
+interface Evaluated extends Evaluation {
+  readonly branches: readonly boolean[]
+  readonly shares: readonly { readonly region: number; readonly runs: readonly number[] }[]
+}
+
+export class Transactions {
+  readonly #root: Region
+  readonly #router: Router
+  readonly #commits: Commits
+  readonly #clock: Clock
+
+  constructor(root: Region, commits: Commits, clock: Clock) {
+    this.#root = root
+    this.#router = commits.router
+    this.#commits = commits
+    this.#clock = clock
+  }
+
+  /** Carries out an encoded command with a transaction. */
+  async run(encoded: Buffer): Promise<Outcome> {
+    const command = decodeCommand(encoded)
+    checkAlarms(this.#root.machine.alarms, command)
+    const outcome = await this.#route(command, footprintOf(command.txn!), encoded)
+    this.#router.note(outcome.revision)
+    return { ...outcome, isRouted: true }
+  }
+
+  /** Deletes the keys of a lease that `revoke` has ended. Returns the revision, which has all deletions. */
+  async endLease(lease: bigint): Promise<number> {
+    const stored = await this.#root.machine.atOnce(async engine => engine.get(endingLeaseKey(lease)))
+    const decide = async (attempt: Attempt) => {
+      const pieces = (await this.#router.map()).cut(spanOfLease(stored!)!)
+      const results = await attempt.prepare(
+        new Map(pieces.map(({ region, span }) => [region, { span, endedLease: lease }])),
+      )
+      let first = 0
+      const shares = pieces.flatMap(({ region }, at) => {
+        const count = results[at]!.result?.count ?? 0
+        first += count
+        return count > 0 ? { region, runs: [first - count, count] } : []
+      })
+      const { decision } = await attempt.decide({ decision: { shares }, endedLease: lease })
+      this.#router.note(decision!.revision)
+      return decision!.revision
+    }
+    try {
+      if (stored) return await this.#commits.run(decide, LEASE_END_MS)
+    } catch (error) {
+      if (!isKvError(error, 'LEASE_NOT_FOUND')) throw error // another broker has been faster
+    }
+    return (await this.#router.now()).revision
+  }
+
+  async #route(command: Command, footprint: Footprint, encoded: Buffer): Promise<Outcome> {
+    const router = this.#router
+    const { txn, session } = command
+    if (footprint.writes.length === 0 && !session) {
+      const { revision, compactedRevision } = await router.now()
+      const { txn: response, reads } = await this.#evaluate(txn!, footprint, revision, compactedRevision)
+      return { revision, txn: response, reads }
+    }
+    const needsRoot = session !== undefined || footprint.leases.length > 0 || footprint.readsPast
+    const age = router.revision
+    const inOneRegion = async () => {
+      const owners = ownersOf(await router.map(), footprint)
+      if (owners.size > 1) return undefined
+      const [region] = owners.keys()
+      const named = Buffer.concat([encoded, router.encode({})])
+      const { revision, txn, reads } = requireSuccess(await router.proposePatiently(region!, named, age))
+      return { revision, txn, reads }
+    }
+    const outcome = needsRoot ? undefined : await router.repeat(inOneRegion)
+    return outcome ?? this.#commits.run(attempt => this.#attempt(attempt, command, footprint))
+  }
+
+  async #attempt(attempt: Attempt, { txn, session }: Command, footprint: Footprint): Promise<Answer> {
+    const map = await this.#router.map()
+    const prepares = new Map(
+      Array.from(ownersOf(map, footprint), ([region, span]) => {
+        const lock = { ...claimIn(footprint, span), leases: [...new Set(footprint.leases)] }
+        return [region, { lock, span, txn: lock.writes.length > 0 ? txn : undefined }]
+      }),
+    )
+    const stamps = (await attempt.prepare(prepares)).map(({ revision }) => revision)
+    const now = footprint.readsPast
+      ? await this.#router.now()
+      : { revision: attempt.id, compactedRevision: 0 }
+    let evaluated: Evaluated
+    try {
+      const revision = Math.max(now.revision, ...stamps)
+      evaluated = await this.#evaluate(txn!, footprint, revision, now.compactedRevision, {
+        id: attempt.id,
+        map,
+      })
+    } catch (error) {
+      if (!session || !(error instanceof KvError)) throw error
+      // The write may fail only because it was carried out before.
+      await this.#root.whenCurrent()
+      const first = await this.#root.machine.atOnce(engine => findAnswer(engine, session))
+      if (first) return first
+      throw error
+    }
+    const { branches, shares, readRevision, reads } = evaluated
+    // The evaluation has read one moment of the store. Without changes, that is all.
+    if (shares.length === 0 && !session) return { revision: readRevision, txn: evaluated.txn!, reads }
+    const { decision, repeated } = await attempt.decide({
+      decision: { branches, shares },
+      attached: attachedBy(txn!, branches),
+      ...(session && { session, answer: evaluated }),
+    })
+    return repeated ? decodeAnswer(repeated) : rebase(evaluated, decision!.revision)
+  }
+
+  /** Runs a transaction on the store at a revision, and finds out which region has which of its changes. */
+  async #evaluate(
+    txn: TxnRequest,
+    { keys, scansValues }: Footprint,
+    revision: number,
+    compactedRevision: number,
+    locked?: { readonly id: number; readonly map: RegionMap },
+  ): Promise<Evaluated> {
+    const ownLock = locked?.id
+    const viewAt = (revision: number) =>
+      new RoutedView(this.#router, { revision, ownLock, keysOnly: !scansValues })
+    const before = viewAt(revision)
+    await before.prefetch(keys)
+    const revisions = { revision, compactedRevision, partialChanges: 0 }
+    // All keys come from views. The engine only lets long work pause.
+    const engine = this.#root.machine.engine
+    const plan = await new Planner(engine, revisions, PLAN_LIMITS, { before, checksLeases: false }).plan(txn)
+    const writeSet = new WriteSet(before, revision + 1)
+    const runsOf = new Map<number, number[]>()
+    const takePart = () => {
+      for (const [at, { kv }] of writeSet.events.entries()) {
+        const { region } = locked!.map.ownerOf(kv.key)
+        const runs = runsOf.get(region) ?? []
+        const number = writeSet.firstChange + at
+        if (runs.length > 0 && runs.at(-2)! + runs.at(-1)! === number) runs[runs.length - 1]!++
+        else runsOf.set(region, runs).get(region)!.push(number, 1)
+      }
+      writeSet.dropPart()
+    }
+    const writePart = () => nextTurn(this.#clock).then(takePart)
+    const transaction = new Transaction({ engine, revisions, writeSet, writePart, viewAt })
+    const response = await transaction.run(plan)
+    takePart()
+    const shares = Array.from(runsOf, ([region, runs]) => ({ region, runs }))
+    const { reads } = transaction
+    return {
+      readRevision: revision,
+      txn: response,
+      reads,
+      hasChanges: shares.length > 0,
+      branches: branchesOf(plan),
+      shares,
+    }
+  }
+}
+
+/** Returns the regions that a transaction can touch, each with a span that has these keys. */
+function ownersOf(map: RegionMap, { reads, writes }: Footprint): Map<number, Span> {
+  const owners = new Map<number, Span>()
+  for (const { region, span } of [...reads, ...writes].flatMap(one => map.cut(one)))
+    owners.set(region, owners.has(region) ? hullOf([owners.get(region)!, span]) : span)
+  return owners
+}
+
+function attachedBy(txn: TxnRequest, branches: readonly boolean[]) {
+  const puts = [...writesOf(txn, branches.values())].flatMap(({ put }) => (put?.lease ? put : []))
+  return Array.from(
+    Map.groupBy(puts, ({ lease }) => lease),
+    ([lease, some]) => ({ lease, span: hullOf(some.map(({ key }) => spanOf(key, NO_END))) }),
+  )
+}

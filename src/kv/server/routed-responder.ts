@@ -1,0 +1,122 @@
+/**
+ * Makes the responses that have keys, like `Responder`, in a store with regions.
+ *
+ * A streamed response keeps no snapshot: it reads its revision again for each part. So it fails if that
+ * revision is compacted while its client reads for more than some seconds.
+ */
+import { type Clock, nextTurn } from '../../base/clock.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
+import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
+import { KvError } from '../errors.ts'
+import type { Outcome } from '../machine/machine.ts'
+import {
+  type HeaderOf,
+  OutcomeResponder,
+  type Parts,
+  partsOf,
+  type Read,
+  Responder,
+} from '../machine/responder.ts'
+import { type RangeRequest, RangeResponse } from '../messages.ts'
+import { spanOf } from '../mvcc/keys.ts'
+import { readRange, sizeOf } from '../mvcc/range.ts'
+import { requireRevision } from '../mvcc/view.ts'
+import type { Reading } from '../region/reads.ts'
+import type { Regions } from '../regions/regions.ts'
+import { RoutedView } from '../regions/routed-reads.ts'
+import { isKvError } from '../regions/router.ts'
+
+/** Size of a response that is made at once. */
+const SMALL_BYTES = 512 << 10
+const IS_LARGE = new Error('the response must be streamed')
+/** Number of scanned entries after which others are served. */
+const PAUSE_ENTRIES = 2_048
+
+export class RoutedResponder extends OutcomeResponder {
+  readonly #regions: Regions
+  readonly #clock: Clock
+  readonly #sorting = new Semaphore(2)
+  #visited = 0
+  /** The revision of this broker's last write. A local read must see it. */
+  writtenRevision = 0
+
+  constructor(regions: Regions, clock: Clock) {
+    super()
+    this.#regions = regions
+    this.#clock = clock
+  }
+
+  async range(
+    request: RangeRequest,
+    reading: Reading,
+    headerOf: HeaderOf,
+  ): Promise<AnyMessage<typeof RangeResponse>> {
+    const local = await this.#readLocally(request, reading, headerOf)
+    if (local) return local
+    for (;;) {
+      const now = await this.#regions.router.now()
+      requireRevision(request.revision, { ...now, partialChanges: 0 })
+      const wanted = request.revision > 0 ? request : { ...request, revision: now.revision }
+      try {
+        return await this.#respond(RangeResponse, read =>
+          partsOf('range', { header: headerOf(now.revision) }, () => read(wanted)),
+        )
+      } catch (error) {
+        if (request.revision > 0 || !isKvError(error, 'COMPACTED')) throw error
+      }
+    }
+  }
+
+  protected override async complete<F extends ProtobufFields>(
+    fields: F,
+    _: Outcome,
+    make: (read: Read) => Parts,
+  ) {
+    return this.#respond(fields, make).catch(error => {
+      throw isKvError(error, 'COMPACTED') ? new KvError('RESULT_COMPACTED') : error
+    })
+  }
+
+  /** Serves a serializable read from this broker's replica, if that has all its keys and is fresh enough. */
+  async #readLocally(request: RangeRequest, reading: Reading, headerOf: HeaderOf) {
+    const { level, maxStalenessMs, minRevision = 0 } = reading
+    if (level !== 'local' || maxStalenessMs !== undefined || request.revision > 0) return undefined
+    const local = this.#regions.findLocal(spanOf(request.key, request.rangeEnd))
+    if (!local || local.revision < Math.max(minRevision, this.writtenRevision)) return undefined
+    return new Responder(local.region.machine).range(request, headerOf, local.revision).catch(error => {
+      if (!isKvError(error, 'WRONG_REGION', 'COMPACTED', 'NOT_CAPABLE', 'STOPPED')) throw error
+    })
+  }
+
+  async #respond<F extends ProtobufFields>(fields: F, make: (read: Read) => Parts): Promise<AnyMessage<F>> {
+    const streamed = (bytesMax: number) =>
+      new StreamedMessage(make(this.#readerOf(bytesMax))) as StreamedMessage<F>
+    try {
+      return await collect(fields, streamed(SMALL_BYTES))
+    } catch (error) {
+      if (error !== IS_LARGE) throw error
+      return streamed(Infinity)
+    }
+  }
+
+  #readerOf(bytesMax: number): Read {
+    const { router } = this.#regions
+    const shared = { sorting: this.#sorting, pause: (entries: number) => this.#pause(entries) }
+    let bytes = 0
+    return async function* (request, ownChanges = 0) {
+      const keysOnly = request.keysOnly && request.sortTarget === 0
+      const view = new RoutedView(router, { revision: request.revision, ownChanges, keysOnly })
+      for await (const part of readRange({ ...shared, view, count: span => view.count(span) }, request)) {
+        for (const version of part.kvs) bytes += sizeOf(version)
+        if (bytes > bytesMax) throw IS_LARGE
+        yield part
+      }
+    }
+  }
+
+  #pause(entries: number): Promise<void> | undefined {
+    this.#visited = (this.#visited % PAUSE_ENTRIES) + entries
+    return this.#visited >= PAUSE_ENTRIES ? nextTurn(this.#clock) : undefined
+  }
+}

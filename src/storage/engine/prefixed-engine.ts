@@ -1,0 +1,46 @@
+/**
+ * A part of an engine that looks like a whole one: all keys with one prefix. Many small owners can thus share
+ * the files, caches and background work of one engine.
+ *
+ * The owner of the whole engine closes it. `stats` are those of the whole.
+ */
+import { isPromise } from '../../base/built-ins.ts'
+import type { Entry, KeyRange, KeyValueEngine, Operation, Scan, ScanOptions, Snapshot } from '../engine.ts'
+import { prefixRange } from './prefix-range.ts'
+
+export function prefixedEngine(whole: KeyValueEngine, prefix: Buffer): KeyValueEngine {
+  const all = prefixRange(prefix)
+  const outer = (key: Buffer) => Buffer.concat([prefix, key])
+  const inner = ({ key, value }: Entry) => ({ key: key.subarray(prefix.length), value })
+  const operationOf = (one: Operation): Operation =>
+    one.type === 'deleteRange'
+      ? { type: one.type, from: outer(one.from), to: outer(one.to) }
+      : { ...one, key: outer(one.key) }
+  const readerOf = (source: Pick<Snapshot, 'get' | 'scan'>) => ({
+    get: (key: Buffer) => source.get(outer(key)),
+    scan({ from, to }: KeyRange, options?: ScanOptions): Scan {
+      const scan = source.scan({ from: from ? outer(from) : all.from, to: to ? outer(to) : all.to }, options)
+      return {
+        take(max) {
+          const taken = scan.take(max)
+          return isPromise(taken) ? taken.then(entries => entries.map(inner)) : taken.map(inner)
+        },
+        close: () => scan.close(),
+        async *[Symbol.asyncIterator]() {
+          for await (const entry of scan) yield inner(entry)
+        },
+      }
+    },
+  })
+  return {
+    ...readerOf(whole),
+    write: (batch, options) => whole.write(batch.map(operationOf), options),
+    sync: () => whole.sync(),
+    snapshot() {
+      const snapshot = whole.snapshot()
+      return { ...readerOf(snapshot), release: () => snapshot.release() }
+    },
+    stats: () => whole.stats(),
+    close: async () => {},
+  }
+}
