@@ -41,13 +41,13 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../../services/etcd/grpc/lease-service.ts'
+import { RestoreResponse } from '../../services/etcd/grpc/loggerhead-services.ts'
 import {
   DefragmentResponse,
   MoveLeaderRequest,
   MoveLeaderResponse,
   StatusResponse,
 } from '../../services/etcd/grpc/maintenance-service.ts'
-import { RestoreResponse } from '../../services/etcd/grpc/restore-service.ts'
 import { WatchRequest, WatchResponse } from '../../services/etcd/grpc/watch-messages.ts'
 
 export interface Procedure<Request extends ProtobufFields, Response extends ProtobufFields> {
@@ -112,6 +112,7 @@ export interface Conversation<Request extends ProtobufFields, Response extends P
 }
 
 export interface CallOptions {
+  /** With infinity, the call waits for any time. */
   readonly timeoutMs?: number
   readonly headers?: CallHeaders
 }
@@ -159,7 +160,8 @@ export class EtcdClient {
     { timeoutMs = this.#options.callTimeoutMs, headers }: CallOptions = {},
   ): Promise<DecodedMessage<Response>> {
     const bytes = encodeMessage(requestFields, request)
-    const send = () => this.#rpc.call(path, bytes, timeoutMs, { ...headers, ...this.#token })
+    const limitMs = Number.isFinite(timeoutMs) ? timeoutMs : undefined
+    const send = () => this.#rpc.call(path, bytes, limitMs, { ...headers, ...this.#token })
     const response = await send().catch(async (error: unknown) => {
       if (!isMessage(error, TOKEN_UNKNOWN) || !(await this.#logIn())) throw error
       return send()

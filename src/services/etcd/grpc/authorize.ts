@@ -209,6 +209,7 @@ const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     Resign: resign,
   },
   'loggerhead.Snapshots': { Restore: root },
+  'loggerhead.Regions': { List: root, Split: root, Merge: root, Move: root },
   'grpc.health.v1.Health': { Check: everyone, Watch: everyone },
 }
 

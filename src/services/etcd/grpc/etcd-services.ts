@@ -9,11 +9,11 @@ import { healthMethods } from './health-service.ts'
 import { kvMethods } from './kv-service.ts'
 import { leaseMethods } from './lease-service.ts'
 import { lockMethods } from './lock-service.ts'
+import { regionMethods, restoreMethods } from './loggerhead-services.ts'
 import { maintenanceMethods } from './maintenance-service.ts'
 import { type EtcdMethods, rpcMethodOf } from './method.ts'
 import { withReflection } from './reflection-service.ts'
 import { requireLeader } from './require-leader.ts'
-import { restoreMethods } from './restore-service.ts'
 import { snapshotMethods } from './snapshot-service.ts'
 import type { StoreNode } from './store-node.ts'
 import { type WatchMethodsOptions, watchMethods } from './watch-service.ts'
@@ -38,6 +38,7 @@ export function etcdServices(
     'v3lockpb.Lock': lockMethods(node, random),
     'v3electionpb.Election': electionMethods(node, random),
     'loggerhead.Snapshots': restoreMethods(node),
+    'loggerhead.Regions': regionMethods(node),
     'grpc.health.v1.Health': healthMethods(node),
   }
   return withReflection(requireLeader(authorizeServices(services, authorizer, node), node, options.clock))
