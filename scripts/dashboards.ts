@@ -295,6 +295,24 @@ const storage: Dashboard = {
       'percentunit',
       ofBroker('loggerhead_kv_bytes / loggerhead_kv_quota_bytes'),
     ),
+    graph(
+      'Regions led',
+      'Regions of the key-value store that each broker leads.',
+      'short',
+      ofBroker('loggerhead_kv_regions_leading'),
+    ),
+    graph(
+      'Oldest lock in a region',
+      'Transactions across regions lock their keys. An old lock holds up reads, writes and watches.',
+      's',
+      ofBroker('loggerhead_kv_region_oldest_lock_seconds'),
+    ),
+    graph('Splits and merges of regions', 'By result.', 'ops', {
+      '{{result}}': sumBy('result', perSecond('loggerhead_kv_region_hand_overs_total')),
+    }),
+    graph('Requests repeated for regions', 'By cause. Clients see only a delay.', 'ops', {
+      '{{cause}}': sumBy('cause', perSecond('loggerhead_kv_region_retries_total')),
+    }),
   ],
 }
 

@@ -131,7 +131,9 @@ test('docs/reference/metrics.md lists all metrics (otherwise run: npm run docs)'
   const node = await scrapeNode()
   const busy = await scrapeBusyBroker()
   const metrics = [
-    ...Array.from(busy, ([name, metric]) => (name.startsWith('loggerhead_peer_') ? node.get(name)! : metric)),
+    ...Array.from(busy, ([name, metric]) =>
+      /^loggerhead_(?:peer|kv_region)_/.test(name) ? node.get(name)! : metric,
+    ),
     ...[...node.values()].filter(({ name }) => !busy.has(name)),
   ]
   await expect(metricsPage(metrics)).toMatchFileSnapshot('../docs/reference/metrics.md')

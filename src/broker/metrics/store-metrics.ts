@@ -50,6 +50,7 @@ export function registerStoreMetrics(metrics: Metrics, stats: () => StoreStats |
     read(one => one.proposalsFailed),
   )
   registerWatches(gauge)
+  registerRegions(metrics, gauge, stats)
 }
 
 type Gauge = (name: string, help: string, pick: (stats: StoreStats) => number) => void
@@ -68,5 +69,41 @@ function registerWatches(gauge: Gauge): void {
     'pending_event_bytes_max',
     'The setting loggerhead.kv.watch.memory.bytes.',
     one => one.pendingEventBytesMax,
+  )
+}
+
+function registerRegions(metrics: Metrics, gauge: Gauge, stats: () => StoreStats | undefined): void {
+  gauge(
+    'regions',
+    'Regions of the key-value store. It is 1 until the first split.',
+    one => one.regions.regions,
+  )
+  gauge('regions_leading', 'Regions that this broker leads.', one => one.regions.leading)
+  gauge(
+    'region_locks',
+    'Locks of transactions in the regions that this broker leads.',
+    one => one.regions.locks,
+  )
+  gauge(
+    'region_oldest_lock_seconds',
+    'Age of the oldest lock in the regions that this broker leads.',
+    one => one.regions.oldestLockMs / 1_000,
+  )
+  gauge(
+    'region_resolved_lag',
+    'Most revisions by which a lock holds back the reads and watches of a region that this broker leads.',
+    one => one.regions.resolvedLag,
+  )
+  const countsBy = (label: string, name: 'handOvers' | 'retries') => () =>
+    Object.entries(stats()?.regions[name] ?? {}).map(([key, value]) => ({ labels: { [label]: key }, value }))
+  metrics.counter(
+    'loggerhead_kv_region_hand_overs_total',
+    'Splits and merges of regions that this broker has run, by result: split, merge or failed.',
+    countsBy('result', 'handOvers'),
+  )
+  metrics.counter(
+    'loggerhead_kv_region_retries_total',
+    'Requests that this broker has sent to a region again, by cause: wrong_region, locked, no_leader or aborted.',
+    countsBy('cause', 'retries'),
   )
 }
