@@ -29,6 +29,7 @@ export type { KvEntry, KvKeys } from './embedded/kv/entry.ts'
 export type { KvBeginOptions, KvInteractiveTransaction } from './embedded/kv/interactive.ts'
 export type { KeyValues, KvListOptions, KvWrite } from './embedded/kv/key-values.ts'
 export type { KvLease, KvLeaseOptions } from './embedded/kv/lease.ts'
+export type { KvRegion, KvRegions } from './embedded/kv/regions.ts'
 export type {
   KvCondition,
   KvOperation,

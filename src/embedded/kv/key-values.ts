@@ -4,11 +4,12 @@
  * The store is created when it is used for the first time. A broker that nobody asks for keys starts as fast
  * as one without a store.
  */
-import { type Bytes, refuse, requireOptions } from '../../base/arguments.ts'
+import { type Bytes, refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
 import type { Nodes } from '../nodes.ts'
 import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requireCount } from './entry.ts'
 import { Interactive, type KvBeginOptions, type KvInteractiveTransaction } from './interactive.ts'
 import { type KvLease, type KvLeaseOptions, Lease } from './lease.ts'
+import type { KvRegions } from './regions.ts'
 import { StoreAccess } from './store-access.ts'
 import {
   idOf,
@@ -42,6 +43,8 @@ export interface KvWrite<Text = string> {
 export interface KeyValues<Text = string> {
   /** A view of the store that returns keys and values as buffers. */
   readonly buffers: KeyValues<Buffer>
+  /** The spans of keys into which the store is split, so that several brokers share its work. */
+  readonly regions: KvRegions<Text>
 
   /**
    * Returns a key with its value, or undefined if it does not exist. With `revision`, returns the entry as it
@@ -156,6 +159,10 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
     return new LiveKeyValues(this.#access, this.#writes, bytes => Buffer.from(bytes))
   }
 
+  get regions(): KvRegions<Text> {
+    return regionsOf(this.#access, this.#decode)
+  }
+
   async get(key: Bytes, options: { revision?: number } = {}): Promise<KvEntry<Text> | undefined> {
     requireOptions(options, ['revision'], 'kv.get')
     const { revision = 0 } = options
@@ -241,5 +248,39 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
   /** Ends all watches, and renews no more leases. */
   close(): void {
     this.#access.close()
+  }
+}
+
+/** A second split or merge would fail if the first has worked. A second move does no harm. */
+function regionsOf<Text>(access: StoreAccess, decode: Decode<Text>): KvRegions<Text> {
+  return {
+    async list() {
+      const regions = await access.repeat(store => store.regions.list())
+      return regions.map(({ id, from, to, leaderId, replicas, bytes, problem }) => ({
+        id,
+        from: decode(from),
+        to: to && decode(to),
+        leader: leaderId < 0 ? undefined : leaderId,
+        replicas: [...replicas],
+        bytes,
+        problem,
+      }))
+    },
+    async split(key) {
+      const copy = copyOf(key, 'key')
+      return access.once(store => store.regions.split(copy))
+    },
+    async merge(one, other) {
+      for (const id of [one, other]) requireWhole('the id of a region', id)
+      return access.once(store => store.regions.merge(one, other))
+    },
+    async move(id, brokerIds) {
+      requireWhole('the id of a region', id)
+      if (!Array.isArray(brokerIds) || brokerIds.length === 0)
+        refuse('brokerIds', brokerIds, 'an array with the id of at least one broker')
+      const copy = [...brokerIds]
+      for (const brokerId of copy) requireWhole('the id of a broker', brokerId)
+      return access.repeat(store => store.regions.move(id, copy))
+    },
   }
 }

@@ -20,10 +20,20 @@ import type { Faults } from '../faults/fault-injector.ts'
 import type { KvInteractiveTransaction } from '../kv/interactive.ts'
 import type { KeyValues } from '../kv/key-values.ts'
 import type { KvLease } from '../kv/lease.ts'
+import type { KvRegions } from '../kv/regions.ts'
 import type { Waits } from '../waits.ts'
 import type { EncodedError } from './values.ts'
 
-export type ObjectType = 'broker' | 'cluster' | 'faults' | 'fault' | 'kv' | 'lease' | 'watch' | 'transaction'
+export type ObjectType =
+  | 'broker'
+  | 'cluster'
+  | 'faults'
+  | 'fault'
+  | 'kv'
+  | 'regions'
+  | 'lease'
+  | 'watch'
+  | 'transaction'
 
 /**
  * - `constant`: comes with the object.
@@ -91,6 +101,7 @@ export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member
   fault: { hits: ['property'], remove: ['sync'] } satisfies Members<Fault>,
   kv: {
     buffers: ['property', 'kv'],
+    regions: ['property', 'regions'],
     get: ['async'],
     list: ['async'],
     put: ['async'],
@@ -101,6 +112,12 @@ export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member
     watch: ['sync', 'watch'],
     lease: ['async', 'lease'],
   } satisfies Members<KeyValues>,
+  regions: {
+    list: ['async'],
+    split: ['async'],
+    merge: ['async'],
+    move: ['async'],
+  } satisfies Members<KvRegions>,
   lease: { id: ['constant'], renew: ['async'], revoke: ['async'] } satisfies Members<KvLease>,
   transaction: {
     revision: ['constant'],
