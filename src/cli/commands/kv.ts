@@ -8,6 +8,7 @@ import { addCompactionCommand } from './kv/compaction.ts'
 import { addKeyCommands } from './kv/keys.ts'
 import { addLeaseCommands } from './kv/lease.ts'
 import { addTurnCommands } from './kv/locks.ts'
+import { addRegionCommands } from './kv/region.ts'
 import { addRoleCommands } from './kv/roles.ts'
 import { addSnapshotCommands } from './kv/snapshot.ts'
 import { addTransactionCommand } from './kv/txn.ts'
@@ -42,6 +43,7 @@ export function register(program: Command, terminal: Terminal): void {
   addTurnCommands(kv, terminal)
   addClusterCommands(kv, terminal)
   addSnapshotCommands(kv, terminal)
+  addRegionCommands(kv, terminal)
   addAuthCommands(kv, terminal)
   addUserCommands(kv, terminal)
   addRoleCommands(kv, terminal)
