@@ -10,7 +10,8 @@ import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreStats } from '../../kv/server/store-stats.ts'
 import { kvRegionsTopic, kvTopic } from '../internal-topics/broker-topics.ts'
 import type { KvNode } from './kv-node.ts'
-import type { KeyValueStoreOptions, RunningStore } from './running-store.ts'
+import type { RunningStore } from './running-store.ts'
+import type { KeyValueStoreOptions } from './store-options.ts'
 
 export class KeyValueStore {
   readonly #options: KeyValueStoreOptions

@@ -29,7 +29,7 @@ import { prefixedEngine } from '../../storage/engine/prefixed-engine.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
 import { diskOf } from '../log-directories.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
-import type { KeyValueStoreOptions } from './running-store.ts'
+import type { KeyValueStoreOptions } from './store-options.ts'
 
 export interface RegionReplicasOptions extends KeyValueStoreOptions {
   readonly regions: Regions
@@ -130,7 +130,7 @@ export class RegionReplicas {
     return region
   }
 
-  /** After a forced recovery, clients must not rely on what they have read, so the whole past is compacted. */
+  /** After a forced recovery, clients must read everything again, so the whole past is compacted. */
   async #jump(): Promise<void> {
     const { regions } = this.#options
     if (!regions.isSplit) return

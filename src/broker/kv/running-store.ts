@@ -8,12 +8,9 @@
  */
 
 import { isError } from '../../base/built-ins.ts'
-import { type Clock, pause, type Timer } from '../../base/clock.ts'
+import { pause, type Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import type { Logger } from '../../base/logger.ts'
-import type { Random } from '../../base/random.ts'
 import { Subscribers } from '../../base/subscribers.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
@@ -30,38 +27,20 @@ import { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSpace } from '../../kv/server/store-space.ts'
 import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { PasswordLogins } from '../../security/password-logins.ts'
 import { type EngineKind, KV_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
-import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
-import type { DiskSpace } from '../disk-space.ts'
 import { kvTopic } from '../internal-topics/broker-topics.ts'
-import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import { diskOf } from '../log-directories.ts'
-import type { LimitHits } from '../requests/limit-hits.ts'
-import type { Config } from '../settings/load.ts'
 import { ClusterRegionNetwork } from './cluster-region-network.ts'
 import type { KvNode, KvReplica } from './kv-node.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 import { RegionReplicas } from './region-replicas.ts'
 import { StoreAccounts } from './store-accounts.ts'
 import { retentionOf, storeLimitsOf } from './store-limits.ts'
+import type { KeyValueStoreOptions } from './store-options.ts'
 
 const SYNC_MS = 60_000
 const POLL_MS = 20
-
-export interface KeyValueStoreOptions {
-  config: Config
-  cluster: Cluster
-  internalTopics: InternalTopics
-  directories: readonly LogDirectory[]
-  clock: Clock
-  random: Random
-  logger: Logger
-  limitHits: LimitHits
-  space: DiskSpace
-  passwords: PasswordLogins
-}
 
 interface OpenStore {
   readonly replica: KvReplica

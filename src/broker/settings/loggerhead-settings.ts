@@ -1,4 +1,8 @@
-/** Defines the settings that only Loggerhead has. Their names begin with `loggerhead.`. */
+/**
+ * Defines the settings that only Loggerhead has. Their names begin with `loggerhead.`.
+ *
+ * This file is long because it is one table.
+ */
 
 import { usersSetting } from './security/user-list.ts'
 import { boolean, double, int, list, long, password, string } from './setting.ts'

@@ -6,6 +6,8 @@ import { Command } from 'commander'
 import { isError } from '../../base/built-ins.ts'
 import type { World } from '../../base/world.ts'
 import type { StoreSummary } from '../../kv/machine/store-check.ts'
+import type { RegionSummary } from '../../kv/regions/regions-check.ts'
+import type { KeyValueEngine } from '../../storage/engine.ts'
 import { InputError } from '../failure.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import { printResult } from '../output/results.ts'
@@ -15,6 +17,8 @@ import type { Terminal } from '../terminal.ts'
 interface CheckOptions {
   readonly json?: boolean
 }
+
+type Summary = Omit<StoreSummary, 'shard'> | { readonly regions: readonly RegionSummary[] }
 
 const examples = `
 The last line has the hash that etcdctl endpoint hashkv prints. The brokers of a cluster have the
@@ -54,7 +58,7 @@ async function check(dir: string, options: CheckOptions, terminal: Terminal): Pr
     await printResult(terminal, options, { problems, ...summary }, () => [
       ...problems.slice(0, PROBLEMS_MAX),
       ...(hidden > 0 ? [`and ${hidden} more`] : []),
-      ...(summary ? [textOf(summary)] : []),
+      ...(summary ? linesOf(summary) : []),
     ])
     if (problems.length > 0) terminal.exit(1)
   } finally {
@@ -64,42 +68,61 @@ async function check(dir: string, options: CheckOptions, terminal: Terminal): Pr
 
 /** Returns the damaged places in the files of the log and the engine. */
 async function findDamage({ disk }: World, dir: string): Promise<string[]> {
-  const [{ checkDirectory }, { KV_ENGINE_FOLDER }, { KV_TOPIC }] = await Promise.all([
-    import('../../storage/directory/check.ts'),
-    import('../../storage/directory/engine-folder.ts'),
-    import('../../kv/region/region-log.ts'),
-  ])
-  const folders = [`${dir}/${KV_TOPIC}-0`, `${dir}/${KV_ENGINE_FOLDER}`]
+  const [{ checkDirectory }, { KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER }, { KV_REGIONS_TOPIC, KV_TOPIC }] =
+    await Promise.all([
+      import('../../storage/directory/check.ts'),
+      import('../../storage/directory/engine-folder.ts'),
+      import('../../kv/region/region-log.ts'),
+    ])
+  const folders = [`${KV_TOPIC}-0`, `${KV_REGIONS_TOPIC}-`, KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER]
   const damage: string[] = []
   for await (const { file, position, reason } of checkDirectory(disk, dir))
-    if (folders.some(folder => file.startsWith(folder))) damage.push(`${file} at ${position}: ${reason}`)
+    if (folders.some(folder => file.startsWith(`${dir}/${folder}`)))
+      damage.push(`${file} at ${position}: ${reason}`)
   return damage
 }
 
-async function readStore(
-  { disk, clock }: World,
-  dir: string,
-  problems: string[],
-): Promise<StoreSummary | undefined> {
-  const [{ KV_ENGINE_FOLDER, openEngine }, { findEngine }, { checkStore }] = await Promise.all([
+/** Returns the summary of the store, or those of the regions that this broker has. */
+async function readStore(world: World, dir: string, problems: string[]): Promise<Summary | undefined> {
+  const [{ KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER }, { checkStore }, { checkRegions }] = await Promise.all([
     import('../../storage/directory/engine-folder.ts'),
-    import('../../storage/directory/engine-kind.ts'),
     import('../../kv/machine/store-check.ts'),
+    import('../../kv/regions/regions-check.ts'),
   ])
-  const folder = `${dir}/${KV_ENGINE_FOLDER}`
-  const kind = (await disk.exists(folder)) ? await findEngine(disk, folder) : undefined
-  if (!kind) throw new InputError(`${dir} has no key-value store, or its next start builds it from the log`)
-  const engine = await openEngine(kind, { disk, clock, folder, memoryBytes: ENGINE_MEMORY_BYTES })
+  const root = await openFound(world, `${dir}/${KV_ENGINE_FOLDER}`)
+  if (!root) throw new InputError(`${dir} has no key-value store, or its next start builds it from the log`)
+  const report = (problem: string) => problems.push(problem)
+  let others: KeyValueEngine | undefined
   try {
-    return await checkStore(engine, problem => problems.push(problem))
+    const summary = await checkStore(root, report)
+    if (!summary) return undefined
+    const { shard, ...whole } = summary
+    if (!shard) return whole
+    others = await openFound(world, `${dir}/${REGIONS_ENGINE_FOLDER}`)
+    return { regions: await checkRegions(root, summary, others, report) }
   } catch (error) {
     problems.push(isError(error) ? error.message : String(error))
     return undefined
   } finally {
-    await engine.close()
+    await root.close()
+    await others?.close()
   }
 }
 
-function textOf({ keys, revision, compactedRevision, hash }: StoreSummary): string {
-  return `${keysText(keys)} at revision ${revision}, compacted at ${compactedRevision}, hash ${hash}`
+async function openFound({ disk, clock }: World, folder: string): Promise<KeyValueEngine | undefined> {
+  const [{ openEngine }, { findEngine }] = await Promise.all([
+    import('../../storage/directory/engine-folder.ts'),
+    import('../../storage/directory/engine-kind.ts'),
+  ])
+  const kind = (await disk.exists(folder)) ? await findEngine(disk, folder) : undefined
+  return kind && openEngine(kind, { disk, clock, folder, memoryBytes: ENGINE_MEMORY_BYTES })
+}
+
+function linesOf(summary: Summary): string[] {
+  if ('regions' in summary)
+    return summary.regions.map(
+      ({ id, keys, revision }) => `region ${id}: ${keysText(keys)} at revision ${revision}`,
+    )
+  const { keys, revision, compactedRevision, hash } = summary
+  return [`${keysText(keys)} at revision ${revision}, compacted at ${compactedRevision}, hash ${hash}`]
 }

@@ -7,7 +7,6 @@
  */
 import { writeInt64 } from '../../storage/int64.ts'
 import type { ChangePlace } from '../mvcc/keys.ts'
-import type { EngineReader } from '../mvcc/view.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 import type { LeafElement, Sized } from './bolt-tree.ts'
 import { type BoltLayout, type NewBucket, planBolt, sizeOfFile, writeBolt } from './bolt-writer.ts'
@@ -19,13 +18,14 @@ import {
   type LeaseTerm,
   MetaKey,
   OTHER_BUCKETS,
+  type StoredChange,
 } from './etcd-entries.ts'
-import { keptChanges } from './kept-changes.ts'
 import { RevisionOrder } from './revision-order.ts'
 
 /** The state of one moment. */
 export interface SnapshotSource {
-  readonly engine: EngineReader
+  /** Yields all changes that the store needs, in any order. Each call yields the same. */
+  readonly changes: () => AsyncIterable<readonly StoredChange[]>
   readonly revision: number
   readonly compactedRevision: number
   /** End of the log's part that is in the state. */
@@ -58,9 +58,9 @@ export class SnapshotWriter {
 
   /** Finds out how long the snapshot will be. */
   static async open(source: SnapshotSource): Promise<SnapshotWriter> {
-    const { engine, pause } = source
+    const { pause } = source
     const order = new RevisionOrder()
-    for await (const changes of keptChanges(engine, source)) {
+    for await (const changes of source.changes()) {
       for (const change of changes) order.add(change, encodeChange(change))
       await pause()
     }
@@ -96,10 +96,10 @@ export class SnapshotWriter {
 
   /** Yields the changes from an index of the order on. They are sorted by copying each to its place. */
   async *#readPart(from: number, starts: readonly number[]): AsyncIterable<readonly BoltEntry[]> {
-    const { engine, pause } = this.#source
+    const { pause } = this.#source
     const count = starts.length - 1
     const bytes = Buffer.allocUnsafe(starts[count]!)
-    for await (const changes of keptChanges(engine, this.#source)) {
+    for await (const changes of this.#source.changes()) {
       for (const change of changes) {
         const index = this.#order.indexOf(change) - from
         if (index < 0 || index >= count) continue

@@ -10,6 +10,7 @@ import { HistoryCleaner } from '../machine/history-cleaner.ts'
 import { Machine } from '../machine/machine.ts'
 import { checkRestore } from '../machine/restore.ts'
 import { parseHistoryKey, placeOfEvent } from '../mvcc/keys.ts'
+import { keptChanges } from './kept-changes.ts'
 import { restoreSnapshot } from './restore-snapshot.ts'
 import { SnapshotReader, verifyChecksum } from './snapshot-reader.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
@@ -55,7 +56,8 @@ async function save({ machine }: KvStore, partBytes?: number): Promise<File> {
   await machine.atOnce(async (engine, { revision, compactedRevision, appliedEnd }) => {
     const leases = (await Array.fromAsync(machine.readLeases(engine))).flat()
     const pause = async () => {}
-    const source = { engine, revision, compactedRevision, appliedEnd, term: 1, leases, pause }
+    const changes = () => keptChanges(engine, { revision, compactedRevision })
+    const source = { changes, revision, compactedRevision, appliedEnd, term: 1, leases, pause }
     const writer = await SnapshotWriter.open({ ...source, ...(partBytes && { partBytes }) })
     let position = 0
     for await (const part of writer.write()) {

@@ -1,4 +1,4 @@
-/** What a command does besides changing keys. Those changes are in its write set. */
+/** The effects of a command besides its changes of keys. Those are in its write set. */
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Operation } from '../../storage/engine.ts'
 import type { KvErrorName } from '../errors.ts'

@@ -58,7 +58,7 @@ export function requireOwned(shard: Shard | undefined, spans: readonly Span[]): 
   if (!owned || !spans.every(span => contains(owned, span))) throw new KvError('WRONG_REGION')
 }
 
-/** Returns why a transaction within one region cannot be carried out now. Throws if its keys are elsewhere. */
+/** Returns the refusal of a transaction whose keys are locked. Throws if another region has them. */
 export function findRefusal(txn: TxnRequest, shard: Shard): Effects | undefined {
   const footprint = footprintOf(txn)
   requireOwned(shard, [...footprint.reads, ...footprint.writes])

@@ -65,7 +65,7 @@ export const Shard = {
 }
 export type Shard = DecodedMessage<typeof Shard>
 
-/** Locks keys, and stores what `resolve` shall do. It has one of `txn`, `endedLease`, `gives` and `takes`. */
+/** Locks keys, and stores what `resolve` shall do. It has at most one of its last four fields. */
 export const Prepare = {
   lock: message(1, Lock),
   /** The keys that the coordinator takes this region to own. */
@@ -99,7 +99,7 @@ export const Decide = {
   /** The leases that get keys, each with a span that has these keys. */
   attached: repeated(message(2, { lease: id64(1), span: message(2, StoredSpan) })),
   endedLease: id64(3),
-  /** The keys that a hand-over gives to a region. */
+  /** The keys that a hand-over moves, and their new region. */
   handOver: message(4, { span: message(1, StoredSpan), region: int64(2) }),
   session: message(5, Session),
   /** The response for the session, as if the transaction had the revision after `readRevision`. */

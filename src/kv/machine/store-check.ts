@@ -10,25 +10,31 @@ import {
   eventRange,
   historyKey,
   historyRange,
+  isIn,
   keyOfLeased,
   latestKey,
   leasedKey,
   leaseOfKey,
   parseHistoryKey,
   placeOfEvent,
+  type Span,
   STATE_KEY,
 } from '../mvcc/keys.ts'
-import { hashOf } from '../mvcc/state-hash.ts'
+import { ALL_KEYS, spanFrom } from '../mvcc/spans.ts'
+import { EMPTY_HASH, hashOf } from '../mvcc/state-hash.ts'
 import { chunksOf, decodeVersion, LatestView, viewAt } from '../mvcc/view.ts'
 import { History } from './history.ts'
 import { decodeState } from './machine-state.ts'
+import type { Shard } from './shard-messages.ts'
 
 export interface StoreSummary {
   readonly revision: number
   readonly compactedRevision: number
   readonly keys: number
-  /** The checksum that `HashKV` returns. */
+  /** The checksum that `HashKV` returns, unless the store is split. */
   readonly hash: number
+  /** Undefined unless the store is split. */
+  readonly shard: Shard | undefined
 }
 
 /**
@@ -42,33 +48,35 @@ export async function checkStore(
   if (!stored) return undefined
   const state = decodeState(stored)
   const first = await new History(engine, state).findFirstRevision()
-  const listed = { first, last: state.revision }
-  await checkLatest(engine, state.partialChanges > 0 ? { first, last: state.revision + 1 } : listed, report)
+  const { revision, compactedRevision, shard } = state
+  if (shard && !shard.owned) return { revision, compactedRevision, keys: 0, hash: EMPTY_HASH, shard }
+  // A region may have a part of a copy, and the changes of keys that it has handed over.
+  const span = shard ? spanFrom(shard.owned!) : ALL_KEYS
+  const listed = { first, last: revision, span }
+  await checkLatest(engine, state.partialChanges > 0 ? { ...listed, last: revision + 1 } : listed, report)
   await checkChanges(engine, listed, report)
   await checkHistory(engine, listed, report)
   await checkLeased(engine, report)
   const view = viewAt(0, engine, state)
   let keys = 0
-  for await (const versions of view.scan({ from: NO_KEY })) keys += versions.length
-  const { revision, compactedRevision } = state
-  return { revision, compactedRevision, keys, hash: await hashOf(view, async () => {}) }
+  for await (const versions of view.scan(span)) keys += versions.length
+  return { revision, compactedRevision, keys, shard, hash: await hashOf(view, async () => {}) }
 }
 
-const NO_KEY = Buffer.alloc(0)
-
-/** The revisions of which the list has all changes. */
+/** The revisions and the keys of which the list has all changes. */
 interface Listed {
   readonly first: number
   readonly last: number
+  readonly span: Span
 }
 
 /** Every latest version that is not compacted is in the list of changes, and in that of its lease. */
 async function checkLatest(
   engine: KeyValueEngine,
-  { first, last }: Listed,
+  { first, last, span }: Listed,
   report: (problem: string) => void,
 ): Promise<void> {
-  for await (const versions of new LatestView(engine).scan({ from: NO_KEY })) {
+  for await (const versions of new LatestView(engine).scan(span)) {
     for (const version of versions) {
       const { key, modRevision, lease } = version
       if (modRevision > last) report(`${nameOf(key)} has revision ${modRevision}, which is to come`)
@@ -84,13 +92,14 @@ async function checkLatest(
 /** Every change that is not compacted has its version. */
 async function checkChanges(
   engine: KeyValueEngine,
-  { first, last }: Listed,
+  { first, last, span }: Listed,
   report: (problem: string) => void,
 ): Promise<void> {
   for await (const entries of chunksOf(engine, eventRange(first, last + 1))) {
     for (const entry of entries) {
       const place = placeOfEvent(entry.key)
       const key = entry.value.subarray(1)
+      if (!isIn(key, span)) continue
       const latest = await engine.get(latestKey(key))
       const isLatest = latest && decodeVersion(key, latest).modRevision === place.modRevision
       if (!isLatest && !(await engine.get(historyKey(key, place))))
@@ -102,10 +111,10 @@ async function checkChanges(
 /** Every older version that is not compacted is in the list of changes. */
 async function checkHistory(
   engine: KeyValueEngine,
-  { first }: Listed,
+  { first, span }: Listed,
   report: (problem: string) => void,
 ): Promise<void> {
-  for await (const entries of chunksOf(engine, historyRange({ from: NO_KEY }))) {
+  for await (const entries of chunksOf(engine, historyRange(span))) {
     for (const { key: engineKey, value } of entries) {
       const { key, ...place } = parseHistoryKey(engineKey)
       if (place.modRevision < first) continue

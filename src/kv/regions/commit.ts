@@ -97,7 +97,7 @@ export class Attempt {
     this.#commits = commits
     this.id = id
     this.#age = last ? last.#age : id
-    this.#contended = last && last.#contended
+    this.#contended = last ? last.#contended : undefined
     this.#patienceMs = last ? last.#patienceMs * (last.#wasTooLate ? 2 : 1) : PATIENCE_MS
   }
 

@@ -16,7 +16,7 @@ import { isKvError, requireSuccess } from './router.ts'
 
 type History = ReturnType<RoutedView['history']>
 
-/** The keys are locked when the last round of the copy had no more than this many parts, or after these rounds. */
+/** The keys are locked when a round of the copy had at most this many parts, or after these rounds. */
 const LAST_PARTS = 1
 const ROUNDS_MAX = 10
 /** Number of changes in a command. More would make the receiver's other clients wait. */

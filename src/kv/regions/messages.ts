@@ -59,7 +59,7 @@ export const Page = {
 }
 export type Page = DecodedMessage<typeof Page>
 
-/** What the leader of a region knows about it. */
+/** The state of a region, as its leader knows it. */
 export const Report = {
   region: int64(1),
   owned: message(2, StoredSpan),

@@ -57,7 +57,11 @@ export class Operations implements RegionAdmin {
     const isSplit = commits.router.generation > 0
     return pieces.map(({ region: id, span }) => {
       const report = reports.get(id)
-      const problem = !report ? 'its leader does not answer' : isSplit ? findProblem(report, span) : undefined
+      const problem = !report
+        ? 'its leader does not answer'
+        : isSplit
+          ? findMismatch(report.owned, span)
+          : undefined
       return { id, from: span.from, to: span.to, ...network.placeOf(id), bytes: report?.bytes, problem }
     })
   }
@@ -144,10 +148,14 @@ function indexOf({ pieces }: RegionMap, region: number): number {
   return at
 }
 
-function findProblem({ owned }: Report, span: Span): string | undefined {
-  if (owned && contains(owned, span) && contains(span, owned)) return undefined
-  const keys = owned
-    ? `the keys from ${JSON.stringify(owned.from.toString())} to ${JSON.stringify(owned.to.toString())}`
-    : 'no keys'
-  return `it has ${keys}: a hand-over is under way, or a forced recovery has lost one`
+/** Returns how the keys that a region owns differ from those that the map has for it. */
+export function findMismatch(owned: Span | undefined, mapped: Span | undefined): string | undefined {
+  if (owned && mapped ? contains(owned, mapped) && contains(mapped, owned) : owned === mapped)
+    return undefined
+  const quoted = (key: Buffer) => JSON.stringify(key.toString())
+  const textOf = (span: Span | undefined) =>
+    span
+      ? `the keys from ${quoted(span.from)} ${span.to?.length ? `to ${quoted(span.to)}` : 'on'}`
+      : 'no keys'
+  return `it owns ${textOf(owned)}, but the map says ${textOf(mapped)}: a hand-over is under way, or a forced recovery has lost one`
 }

@@ -29,7 +29,7 @@ export class Oracle {
     this.#leadership = leadership
   }
 
-  /** Returns a revision that is above or at all that were handed out, if this broker still leads in a term. */
+  /** Returns the newest revision without confirming that this broker still leads in a term. */
   peek(term: number): number {
     const { ceiling, generation } = this.#shard
     return this.#epoch === `${term} ${generation}` ? this.#last : ceiling

@@ -1,5 +1,5 @@
 /**
- * Decides when a region splits, and when two merge. Pure: the leader of the root gives it the reports of the
+ * Decides when a region splits, and when two merge. Pure: the leader of the root tells it the reports of the
  * regions' leaders, and the time.
  */
 import type { Piece } from '../machine/region-map.ts'
@@ -12,7 +12,7 @@ export type Step = { readonly split: Buffer } | { readonly merge: readonly [numb
 export const REPORT_MS = 10_000
 const SPLIT_BYTES = 64 << 20
 const MERGE_BYTES = 16 << 20
-/** Requests in each second that take about a fifth of a core, and the time for which a region may have them. */
+/** Requests in each second that take about a fifth of a core, and for how long a region may have them. */
 const BUSY_RATE = 2_000
 const BUSY_MS = 30_000
 /** A region with up to this many requests in each second is quiet. */

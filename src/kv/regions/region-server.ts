@@ -233,7 +233,10 @@ export class RegionServer {
       const age = now - this.#seenAt.get(id)!
       return age >= patienceMs || (age > 0 && !network.isAlive(nodeId))
     }
-    if (this.region.isLeading) for (const lock of locks) if (isLeft(lock)) void this.#settle(lock.id)
+    // A region whose store was replaced has nobody to ask.
+    const isOurs = this.region.machine.shard?.generation === this.#options.commits.router.generation
+    if (this.region.isLeading && isOurs)
+      for (const lock of locks) if (isLeft(lock)) void this.#settle(lock.id)
     this.#settleTimer = undefined
     this.#progress()
   }

@@ -1,6 +1,6 @@
 /**
- * The regions of the store on one broker. It connects the broker's parts, which route and coordinate, with the
- * servers of its replicas. Until the first split, nothing here runs.
+ * The regions of the store on one broker. It connects the broker's parts, which route and coordinate, with
+ * the servers of its replicas. Until the first split, nothing here runs.
  *
  *     KvStore ─► Transactions, RoutedView ─► Router ─► RegionServer (the leader) ─► Stamper ─► log ─► Machine
  */
@@ -104,7 +104,7 @@ export class Regions {
     return this.#servers.get(region)
   }
 
-  /** Returns a replica on this broker that has a span, and the revision up to which it can read it at once. */
+  /** Returns this broker's replica of a span, and the revision up to which it can be read at once. */
   findLocal(span: Span): { readonly region: Region; readonly revision: number } | undefined {
     const region = this.#servers.get(this.router.lastMap.ownerOf(span.from).region)?.region
     const { shard, revision = 0 } = region?.machine ?? {}
@@ -118,7 +118,7 @@ export class Regions {
     return { region, revision: resolvedRevisionOf(shard, [span], revision) }
   }
 
-  /** Compacts the store, and returns its revision. With `isPhysical`, waits until the regions have done so. */
+  /** Compacts the store, and returns its revision. With `isPhysical`, waits for the regions. */
   async compact(revision: number, isPhysical = false): Promise<number> {
     const { router } = this
     const result = await router.repeat(() =>

@@ -96,7 +96,7 @@ export class RoutedView implements View {
     }
   }
 
-  /** Yields all that a store needs of a span: its keys at a compacted revision, and the changes from there on. */
+  /** Yields the keys of a span at a compacted revision, and all their changes from there on. */
   async *history(span: Span, compactedRevision: number) {
     if (compactedRevision > 0) {
       const base = new RoutedView(this.#router, { revision: compactedRevision })

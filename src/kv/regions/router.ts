@@ -176,7 +176,7 @@ export class Router {
     return (await batch.sent).results[at]!
   }
 
-  /** Like `propose`. If a lock is in the way, the command waits, unless that lock is older than `yieldsBelow`. */
+  /** Like `propose`. The command waits for a lock in its way, unless that is older than `yieldsBelow`. */
   async proposePatiently(region: number, command: Buffer, age: number, yieldsBelow = 0): Promise<Result> {
     const first = await this.propose(region, command)
     if (first.error !== 'LOCKED' || first.result!.blockerAge < yieldsBelow) return first

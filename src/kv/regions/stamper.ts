@@ -87,7 +87,7 @@ export class Stamper {
       this.#appended = { term, committed }
       for (const [at, { resolve, reject }] of batch.entries()) outcomes[at]!.then(resolve, reject)
     } catch {
-      // Those that wait behind the batch would fail in the same way, long after their clients have gone.
+      // Those that wait after the batch would fail in the same way, long after their clients have gone.
       for (const { reject } of [...batch, ...this.#queue.splice(0)]) reject(new KvError('NO_LEADER'))
     }
   }

@@ -2,6 +2,7 @@
 
 import { sha256 } from '../../../kv/backup/sha256.ts'
 import { SnapshotWriter, STORAGE_VERSION } from '../../../kv/backup/snapshot-writer.ts'
+import { atOneMoment } from '../../../kv/backup/store-moment.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { bytes, int64, message, string } from '../../../protocol/protobuf/protobuf-message.ts'
 import { type EtcdMethods, serverStreaming } from './method.ts'
@@ -26,14 +27,12 @@ export function snapshotMethods(node: StoreNode): EtcdMethods {
      * response is the SHA-256 of all others.
      */
     Snapshot: serverStreaming({}, SnapshotResponse, (_, { send, signal }) =>
-      region.machine.atOnce(async (engine, { revision, compactedRevision, appliedEnd }) => {
-        const leases = (await Array.fromAsync(region.machine.readLeases(engine))).flat()
+      atOneMoment(node.store, async moment => {
         const pause = async () => {
           signal.throwIfAborted()
           await region.pause()
         }
-        const source = { engine, revision, compactedRevision, appliedEnd, term: node.term, leases, pause }
-        const snapshot = await SnapshotWriter.open(source)
+        const snapshot = await SnapshotWriter.open({ ...moment, term: node.term, pause })
         const hash = sha256()
         let remainingBytes = snapshot.size
         for await (const blob of blobsOf(snapshot.write())) {
