@@ -36,10 +36,6 @@ export interface RegionReplicasOptions extends KeyValueStoreOptions {
   readonly activity: StoreActivity
   readonly quota: number
   readonly timeoutMs: number
-  /** Called when a replica or an engine has failed. The owner closes this object, and makes a new one. */
-  readonly onFailed: (isDamage: boolean) => void
-  /** The log directories whose engines are damaged. The next object rebuilds them. */
-  readonly damaged: Set<string>
 }
 
 interface Replica {
@@ -51,6 +47,8 @@ interface Replica {
 }
 
 const SYNC_MS = 60_000
+/** Time until a replica that has failed is opened again, unless only its engine was damaged. */
+const RESTART_MS = 30_000
 
 export class RegionReplicas {
   readonly #options: RegionReplicasOptions
@@ -60,6 +58,10 @@ export class RegionReplicas {
   readonly #closing = new Map<number, Promise<void>>()
   /** By the path of the log directory. */
   readonly #engines = new Map<string, Promise<KeyValueEngine>>()
+  #enginesClosed: Promise<unknown> = Promise.resolve()
+  /** The log directories whose engines must be rebuilt. */
+  readonly #damaged = new Set<string>()
+  readonly #restarts = new Set<Timer>()
   #syncs: Timer | undefined
   #isClosed = false
 
@@ -105,9 +107,10 @@ export class RegionReplicas {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#syncs?.cancel()
+    for (const timer of this.#restarts) timer.cancel()
     for (const index of [...this.#replicas.keys()]) this.leave(index)
-    await Promise.all(this.#closing.values())
-    await Promise.allSettled(Array.from(this.#engines.values(), async engine => (await engine).close()))
+    for (const root of [...this.#engines.keys()]) this.#closeEngine(root)
+    await Promise.all([this.#enginesClosed, ...this.#closing.values()])
   }
 
   async #open(
@@ -118,8 +121,8 @@ export class RegionReplicas {
     const { config, clock, regions, activity, quota, space } = this.#options
     const [id, { root }] = [partition.index + 1, partition.log]
     await this.#closing.get(partition.index)
-    if (!this.#engines.has(root)) this.#engines.set(root, this.#openEngine(root))
-    const engine = prefixedEngine(await this.#engines.get(root)!, regionPrefixOf(id))
+    signal.throwIfAborted()
+    const engine = prefixedEngine(await this.#engineIn(root), regionPrefixOf(id))
     const log = new PartitionRegionLog(partitionLog)
     const logBytesMin = config.value('loggerhead.kv.log.bytes')
     const onFailed = (error: Error) => this.#fail(error, partition)
@@ -139,17 +142,27 @@ export class RegionReplicas {
     })
   }
 
+  #engineIn(root: string): Promise<KeyValueEngine> {
+    const known = this.#engines.get(root)
+    if (known) return known
+    const opening = this.#openEngine(root)
+    this.#engines.set(root, opening)
+    opening.catch(() => this.#engines.get(root) === opening && this.#engines.delete(root))
+    return opening
+  }
+
   async #openEngine(root: string): Promise<KeyValueEngine> {
-    const { config, directories, clock, damaged, cluster, logger } = this.#options
+    const { config, directories, clock, cluster, logger } = this.#options
     const [disk, folder] = [diskOf(directories, root), folderIn(root)]
-    if (damaged.has(root)) {
+    await this.#enginesClosed
+    if (this.#damaged.has(root)) {
       // If a log is damaged too, the engine may be all that is left. Reading verifies the checksums.
       for (const partition of cluster.partitions.ofTopic(KV_REGIONS_TOPIC))
         if (partition.log.root === root) for await (const _ of readCommitted(partition, 0));
       const text = 'the state of the key-value store is damaged, and is built again from its log'
       logger.warn({ event: 'kv-rebuilt', error: `${folder} is damaged` }, text)
       await disk.removeDirectory(folder)
-      damaged.delete(root)
+      this.#damaged.delete(root)
     }
     const kind = config.value('loggerhead.offsets.engine') as EngineKind
     this.#syncs ??= this.#syncLater()
@@ -165,15 +178,37 @@ export class RegionReplicas {
     return this.#isClosed ? undefined : this.#options.clock.after(SYNC_MS, () => void sync(), 'kv-sync')
   }
 
-  #fail(error: Error, { log: { root }, index }: Partition): void {
-    const { damaged, logger, onFailed } = this.#options
-    if (this.#isClosed) return
+  /** Opens a replica again after a while. If the engine has failed, so do all replicas that share it. */
+  #fail(error: Error, partition: Partition): void {
+    const { logger, clock } = this.#options
+    const { root } = partition.log
+    if (this.#replicas.get(partition.index)?.partition !== partition) return
     const cause = error instanceof EngineFailedError ? error.cause : error
     const isDamage = cause instanceof CorruptionError && cause.file.startsWith(`${folderIn(root)}/`)
-    if (isDamage) damaged.add(root)
-    const text = `region ${index + 1} of the key-value store cannot be opened: ${String(error)}`
+    if (isDamage) this.#damaged.add(root)
+    const text = `region ${partition.index + 1} of the key-value store cannot be opened: ${String(error)}`
     logger.limited('kv-region', { event: 'kv-unavailable', error: String(error) }, text)
-    onFailed(isDamage)
+    const isShared = isDamage || error instanceof EngineFailedError
+    const all = Array.from(this.#replicas.values(), one => one.partition)
+    const failed = all.filter(one => one === partition || (isShared && one.log.root === root))
+    for (const { index } of failed) this.leave(index)
+    if (isShared) this.#closeEngine(root)
+    const reopen = () => {
+      this.#restarts.delete(timer)
+      for (const one of failed) if (!this.#replicas.has(one.index)) this.open(one)
+    }
+    const timer = clock.after(isDamage ? 0 : RESTART_MS, reopen, 'kv-restart')
+    this.#restarts.add(timer)
+  }
+
+  /** Closes an engine after the replicas that are closing. */
+  #closeEngine(root: string): void {
+    const engine = this.#engines.get(root)
+    this.#engines.delete(root)
+    const close = async () => (await engine)?.close()
+    this.#enginesClosed = Promise.all([this.#enginesClosed, ...this.#closing.values()])
+      .then(close)
+      .catch(() => {}) // it may be the engine that has failed
   }
 }
 

@@ -79,8 +79,6 @@ export class RunningStore implements KvNode {
   /** The replicas of the other regions, while the root is open. */
   regionReplicas: RegionReplicas | undefined
   #regions: Regions | undefined
-  /** The log directories in which the engine of these replicas is damaged. */
-  readonly #damagedDirectories = new Set<string>()
 
   constructor(options: KeyValueStoreOptions) {
     this.#options = options
@@ -271,8 +269,6 @@ export class RunningStore implements KvNode {
       activity,
       quota: this.#limits.max.quota,
       timeoutMs: TIMEOUT_MS,
-      damaged: this.#damagedDirectories,
-      onFailed: isDamage => this.#reopenAfter(isDamage ? 0 : RESTART_MS),
     })
     return regions
   }

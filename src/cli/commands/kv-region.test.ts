@@ -1,3 +1,6 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
 import { createBroker } from '../../index.ts'
@@ -53,5 +56,19 @@ test.each([
   expect(await runCommand(['kv', 'region', ...args, '--endpoints', '127.0.0.1:1'])).toMatchObject({
     code,
     notes: [expect.stringContaining(reason)],
+  })
+})
+
+test('kv check reads all regions of a stopped broker', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'kv-check-'))
+  onTestFinished(() => rm(dataDir, { recursive: true }))
+  const broker = await createBroker({ dataDir })
+  for (const key of ['a', 'n', 'x', 'y']) await broker.kv.put(key, '1')
+  await broker.kv.regions.split('w')
+  await broker.kv.regions.merge(0, await broker.kv.regions.split('m'))
+  await broker.close()
+  expect(await runCommand(['kv', 'check', dataDir])).toMatchObject({
+    code: 0,
+    lines: [expect.stringMatching(/^region 0: 2 keys at /), expect.stringMatching(/^region 1: 2 keys at /)],
   })
 })

@@ -17,11 +17,11 @@ import { KvError } from '../errors.ts'
 import { ROOT } from '../machine/region-map.ts'
 import type { Decide, Decision, Prepare } from '../machine/shard-messages.ts'
 import type { Result } from './messages.ts'
-import { isKvError, type Router, requireSuccess } from './router.ts'
+import { isKvError, type Router, requireSuccess, TIMEOUT_MS } from './router.ts'
 
 type NewPrepare = EncodableMessage<typeof Prepare>
 
-/** Time after which the locks of a first attempt are settled. It doubles, so that long work ends too. */
+/** Time after which the locks of a first attempt are settled. A slow one gets more the next time. */
 const PATIENCE_MS = 2_000
 /** The decisions of this time are forgotten together. */
 const FORGET_MS = 50
@@ -41,17 +41,23 @@ export class Commits {
   }
 
   /** Runs attempts until one is not refused. Each unlocks what it has not brought to a decision. */
-  run<T>(work: (attempt: Attempt) => Promise<T>, timeoutMs?: number): Promise<T> {
+  async run<T>(work: (attempt: Attempt) => Promise<T>, timeoutMs?: number): Promise<T> {
     let last: Attempt | undefined
-    return this.router.repeat(async () => {
-      const attempt = new Attempt(this, await this.router.take(1), last)
+    let patienceMs = PATIENCE_MS
+    const once = async () => {
+      const attempt = new Attempt(this, await this.router.take(1), patienceMs, last)
+      const began = this.#clock.mono()
       last = attempt
       try {
         return await work(attempt)
+      } catch (error) {
+        if (isKvError(error, 'ABORTED')) patienceMs = Math.max(patienceMs, 2 * (this.#clock.mono() - began))
+        throw error
       } finally {
         attempt.release()
       }
-    }, timeoutMs)
+    }
+    return this.router.repeat(once, () => (timeoutMs ?? TIMEOUT_MS) + patienceMs - PATIENCE_MS)
   }
 
   /** Carries out a decision in one region. Without a decision, it only unlocks. */
@@ -91,14 +97,13 @@ export class Attempt {
   readonly #locked = new Map<number, Promise<unknown>>()
   /** The region in which the last attempt had to yield. */
   #contended: number | undefined
-  #wasTooLate = false
 
-  constructor(commits: Commits, id: number, last: Attempt | undefined) {
+  constructor(commits: Commits, id: number, patienceMs: number, last: Attempt | undefined) {
     this.#commits = commits
     this.id = id
     this.#age = last ? last.#age : id
     this.#contended = last ? last.#contended : undefined
-    this.#patienceMs = last ? last.#patienceMs * (last.#wasTooLate ? 2 : 1) : PATIENCE_MS
+    this.#patienceMs = Math.ceil(patienceMs)
   }
 
   /** Takes locks in some regions. Returns the results in the same order. */
@@ -132,7 +137,6 @@ export class Attempt {
       .then(requireSuccess)
       .catch(error => {
         if (error instanceof KvError && !isKvError(error, ...UNSURE)) keep(locked)
-        this.#wasTooLate = isKvError(error, 'ABORTED')
         throw error
       })
     const { decision } = result!

@@ -57,35 +57,38 @@ export class Operations implements RegionAdmin {
     const isSplit = commits.router.generation > 0
     return pieces.map(({ region: id, span }) => {
       const report = reports.get(id)
-      const problem = !report
-        ? 'its leader does not answer'
-        : isSplit
-          ? findMismatch(report.owned, span)
-          : undefined
-      return { id, from: span.from, to: span.to, ...network.placeOf(id), bytes: report?.bytes, problem }
+      const problem = report ? findMismatch(report.owned, span) : 'its leader does not answer'
+      return {
+        id,
+        from: span.from,
+        to: span.to,
+        ...network.placeOf(id),
+        bytes: report?.bytes,
+        problem: isSplit ? problem : undefined,
+      }
     })
   }
 
   async describe(region: number): Promise<Report> {
     const { router } = this.#options.commits
-    return (await router.repeat(() => router.ask(region, { describe: {} }), DESCRIBE_MS)).report!
+    return (
+      await router.repeat(
+        () => router.ask(region, { describe: {} }),
+        () => DESCRIBE_MS,
+      )
+    ).report!
   }
 
   async split(key: Buffer): Promise<number> {
-    const { root, network, featureLevel } = this.#options
+    const { root, featureLevel } = this.#options
     if (key.length > 0) checkKeys({ key, rangeEnd: NO_END })
     if (featureLevel() < FeatureLevel.REGIONS) throw new KvError('REGIONS_NEED_UPGRADE')
-    const taken = new Set<number>()
+    const tried = new Set<number>()
     return this.#run('split', async map => {
       const { region, span } = map.ownerOf(key)
       if (span.from.equals(key)) throw new KvError('REGION_EXISTS', `region ${region}`)
-      for (const piece of map.pieces) taken.add(piece.region)
-      let spare = 1
-      while (taken.has(spare)) spare++
-      await network.create(spare)
       if (!root.machine.shard) await root.propose({ shard: {} })
-      // If the region is not spare after all, or has no leader, the next attempt takes another one.
-      taken.add(spare)
+      const spare = await this.#findSpare(map, tried)
       return { span: { ...span, from: key }, giver: region, receiver: spare }
     })
   }
@@ -135,6 +138,23 @@ export class Operations implements RegionAdmin {
         return receiver
       }
     })
+  }
+
+  /**
+   * Returns a region without keys, and creates one if necessary. A region that the map lacks may still own
+   * keys, because the root has lost records. Those are never overwritten.
+   */
+  async #findSpare({ pieces }: RegionMap, tried: Set<number>): Promise<number> {
+    const { network, commits } = this.#options
+    const used = new Set([...tried, ...pieces.map(({ region }) => region)])
+    for (let spare = 1; ; spare++) {
+      if (used.has(spare)) continue
+      await network.create(spare)
+      const report = await this.describe(spare).catch(() => undefined)
+      // If its leader does not answer, the next attempt takes another one.
+      if (!report) tried.add(spare)
+      if (!report?.owned || report.generation < commits.router.generation) return spare
+    }
   }
 
   #currentMap(): Promise<RegionMap> {

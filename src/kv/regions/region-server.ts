@@ -191,6 +191,7 @@ export class RegionServer {
   async #describe(): Promise<EncodableMessage<typeof Report>> {
     const { shard, compactedRevision } = this.region.machine
     const { owned, generation } = shard ?? {}
+    this.#watchMeter()
     return {
       region: this.#options.id,
       owned,

@@ -26,7 +26,7 @@ export interface RouterOptions {
 }
 
 /** Time after which a client's request has failed. */
-const TIMEOUT_MS = 7_000
+export const TIMEOUT_MS = 7_000
 /** Time after which a question to the oracle is asked again. */
 const ORACLE_MS = 1_500
 const RETRY_MS = 20
@@ -116,10 +116,10 @@ export class Router {
   }
 
   /** Runs `attempt` until it is no longer refused for a reason that time mends. */
-  async repeat<T>(attempt: () => Promise<T>, timeoutMs = TIMEOUT_MS): Promise<T> {
+  async repeat<T>(attempt: () => Promise<T>, timeoutMs = () => TIMEOUT_MS): Promise<T> {
     const { clock } = this.#options
     const { generation } = this
-    for (let [deadline, count] = [clock.mono() + timeoutMs, 0]; ; count++) {
+    for (let [began, count] = [clock.mono(), 0]; ; count++) {
       try {
         return await attempt()
       } catch (error) {
@@ -127,7 +127,8 @@ export class Router {
         if (this.isClosed && cause) throw new KvError('STOPPED')
         if (!cause) throw error
         this.retries[cause]++
-        if (clock.mono() >= deadline) throw new KvError(cause === 'no_leader' ? 'NO_LEADER' : 'TIMED_OUT')
+        if (clock.mono() - began >= timeoutMs())
+          throw new KvError(cause === 'no_leader' ? 'NO_LEADER' : 'TIMED_OUT')
         if (cause === 'wrong_region') await this.refresh()
         // A snapshot has replaced the store, so the revisions of this request mean nothing any more.
         if (generation !== this.generation) throw new KvError('LEADER_CHANGED')
@@ -188,7 +189,10 @@ export class Router {
     const take = this.#wanted
     this.#wanted = { count: 0, above: 0 }
     const { generation } = this
-    const { now } = await this.repeat(() => this.ask(ROOT, { take }, ORACLE_MS), 3 * ORACLE_MS)
+    const { now } = await this.repeat(
+      () => this.ask(ROOT, { take }, ORACLE_MS),
+      () => 3 * ORACLE_MS,
+    )
     this.note(now!.revision, generation)
     return now!
   }

@@ -1,0 +1,164 @@
+/** Stories of a store with regions on simulated brokers. test/simulation/regions has the random ones. */
+import { expect, test } from 'vitest'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { MemoryDisk } from '../../base/memory-disk.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { restoreSnapshot } from '../backup/restore-snapshot.ts'
+import { SnapshotReader } from '../backup/snapshot-reader.ts'
+import { SnapshotWriter } from '../backup/snapshot-writer.ts'
+import { atOneMoment } from '../backup/store-moment.ts'
+import { PutRequest, RequestOp } from '../messages.ts'
+import { ALL_KEYS } from '../mvcc/spans.ts'
+import type { KvStore } from '../server/kv-store.ts'
+
+const ALL = { key: Buffer.of(0), rangeEnd: Buffer.of(0) }
+const b = (text: string) => Buffer.from(text)
+const storeOn = (cluster: SimulatedCluster, nodeId = 1) => cluster.brokers.get(nodeId)!.context.store.open()
+const putOf = (key: string, lease = 0n) =>
+  completeMessage(RequestOp, { put: completeMessage(PutRequest, { key: b(key), value: b('value'), lease }) })
+const contentsOf = async (store: KvStore, revision = 0) =>
+  (await store.range({ ...ALL, revision })).kvs!.map(
+    kv => `${kv.key} ${kv.modRevision} ${kv.version} ${kv.lease}`,
+  )
+
+/** Plays a story with a store whose regions begin at "g" and "p". */
+function playSplit(story: (store: KvStore, cluster: SimulatedCluster) => Promise<void>, settings = {}) {
+  return SimulatedCluster.playOn({ brokers: 3, settings }, async cluster => {
+    const store = await storeOn(cluster)
+    for (const key of ['g', 'p']) await store.regions.split(b(key))
+    await story(store, cluster)
+  })
+}
+
+/** Puts keys that begin with each letter, a hundred at a time. */
+async function fill(store: KvStore, letters: string, count: number, lease = 0n): Promise<void> {
+  for (const letter of letters)
+    for (let first = 0; first < count; first += 100)
+      await store.transact({
+        success: Array.from({ length: 100 }, (_, at) => putOf(`${letter}${first + at}`, lease)),
+      })
+}
+
+/** Returns a list that gets the revision and the key of each later change. */
+function record(store: KvStore, span = ALL_KEYS): [number, string][] {
+  const seen: [number, string][] = []
+  const changes = store.watches.watch(
+    { span, startRevision: 0, isWanted: () => true },
+    new AbortController().signal,
+  )
+  const follow = async () => {
+    for await (const { events } of changes)
+      for (const { kv } of events) seen.push([kv.modRevision, String(kv.key)])
+  }
+  follow().catch(() => {}) // the story ends
+  return seen
+}
+
+async function saveSnapshot(store: KvStore): Promise<SnapshotReader> {
+  const file = await new MemoryDisk().open('/snapshot', { mode: 'create' })
+  await atOneMoment(store, async moment => {
+    const writer = await SnapshotWriter.open({ ...moment, term: 1, pause: async () => {} })
+    await file.write(0, await Array.fromAsync(writer.write(), part => Buffer.from(part)))
+  })
+  return SnapshotReader.open(file)
+}
+
+test('a deletion of many keys in three regions is one revision, in the order of the keys', () =>
+  playSplit(async (store, cluster) => {
+    await fill(store, 'ahq', 700)
+    const seen = record(store)
+    const { deleted, header, prevKvs } = await store.deleteRange({ ...ALL, prevKv: true })
+    await cluster.until(() => seen.length === 2_100)
+    expect([deleted, prevKvs!.length]).toEqual([2_100, 2_100])
+    expect(seen).toEqual(prevKvs!.map(({ key }) => [header!.revision, String(key)]))
+    expect(await contentsOf(store, header!.revision! - 1)).toHaveLength(2_100)
+  }))
+
+test('a lease whose time is over takes its keys in all regions with it, at one revision', () =>
+  playSplit(async (store, cluster) => {
+    await store.propose({ grant: { lease: 7n, ttl: 5 } })
+    await fill(store, 'ahq', 100, 7n)
+    await store.put({ key: b('h0') })
+    await store.regions.merge(1, 2)
+    const seen = record(store)
+    await cluster.until(() => seen.length === 299)
+    expect(new Set(seen.map(([revision]) => revision)).size).toBe(1)
+    expect(await contentsOf(store)).toEqual([expect.stringMatching(/^h0 /)])
+    await expect(store.put({ key: b('q'), lease: 7n })).rejects.toMatchObject({ error: 'LEASE_NOT_FOUND' })
+  }))
+
+test('a watch from before the first split goes on, and a compaction right after a write does not end it', () =>
+  SimulatedCluster.play(async cluster => {
+    const store = await storeOn(cluster)
+    const seen = record(store)
+    await store.put({ key: b('x') })
+    await store.regions.split(b('m'))
+    const { header } = await store.transact({ success: [putOf('a'), putOf('y')] })
+    await store.compact((await store.put({ key: b('z') })).header!.revision!)
+    await cluster.until(() => seen.length === 4)
+    expect(seen.map(([, key]) => key)).toEqual(['x', 'a', 'y', 'z'])
+    await expect(contentsOf(store, header!.revision)).rejects.toMatchObject({ error: 'COMPACTED' })
+  }))
+
+test('a snapshot has all regions at one revision, replaces them, and can be split again', () =>
+  playSplit(async store => {
+    await store.propose({ grant: { lease: 7n, ttl: 600 } })
+    await fill(store, 'ahq', 100)
+    // A snapshot lists no changes of its compacted revision, so a hand-over must find these keys elsewhere.
+    const compacted = (await store.transact({ success: [putOf('b', 7n), putOf('z')] })).header!.revision!
+    await store.compact(compacted)
+    await store.deleteRange({ key: b('a5'), rangeEnd: b('h5') })
+    const [before, past] = [await contentsOf(store), await contentsOf(store, compacted)]
+    const snapshot = await saveSnapshot(store)
+    await store.put({ key: b('later') })
+    await restoreSnapshot(snapshot, { propose: command => store.region.propose(command), replaces: true })
+    expect(await store.regions.list()).toHaveLength(1)
+    expect(await contentsOf(store)).toEqual(before)
+    expect(await store.regions.split(b('c'))).toBe(1)
+    expect([await contentsOf(store), await contentsOf(store, compacted)]).toEqual([before, past])
+    expect(store.region.leases.ids).toEqual([7n])
+  }))
+
+test('a region without a majority stops its own keys and watches, and no others', () =>
+  SimulatedCluster.playOn({ brokers: 5 }, async cluster => {
+    const store = await storeOn(cluster)
+    const region = await store.regions.split(b('m'))
+    await store.regions.move(region, [5])
+    const seen = record(store, { from: b('a'), to: b('c') })
+    cluster.hosts.get(5)!.cutPower()
+    await cluster.pause(5_000)
+    await store.put({ key: b('b') })
+    await cluster.until(() => seen.length === 1)
+    await expect(store.put({ key: b('x') })).rejects.toMatchObject({ error: 'NO_LEADER' })
+    expect((await store.regions.list()).map(({ problem }) => problem)).toEqual([
+      undefined,
+      'its leader does not answer',
+    ])
+    await expect(store.regions.move(region, [1, 5])).rejects.toThrow('broker 5 is down')
+  }))
+
+test('a cluster below feature level 11 refuses a split, and names the remedy', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const store = await storeOn(cluster)
+      await expect(store.regions.split(b('m'))).rejects.toThrow('loggerhead cluster upgrade')
+      expect(await store.regions.list()).toMatchObject([{ id: 0, problem: undefined }])
+    },
+    {},
+    1,
+    { oldest: FeatureLevel.FIRST, newest: FeatureLevel.REGIONS - 1 },
+  ))
+
+test('with loggerhead.kv.regions=auto, small regions that are quiet merge by themselves', () =>
+  playSplit(
+    async (store, cluster) => {
+      await fill(store, 'ahq', 100)
+      await cluster.pause(590_000)
+      expect(await store.regions.list()).toHaveLength(3)
+      // A new leader of the root begins the ten minutes again.
+      await cluster.until(() => store.routing.stats.regions === 2, 600_000)
+      expect(await contentsOf(store)).toHaveLength(300)
+    },
+    { 'loggerhead.kv.regions': 'auto' },
+  ))
