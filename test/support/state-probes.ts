@@ -190,7 +190,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     },
   },
   'keys without a lease': {
-    sources: ['topic __kv', 'service etcd'],
+    sources: ['topic __kv', 'topic __kv_regions', 'service etcd'],
     async create({ broker: { kv } }) {
       await kv.put('plain', 'value')
       return async () => (await kv.get('plain')) !== undefined

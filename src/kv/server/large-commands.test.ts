@@ -162,7 +162,7 @@ test('a repeated write whose keys are compacted says that it was carried out', a
 })
 
 test.each([
-  { what: 'a new kind of command', command: Buffer.of(0xf2, 0x01, 0) },
+  { what: 'a new kind of command', command: Buffer.of(0xf2, 0x07, 0) },
   { what: 'a new field in a known command', command: Buffer.of(0x1a, 4, 0x08, 1, 0x78, 1) },
   { what: 'the rules of a later feature level', command: encodeCommand({ txn: {}, level: 99 }) },
 ])('a replica stops at $what, and applies nothing after it', async ({ command }) => {

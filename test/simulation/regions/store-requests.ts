@@ -61,7 +61,7 @@ export function regionsOf(store: KvStore): RegionAdmin | undefined {
 export async function send(store: KvStore, request: Request, sending: Sending = {}): Promise<Reply> {
   const { session, valueBytes = 0 } = sending
   if ('revoke' in request) {
-    const { revision } = await store.propose({ revoke: { lease: BigInt(request.revoke) } })
+    const revision = await store.revoke(BigInt(request.revoke))
     return { revision, answer: {} }
   }
   if ('txn' in request) {

@@ -14,7 +14,7 @@ test('only one client at a time makes the broker read the whole store for a hash
     reading--
     return { hash: 7, newest: 3 }
   }
-  const store = { region: { machine: { read, compactedRevision: 0, state: { revision: 3 } } } }
+  const store = { read, compactedRevision: 0, revision: 3 }
   const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as unknown as StoreNode
   const { HashKV, Hash } = maintenanceMethods(node, new ManualClock())
   const ask = (method: EtcdMethod | undefined) =>
