@@ -497,7 +497,10 @@ export class Machine {
     const operations = ended.map((key): Operation => ({ type: 'delete', key }))
     const value = (await this.#batch.get(leaseKey(lease)))!
     if (!this.#next.shard) await this.#deleteLeased(lease, writeSet)
-    else if (spanOfLease(value)) operations.push({ type: 'put', key: endingLeaseKey(lease), value })
+    else if (spanOfLease(value)) {
+      const ending = { ...decodeStored(StoredLease, value), endedAt: this.#next.revision }
+      operations.push({ type: 'put', key: endingLeaseKey(lease), value: encodeMessage(StoredLease, ending) })
+    }
     return { operations }
   }
 

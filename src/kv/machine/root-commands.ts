@@ -30,7 +30,13 @@ import { answerOperation, encodeAnswer, findAnswer } from './sessions.ts'
 import { type Decide, Decision, type Shard } from './shard-messages.ts'
 
 /** A lease from before the first split has no span, although it may have keys anywhere. */
-export const StoredLease = { ttl: int64(1), hasSpan: bool(2), span: message(3, StoredSpan) }
+export const StoredLease = {
+  ttl: int64(1),
+  hasSpan: bool(2),
+  span: message(3, StoredSpan),
+  /** The root's revision when an ending lease was revoked. A later lease may have the same id. */
+  endedAt: int64(4),
+}
 
 /** Returns the span that has the keys of a lease, or undefined if it never had any. */
 export function spanOfLease(stored: Buffer): Span | undefined {
@@ -56,7 +62,7 @@ export async function applyInRoot(command: Command, shard: Shard, engine: Engine
 }
 
 async function applyDecide(
-  { decision: wanted, attached, endedLease, handOver, session, answer }: Decide,
+  { decision: wanted, attached, endedLease, endedAt, handOver, session, answer }: Decide,
   stamp: number,
   shard: Shard,
   engine: EngineReader,
@@ -68,7 +74,8 @@ async function applyDecide(
   const operations: Operation[] = []
   for (const { lease, span } of attached) operations.push(await attach(lease, spanFrom(span!), engine))
   if (endedLease) {
-    if (!(await engine.get(endingLeaseKey(endedLease)))) throw new KvError('LEASE_NOT_FOUND')
+    const stored = await engine.get(endingLeaseKey(endedLease))
+    if (!stored || decodeStored(StoredLease, stored).endedAt !== endedAt) throw new KvError('LEASE_NOT_FOUND')
     operations.push({ type: 'delete', key: endingLeaseKey(endedLease) })
   }
   if (session) operations.push(answerOperation(session, rebase(answer!, stamp)))

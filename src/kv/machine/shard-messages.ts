@@ -99,6 +99,8 @@ export const Decide = {
   /** The leases that get keys, each with a span that has these keys. */
   attached: repeated(message(2, { lease: id64(1), span: message(2, StoredSpan) })),
   endedLease: id64(3),
+  /** Tells that lease from a later one with its id; see `StoredLease`. */
+  endedAt: int64(7),
   /** The keys that a hand-over moves, and their new region. */
   handOver: message(4, { span: message(1, StoredSpan), region: int64(2) }),
   session: message(5, Session),

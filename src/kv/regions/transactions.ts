@@ -8,6 +8,7 @@
  * Leases and sessions are in the root, so a write that names one takes the third way.
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
+import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
 import { checkAlarms } from '../machine/alarms.ts'
 import { type Command, decodeCommand } from '../machine/command.ts'
@@ -15,7 +16,7 @@ import { claimIn } from '../machine/locks.ts'
 import type { Outcome } from '../machine/machine.ts'
 import { type Evaluation, rebase } from '../machine/rebase.ts'
 import type { RegionMap } from '../machine/region-map.ts'
-import { spanOfLease } from '../machine/root-commands.ts'
+import { StoredLease, spanOfLease } from '../machine/root-commands.ts'
 import { type Answer, decodeAnswer, findAnswer } from '../machine/sessions.ts'
 import type { TxnRequest } from '../messages.ts'
 import { branchesOf, type Footprint, footprintOf, writesOf } from '../mvcc/footprint.ts'
@@ -30,7 +31,7 @@ import { RoutedView } from './routed-reads.ts'
 import { isKvError, type Router, requireSuccess } from './router.ts'
 
 const NO_END = Buffer.alloc(0)
-/** Time in which a transaction must get its locks and be evaluated, if that makes progress. */
+/** Time for which the end of a lease waits for its regions. The root's leader then begins again. */
 const LEASE_END_MS = 30_000
 
 interface Evaluated extends Evaluation {
@@ -74,7 +75,8 @@ export class Transactions {
         first += count
         return count > 0 ? { region, runs: [first - count, count] } : []
       })
-      const { decision } = await attempt.decide({ decision: { shares }, endedLease: lease })
+      const { endedAt } = decodeStored(StoredLease, stored!)
+      const { decision } = await attempt.decide({ decision: { shares }, endedLease: lease, endedAt })
       this.#router.note(decision!.revision)
       return decision!.revision
     }

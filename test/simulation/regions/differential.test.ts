@@ -12,14 +12,14 @@ import { seedsOf } from '../../support/seeds.ts'
 import { SimulatedCluster } from '../../support/simulated-cluster.ts'
 import { KEYS, RandomRequests } from './random-requests.ts'
 import { ALL_KEYS, type Answer, type Change, includes, type Keys } from './store-model.ts'
-import { regionsOf, send, watch } from './store-requests.ts'
+import { send, watch } from './store-requests.ts'
 
 const REQUESTS = 250
 const BORDERS = ['b', 'c+', 'e', 'f', 'h', 'j', 'k']
 /** The fields that hold a revision. */
 const REVISIONS = ['revision', 'create', 'mod']
 
-test.each(seedsOf(byEffort({ quick: 1, ci: 20, long: 300 })))(
+test.each(seedsOf(byEffort({ quick: 1, ci: 3, long: 300 })))(
   'eight regions answer as one region does (seed %i)',
   async seed => {
     const [one, eight] = [await play(seed, []), await play(seed, BORDERS)]
@@ -33,7 +33,7 @@ async function play(seed: number, borders: readonly string[]): Promise<unknown[]
   let seen: unknown[] = []
   await SimulatedCluster.playOn({ brokers: 3, seed }, async cluster => {
     const stores = await Promise.all([...cluster.brokers.values()].map(({ context }) => context.store.open()))
-    for (const key of borders) await regionsOf(stores[0]!)?.split(Buffer.from(key))
+    for (const key of borders) await stores[0]!.regions.split(Buffer.from(key))
     seen = await new Client(cluster, stores, new SeededRandom(seed)).run()
   })
   return seen

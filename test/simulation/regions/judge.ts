@@ -193,7 +193,8 @@ class Judge {
     const assign = (rank: number, tried: Set<Call>): boolean =>
       open.some(call => {
         const { revision } = this.#steps[rank]!
-        const mayBe = call.floor < revision && (call.reply?.revision ?? revision) === revision
+        // If another broker has deleted the keys first, a revocation reports a later revision.
+        const mayBe = call.floor < revision && (call.reply?.revision ?? revision) >= revision
         if (!mayBe || tried.has(call) || !this.#hasMade(call, rank)) return false
         tried.add(call)
         if (ranks.has(call) && !assign(ranks.get(call)!, tried)) return false

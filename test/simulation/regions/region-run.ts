@@ -7,7 +7,7 @@
  */
 import { pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
-import type { RegionAdmin, RegionStats } from '../../../src/kv/regions/region-admin.ts'
+import type { RegionAdmin } from '../../../src/kv/regions/region-admin.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { ClusterNodes } from '../cluster-nodes.ts'
 import { Simulation } from '../simulation.ts'
@@ -16,7 +16,6 @@ import { BORDERS } from './random-requests.ts'
 import { RegionClients } from './region-clients.ts'
 import { RegionFaults } from './region-faults.ts'
 import { StoreAccess } from './store-access.ts'
-import { regionsOf } from './store-requests.ts'
 
 const BROKERS = 5
 const FAULTS_MS = 3_000
@@ -159,10 +158,8 @@ class RegionRun {
     const node = this.#access.anyNode()
     this.#handOvers++
     this.#faults.noteCoordinator(node)
-    const work = async (store: KvStore) => {
-      const admin = regionsOf(store)
-      return admin && this.#change(admin, text => this.#simulation.note(`node ${node.id} ${text}`))
-    }
+    const work = (store: KvStore) =>
+      this.#change(store.regions, text => this.#simulation.note(`node ${node.id} ${text}`))
     const { result } = await this.#access.call(work, REFUSALS, node)
     if (result) this.#done[result]++
     this.#handOvers--
@@ -191,9 +188,7 @@ class RegionRun {
   }
 
   #findLocks(): string | undefined {
-    const locked = this.#nodes.all.find(
-      ({ broker }) => (broker?.context.store.stats as { regions?: RegionStats } | undefined)?.regions?.locks,
-    )
+    const locked = this.#nodes.all.find(({ broker }) => broker?.context.store.stats?.regions.locks)
     return locked && `node ${locked.id} still has locks`
   }
 
@@ -221,7 +216,7 @@ class RegionRun {
 }
 
 async function findProblem(store: KvStore): Promise<string | undefined> {
-  const regions = (await regionsOf(store)?.list()) ?? []
+  const regions = await store.regions.list()
   const unsound = regions.find(({ problem, bytes }) => problem !== undefined || bytes === undefined)
   return unsound && `region ${unsound.id}: ${unsound.problem ?? 'its leader does not answer'}`
 }

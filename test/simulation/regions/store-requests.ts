@@ -13,7 +13,6 @@ import {
 } from '../../../src/kv/messages.ts'
 import { spanOf } from '../../../src/kv/mvcc/keys.ts'
 import type { KvEvent } from '../../../src/kv/mvcc/write-set.ts'
-import type { RegionAdmin } from '../../../src/kv/regions/region-admin.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { decodeMessage, encodeMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import type {
@@ -51,11 +50,6 @@ const RESULTS = {
   '>': CompareResult.GREATER,
   '<': CompareResult.LESS,
   '!=': CompareResult.NOT_EQUAL,
-}
-
-/** Returns undefined as long as the store has no regions. */
-export function regionsOf(store: KvStore): RegionAdmin | undefined {
-  return (store as { regions?: RegionAdmin }).regions
 }
 
 export async function send(store: KvStore, request: Request, sending: Sending = {}): Promise<Reply> {
