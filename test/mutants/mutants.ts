@@ -6,6 +6,7 @@ import { logMutants } from './log-mutants.ts'
 import { lsmMutants } from './lsm-mutants.ts'
 import type { Mutant } from './mutant.ts'
 import { raftMutants } from './raft-mutants.ts'
+import { regionMutants } from './region-mutants.ts'
 import { repairMutants } from './repair-mutants.ts'
 import { transactionMutants } from './transaction-mutants.ts'
 import { walMutants } from './wal-mutants.ts'
@@ -19,5 +20,6 @@ export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...repairMutants,
   ...kvMutants,
+  ...regionMutants,
   ...transactionMutants,
 ]

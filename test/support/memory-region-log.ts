@@ -9,7 +9,7 @@ const NOTHING = Buffer.alloc(0)
 export class MemoryRegionLog implements RegionLog {
   readonly incarnation = 'log'
   isLeading = true
-  readonly term = 1
+  term = 1
   startOffset = 0
   readonly #commands: LoggedCommand[] = []
   readonly #watchers = new Set<() => void>()

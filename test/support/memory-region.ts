@@ -36,13 +36,25 @@ export function storeOf(
   clock: ManualClock,
   values: Partial<LimitValues> = {},
   level = NEWEST_LEVEL,
+  regions = neverSplit(region, clock, level),
 ): KvStore {
   const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
   const disk = { isDiskFull: () => false, onDiskFull: () => {} }
-  // This store is never split. Tests of regions use whole brokers.
+  return new KvStore({
+    region,
+    regions,
+    limits,
+    clock,
+    featureLevel: () => level,
+    space: new StoreSpace({ region, limits, clock, memberId: 1n, ...disk }),
+  })
+}
+
+/** Returns the parts for regions of a store that has none. `memory-regions` has a store that is split. */
+function neverSplit(region: Region, clock: ManualClock, level: number): Regions {
   const refuse = () => Promise.reject(new KvError('NO_LEADER'))
   const placeOf = () => ({ leaderId: 1, replicas: [1] })
-  const regions = new Regions({
+  return new Regions({
     root: region,
     rootLog: new MemoryRegionLog(),
     network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, placeOf },
@@ -51,13 +63,5 @@ export function storeOf(
     logger: silentLogger,
     featureLevel: () => level,
     isAutomatic: false,
-  })
-  return new KvStore({
-    region,
-    regions,
-    limits,
-    clock,
-    featureLevel: () => level,
-    space: new StoreSpace({ region, limits, clock, memberId: 1n, ...disk }),
   })
 }

@@ -78,11 +78,11 @@ export class Stamper {
     try {
       const term = await leadership.begin()
       const first = (await take(batch.length, term)) - batch.length + 1
-      leadership.require(term)
       // Encoded messages that follow each other are decoded as one.
       const stamped = batch.map(({ command }, at) =>
         Buffer.concat([command, encodeCommand({ stamp: first + at })]),
       )
+      leadership.require(term)
       const { outcomes, committed } = region.proposeInTerm(stamped, term)
       this.#appended = { term, committed }
       for (const [at, { resolve, reject }] of batch.entries()) outcomes[at]!.then(resolve, reject)

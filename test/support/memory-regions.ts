@@ -1,0 +1,111 @@
+/**
+ * A key-value store of three regions in memory, on one broker. A test can hold back or lose any request to a
+ * region, and any response. The regions begin at "", "g" and "p", and have the ids 0, 1 and 2.
+ */
+import { silentLogger } from '../../src/base/logger.ts'
+import { SeededRandom } from '../../src/base/random.ts'
+import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
+import { type Command, decodeCommand } from '../../src/kv/machine/command.ts'
+import { Request } from '../../src/kv/regions/messages.ts'
+import { Regions } from '../../src/kv/regions/regions.ts'
+import type { KvStore } from '../../src/kv/server/kv-store.ts'
+import { decodeStored } from '../../src/protocol/protobuf/protobuf-message.ts'
+import { ManualClock } from './manual-clock.ts'
+import { openMemoryRegion, storeOf } from './memory-region.ts'
+import { MemoryRegionLog } from './memory-region-log.ts'
+
+export interface SentRequest extends Request {
+  readonly region: number
+  /** The first command, if there is one. */
+  readonly command: Command | undefined
+}
+
+type Interceptor = (request: SentRequest, serve: () => Promise<Buffer>) => Promise<Buffer> | undefined
+
+export class MemoryRegions {
+  readonly clock = new ManualClock()
+  readonly logs = [0, 1, 2, 3].map(() => new MemoryRegionLog())
+  store!: KvStore
+  #interceptors: Interceptor[] = []
+
+  static async open(): Promise<MemoryRegions> {
+    const world = new MemoryRegions()
+    await world.#open()
+    for (const key of ['g', 'p']) await world.finish(world.store.regions.split(Buffer.from(key)))
+    await world.clock.advance(100)
+    return world
+  }
+
+  regionOf(id: number) {
+    return this.store.routing.serverOf(id)!.region
+  }
+
+  /** Lets `handle` deal with the next request of a kind. */
+  intercept(
+    isWanted: (request: SentRequest) => unknown,
+    handle: (serve: () => Promise<Buffer>) => Promise<Buffer>,
+  ): void {
+    const interceptor: Interceptor = (request, serve) => {
+      if (!isWanted(request)) return undefined
+      this.#interceptors = this.#interceptors.filter(one => one !== interceptor)
+      return handle(serve)
+    }
+    this.#interceptors.push(interceptor)
+  }
+
+  /** Holds back the next request of a kind, or its response, until the returned function is called. */
+  hold(what: 'request' | 'response', isWanted: (request: SentRequest) => unknown): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.intercept(isWanted, serve =>
+      what === 'request' ? promise.then(serve) : serve().finally(() => promise),
+    )
+    return resolve
+  }
+
+  /** Returns whether some work is still under way after a moment. */
+  async waits(work: Promise<unknown>, ms = 50): Promise<boolean> {
+    let isDone = false
+    work.finally(() => (isDone = true)).catch(() => {})
+    await this.clock.settle()
+    for (let passed = 0; passed < ms && !isDone; passed += 10) await this.clock.advance(10)
+    return !isDone
+  }
+
+  /** Lets time pass until some work is done. */
+  async finish<T>(work: Promise<T>): Promise<T> {
+    if (await this.waits(work, 20_000)) throw new Error('the work does not end')
+    return work
+  }
+
+  async #open(): Promise<void> {
+    const { clock } = this
+    const open = async (id: number) =>
+      (await openMemoryRegion({ log: this.logs[id]!, clock, timeoutMs: 7_000 })).region
+    const call = (region: number, encoded: Buffer) => {
+      const request = decodeStored(Request, encoded)
+      const command = request.commands[0] && decodeCommand(request.commands[0])
+      const serve = () => regions.serverOf(region)!.serve(encoded)
+      for (const intercept of this.#interceptors) {
+        const response = intercept({ ...request, region, command }, serve)
+        if (response) return response
+      }
+      return serve()
+    }
+    const nothing = async () => {}
+    const placeOf = () => ({ leaderId: 1, replicas: [1] })
+    const root = await open(0)
+    const regions = new Regions({
+      root,
+      rootLog: this.logs[0]!,
+      network: { nodeId: 1, call, create: nothing, move: nothing, isAlive: () => true, placeOf },
+      clock,
+      random: new SeededRandom(1),
+      logger: silentLogger,
+      featureLevel: () => NEWEST_LEVEL,
+      isAutomatic: false,
+    })
+    for (const id of [1, 2, 3])
+      regions.add({ id, region: await open(id), log: this.logs[id]!, hasRoom: () => true })
+    this.store = storeOf(root, clock, {}, NEWEST_LEVEL, regions)
+  }
+}
