@@ -45,6 +45,13 @@ interface PlayedFault extends FaultTimes {
 /** Returns a time of the monotonic clock in milliseconds since 1970. */
 const wallTime = (ms: number) => Math.round(performance.timeOrigin + ms)
 
+interface RoundOptions {
+  readonly draw: Draw
+  readonly report: Report
+  /** Whether the regions of the key-value store split, merge and move. */
+  readonly hasRegions?: boolean
+}
+
 export class Round {
   readonly #cluster: Cluster
   readonly #draw: Draw
@@ -57,7 +64,7 @@ export class Round {
   readonly #store: StoreWorkload | undefined
   readonly #played: PlayedFault[] = []
 
-  constructor(cluster: Cluster, number: number, { draw, report }: { draw: Draw; report: Report }) {
+  constructor(cluster: Cluster, number: number, { draw, report, hasRegions }: RoundOptions) {
     this.#cluster = cluster
     this.#draw = draw
     this.#report = report
@@ -68,7 +75,7 @@ export class Round {
     this.#topics = new TopicChurn(this.#addresses, made)
     this.#rules = new AccessChurn(this.#addresses, made)
     const endpoints = cluster.nodes.flatMap(({ storePort }) => (storePort ? `${host}:${storePort}` : []))
-    if (endpoints.length > 0) this.#store = new StoreWorkload(endpoints, `load-${number}`, draw)
+    if (endpoints.length > 0) this.#store = new StoreWorkload(endpoints, `load-${number}`, draw, hasRegions)
   }
 
   /** The faults with their times, which have the form of the times in the logs of the nodes. */
@@ -205,13 +212,18 @@ export class Round {
     console.log(`        ${unknown} batches without a known result, ${endedLives} producer ids given up`)
     console.log(`        records by partition: ${stored}`)
     if (!this.#store) return
-    const { operations, oldReads, watches, leases } = this.#store.history
+    const { operations, oldReads, watches, leases, audits } = this.#store.history
     const unanswered = operations.filter(({ revision }) => revision === undefined).length
     const changes = watches[0]!.changes.length
     console.log(
       `        keys: ${operations.length + oldReads.length} requests, ${unanswered} without an answer`,
     )
     console.log(`        keys: ${changes} changes, ${leases.length} leases`)
+    if (!this.#store.regions) return
+    const { splits, merges, moves } = this.#store.regions.counts
+    console.log(
+      `        regions: ${splits} splits, ${merges} merges, ${moves} moves, ${audits.length} audits`,
+    )
   }
 }
 

@@ -2,7 +2,7 @@
  * Makes the nodes of a cluster fail under load, and checks that no client has seen anything wrong:
  *
  *     node test/chaos/run.ts [--kills N | --long] [--seed N] [--from N] [--to N] [--peer kafka]
- *         [--only WORDS] [--nodes N] [--keep] [--command PATH]
+ *         [--only WORDS] [--nodes N] [--regions] [--keep] [--command PATH]
  *
  * Three real processes serve idempotent producers, consumers and consumer groups, and clients of the
  * key-value store. Meanwhile nodes are killed, paused and cut off from each other, and their power fails.
@@ -18,6 +18,9 @@
  * can be divided: with the same seed, `--to 30` plays the first 30 rounds, and `--from 31` the others. With
  * `--peer kafka`, the cluster consists of Apache Kafka. `--command` names the `bin/loggerhead.js` of an
  * installed package. By default, the nodes run the build of this checkout.
+ *
+ * With `--regions`, the regions of the key-value store split, merge and move all the time, so that many
+ * transactions cross regions. A move changes the brokers of a region only with more than three nodes.
  *
  * If something is wrong, or with `--keep`, the folders of the nodes remain, and the faults are listed with
  * their times. The last line of the output is `N passed, N failed`.
@@ -51,6 +54,7 @@ const { values } = parseArgs({
     peer: { type: 'string', default: 'loggerhead' },
     only: { type: 'string', default: '' },
     nodes: { type: 'string', default: '3' },
+    regions: { type: 'boolean', default: false },
     keep: { type: 'boolean', default: false },
     command: { type: 'string' },
   },
@@ -140,7 +144,7 @@ async function playRound(cluster: Cluster, number: number, plan: readonly string
   const began = performance.now()
   await startAll(cluster.nodes)
   console.log(`        the cluster serves clients after ${Math.round(performance.now() - began)} ms`)
-  const round = new Round(cluster, number, { draw, report })
+  const round = new Round(cluster, number, { draw, report, hasRegions: values.regions })
   const isGood = await round.play(plan, folder)
   if (!isGood || values.keep) for (const line of round.faultLines) console.log(`        ${line}`)
   return isGood

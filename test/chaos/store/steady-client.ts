@@ -24,6 +24,12 @@ const linearizableLevels = ['index', 'lease', 'log']
 /** The name under which acknowledged writes are counted. */
 export const storeName = 'the key-value store'
 
+/** Returns the group of keys that the clients use now, or a later one. */
+export function currentGroup({ operations }: StoreHistory, ahead = 0): { group: string; keys: string[] } {
+  const group = `${Math.floor(operations.length / groupSize) + ahead}`
+  return { group, keys: keyNames.map(name => `${group}/${name}`) }
+}
+
 export interface SteadyClientOptions {
   readonly name: string
   readonly endpoints: readonly string[]
@@ -103,9 +109,7 @@ export class SteadyClient {
   }
 
   async #operate(): Promise<void> {
-    const { operations } = this.#options.history
-    const group = `${Math.floor(operations.length / groupSize)}`
-    const keys = keyNames.map(name => `${group}/${name}`)
+    const { group, keys } = currentGroup(this.#options.history)
     const key = keys[this.#draw(keys.length)]!
     const kinds = [
       () => this.#write(group, this.#put(key)),

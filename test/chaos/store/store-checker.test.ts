@@ -55,6 +55,7 @@ function history(): StoreHistory {
       { watcher: 'watcher 2', changes: [...changes] },
     ],
     leases: [{ key: 'leased/x', ttlMs: 2_000, renewals: [5_900, 7_900] }],
+    audits: [{ revision: 5, sum: 0 }],
     hashes: [
       { node: 'node 1', hash: 7 },
       { node: 'node 2', hash: 7 },
@@ -68,6 +69,10 @@ const faultsOf = (checked: StoreHistory) =>
 
 test('a correct history has no faults', () => {
   expect(faultsOf(history())).toEqual([])
+})
+
+test('finds a read that sees half of a transfer', () => {
+  expect(faultsOf({ ...history(), audits: [{ revision: 5, sum: -30 }] })).toEqual(['transfers'])
 })
 
 const replace = <T>(list: T[], index: number, changed: Partial<T>) => {

@@ -17,6 +17,7 @@ export const storePromises = {
   writes: 'keys: every write is carried out once, and has the revision of its answer',
   watches: 'keys: every watcher hears of each change once, in order',
   leases: 'keys: no lease ends while it is renewed, and none is renewed after its end',
+  transfers: 'keys: no transfer between accounts makes or loses money',
   replicas: 'keys: all nodes have the same keys and values',
   refusals: 'keys: no client gets a wrong error',
 } as const
@@ -33,6 +34,9 @@ export function checkStore(history: StoreHistory): Record<StoreFault, string[]> 
     writes: [...wrongWrites(history, changes)],
     watches: history.watches.flatMap(watched => [...wrongWatch(watched, reference)]),
     leases: [...wrongLeases(history)],
+    transfers: history.audits
+      .filter(({ sum }) => sum !== 0)
+      .map(({ revision, sum }) => `the accounts add up to ${sum} at revision ${revision}`),
     replicas:
       new Set(history.hashes.map(({ hash }) => hash)).size > 1 ? [JSON.stringify(history.hashes)] : [],
     refusals: history.refusals,

@@ -58,16 +58,23 @@ export interface NodeHash {
   readonly hash: number
 }
 
+/** The sum of all accounts in one read. */
+export interface Audit {
+  readonly revision: number
+  readonly sum: number
+}
+
 export interface StoreHistory {
   readonly operations: StoreOperation[]
   readonly oldReads: OldRead[]
   readonly watches: Watched[]
   readonly leases: LeaseLife[]
+  readonly audits: Audit[]
   readonly hashes: NodeHash[]
   /** Answers that a client must never get, whatever happens to the nodes. */
   readonly refusals: string[]
 }
 
 export function emptyStoreHistory(): StoreHistory {
-  return { operations: [], oldReads: [], watches: [], leases: [], hashes: [], refusals: [] }
+  return { operations: [], oldReads: [], watches: [], leases: [], audits: [], hashes: [], refusals: [] }
 }

@@ -1,6 +1,7 @@
 /**
  * Creates the load of the key-value store in a round: clients that read and write, watchers that hear of
- * everything, leases, and a compaction now and then.
+ * everything, leases, and a compaction now and then. With regions, there are also transfers between
+ * accounts, and the regions split, merge and move where the clients work.
  */
 import { sleep, until } from '../../../compat-tests/support/process.ts'
 import { RpcError } from '../../../src/base/node/rpc-client.ts'
@@ -9,15 +10,20 @@ import { Status } from '../../../src/kv/errors.ts'
 import type { Draw } from '../../crash/draw.ts'
 import { AckTimes } from '../ack-times.ts'
 import { LeaseHolder, leased } from './lease-holder.ts'
-import { SteadyClient, storeName } from './steady-client.ts'
+import { RegionChanger } from './region-changer.ts'
+import { currentGroup, SteadyClient, storeName } from './steady-client.ts'
 import { SteadyWatcher } from './steady-watcher.ts'
 import { StoreConnection } from './store-connection.ts'
 import { emptyStoreHistory } from './store-history.ts'
+import { accounts, Teller } from './teller.ts'
 
 const clients = 5
 /** Number of clients that send a write again if there is no answer. */
 const sessions = 3
 const holders = 3
+const tellers = 2
+const regionsMax = 10
+const regionPauseMs = 300
 const compactionMs = 4_000
 const pauseMs = 100
 const seedMax = 2 ** 31
@@ -25,6 +31,9 @@ const seedMax = 2 ** 31
 export class StoreWorkload {
   readonly history = emptyStoreHistory()
   readonly times = new AckTimes()
+  /** Undefined if the store keeps its one region. */
+  readonly regions: RegionChanger | undefined
+  readonly #tellers: readonly Teller[] = []
   readonly #endpoints: readonly string[]
   readonly #prefix: string
   readonly #clients: readonly SteadyClient[]
@@ -35,7 +44,7 @@ export class StoreWorkload {
   #compacting: Promise<void> | undefined
 
   /** Endpoints have the form `host:port`. There is one for each node. */
-  constructor(endpoints: readonly string[], name: string, draw: Draw) {
+  constructor(endpoints: readonly string[], name: string, draw: Draw, hasRegions = false) {
     const { history, times } = this
     const prefix = `${name}/`
     this.#endpoints = endpoints
@@ -51,13 +60,25 @@ export class StoreWorkload {
       (_, index) => new LeaseHolder({ ...shared(), name: `holder${index + 1}` }),
     )
     this.#watchers = endpoints.map((_, first) => new SteadyWatcher({ endpoints, first, prefix, history }))
+    if (!hasRegions) return
+    this.#tellers = Array.from({ length: tellers }, () => new Teller(shared()))
+    const borders = () =>
+      [
+        ...currentGroup(history).keys,
+        ...currentGroup(history, 1).keys,
+        ...accounts.slice(1),
+        `${leased}holder2`,
+      ].map(key => prefix + key)
+    const { refusals } = history
+    this.regions = new RegionChanger({ ...shared(), borders, refusals, regionsMax, pauseMs: regionPauseMs })
   }
 
   async start(timeoutMs: number): Promise<void> {
     const first = (await this.#write('first', timeoutMs)) + 1
     for (const watcher of this.#watchers) watcher.start(first)
-    for (const actor of [...this.#clients, ...this.#holders]) actor.start()
+    for (const actor of [...this.#clients, ...this.#holders, ...this.#tellers]) actor.start()
     this.#compacting = this.#compactOften()
+    await this.regions?.start(2, timeoutMs)
     await this.progress(timeoutMs)
   }
 
@@ -70,9 +91,11 @@ export class StoreWorkload {
   /** Ends the load, and adds the state of each node to the history. All nodes must run. */
   async stop(timeoutMs: number): Promise<void> {
     this.#isStopping = true
-    await Promise.all([...this.#clients, ...this.#holders].map(actor => actor.stop()))
+    const actors = [...this.#clients, ...this.#holders, ...this.#tellers, this.regions]
+    await Promise.all(actors.map(actor => actor?.stop()))
     await this.#compacting
     try {
+      await this.regions?.whenSound(timeoutMs)
       await this.#whenLeasesHaveEnded(timeoutMs)
       const last = await this.#write('last', timeoutMs)
       await Promise.all(this.#watchers.map(watcher => watcher.catchUp(last, timeoutMs)))
