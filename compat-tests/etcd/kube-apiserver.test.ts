@@ -3,7 +3,8 @@
  * server compacts the store every few seconds, members are killed, and the server starts again.
  *
  * With its watch cache, the server reads the store only when it starts. So everything is done once more
- * without the cache. The tests build on each other, and run only with `--long`. Variables change them:
+ * without the cache. Then both are repeated while the store's regions split, merge and move.
+ * The tests build on each other, and run only with `--long`. Variables change them:
  *
  * - KUBE_OBJECTS and KUBE_SECRETS: the number of all objects, and of the large secrets among them.
  * - KUBE_STORE=etcd: uses etcd, as the control.
@@ -14,6 +15,8 @@ import { copyFile, glob, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { RegionChanger } from '../../test/chaos/store/region-changer.ts'
+import { commitSeed } from '../../test/support/commit.ts'
 import { type Launched, sleep, until } from '../support/process.ts'
 import { ApiServer, installApiServer, type KubeObject } from './api-server.ts'
 import { type EtcdProgram, type Member, membersOf, startMembers } from './members.ts'
@@ -188,6 +191,39 @@ async function keepLogs(target: string): Promise<void> {
     await copyFile(join(folder, path), join(target, path.replace('/', '-')))
 }
 
+/** Regions begin among the objects of the test, and among those of the server itself. */
+const borders = [
+  ...['configmaps', 'secrets'].flatMap(kind =>
+    ['object-2', 'object-4', 'object-7', 'passing-'].map(name => `/registry/${kind}/proof/${name}`),
+  ),
+  ...['/registry/clusterroles/system:', '/registry/leases/', '/registry/masterleases/', 'compact_rev_key'],
+]
+
+/** Lets the regions change during the tests of the current suite. */
+function changeRegions(): void {
+  const refusals: string[] = []
+  let changer: RegionChanger
+  beforeAll(() => {
+    const endpoints = members.map(({ client }) => new URL(client).host)
+    const options = { endpoints, refusals, seed: commitSeed, regionsMax: 8, pauseMs: 500 }
+    changer = new RegionChanger({ ...options, borders: () => borders })
+    return changer.start(4, timeout)
+  }, timeout)
+
+  afterAll(async () => {
+    await changer.stop()
+    process.stderr.write(`changes of regions: ${JSON.stringify(changer.counts)}\n`)
+    await changer.whenSound(60_000)
+    expect(refusals).toEqual([])
+    expect(changer.counts.merges).toBeGreaterThan(0)
+  }, timeout)
+}
+
+/** Whether the server has its watch cache, and whether regions change. etcd has no regions. */
+const forms = (program === 'etcd' ? [false] : [false, true]).flatMap(hasRegions =>
+  [true, false].map(hasCache => [hasCache, hasRegions]),
+)
+
 const apiServerMissing = await installApiServer()
 if (apiServerMissing) process.stderr.write(`SKIPPED: ${apiServerMissing}\n`)
 
@@ -218,7 +254,9 @@ describe.skipIf(apiServerMissing)(
       await rm(folder, { recursive: true, force: true })
     })
 
-    describe.each([true, false])('with --watch-cache=%s', hasCache => {
+    describe.each(forms)('with --watch-cache=%s, and changing regions: %s', (hasCache, hasRegions) => {
+      if (hasRegions) changeRegions()
+
       test('becomes ready again after a kill', () => server.start([compaction, `--watch-cache=${hasCache}`]))
 
       test('lists all objects, in pages and at once', async () => {

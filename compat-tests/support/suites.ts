@@ -31,7 +31,7 @@ export const isOfImage = oneOf('docker/**')
 /** Suites that run only with --long. */
 export const isLong = oneOf(
   'cluster/{securing,upgrade,upgrade-from-commit}.test.ts',
-  'etcd/{h2spec,kube-apiserver,kubernetes}.test.ts',
+  'etcd/{h2spec,kube-apiserver,kubernetes,regions}.test.ts',
   'helm/chart.test.ts',
   'mirror-maker/**',
   'security/{rights,rules,tools}.test.ts',
