@@ -18,7 +18,9 @@ export function spread(samples: readonly number[]): string {
 export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string {
   if (!must) return '–'
   const [sign, bound] = must.atLeast === undefined ? ['≤', must.atMost!] : ['≥', must.atLeast]
-  const number = bound < 1 && !Number.isInteger(bound * 10) ? `1/${Math.round(1 / bound)}` : String(bound)
+  const isFraction =
+    bound < 1 && !Number.isInteger(bound * 10) && Math.abs(1 / bound - Math.round(1 / bound)) < 0.01
+  const number = isFraction ? `1/${Math.round(1 / bound)}` : String(bound)
   const goal = `${sign} ${number} ${{ ratio: '×', limit: '× the limit', value: unit }[must.of]}`.trimEnd()
   return must.or ? `${goal}, or ${mustText({ must: must.or, unit })}` : goal
 }

@@ -5,16 +5,20 @@
  * A figure is the median of its rounds, and a ratio that of the rounds' ratios. On a machine that has other
  * work, the CPU time per request says more than the throughput. A row that cannot be measured says why, and
  * the next one gets new servers.
+ *
+ * The rows about regions have a table of their own, because they compare simulated clusters with each other.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { run } from '../../compat-tests/support/process.ts'
 import { mustText, spread } from '../figure-text.ts'
 import { type Finding, ratios, verdict } from '../finding.ts'
-import { installCommit, installPackage } from '../install.ts'
+import { installCommit, installPackage, node } from '../install.ts'
 import { hostFacts } from '../machine.ts'
 import { KvCharts } from './charts.ts'
+import { REGION_ROWS } from './regions/rows.ts'
 import { cpu, everydayRows, type Group, groupsOf, type Quantity, type Row } from './rows.ts'
 import { type KvReport, type KvServers, type LoadOptions, startEtcd, startLoggerhead } from './servers.ts'
 
@@ -38,9 +42,11 @@ const seconds = Number(values.seconds)
 const scaled = (size: number) => Math.ceil(size * Number(values.scale))
 const groups = groupsOf(scaled)
 const allRows = groups.flatMap(group => group.rows)
+const regionRows = Object.keys(REGION_ROWS)
 
 const usage = `npm run bench -- kv [options]
   --rows a,b      ${allRows.map(row => row.name).join(', ')}
+                  simulated: ${regionRows.join(', ')}
   --nodes 1,3     numbers of nodes (1,3)
   --rounds N      pairs of runs (5)
   --starts N      repeats all rounds this often, each time with new processes (1)
@@ -134,18 +140,52 @@ async function compare(rows: readonly Row[], group: Group, folder: string, nodes
 function print(what: string, quantities: readonly Quantity[], reports: Pair<KvReport[]>): void {
   for (const { unit, of, must } of quantities) {
     const [ours, theirs] = [reports[0].map(of), reports[1].map(of)]
-    const finding: Finding = { what, unit, ours, theirs, ...(must && { must }) }
-    // The unit is in the first column already.
-    const goal = mustText({ ...finding, unit: '' }).trim()
-    const cells = [`${what}, ${unit}`, spread(ours), spread(theirs), spread(ratios(finding)), goal]
-    console.log(`| ${cells.join(' | ')} | ${verdict(finding)} |`)
+    printFinding({ what, unit, ours, theirs, ...(must && { must }) })
   }
 }
 
-async function printTable(folder: string, nodeCounts: readonly number[]): Promise<void> {
-  const wanted = values.rows?.split(',') ?? (base ? everydayRows : allRows).map(row => row.name)
-  const unknown = wanted.find(name => !allRows.some(row => row.name === name))
+function printFinding(finding: Finding): void {
+  const { what, unit, ours, theirs } = finding
+  // The unit is in the first column already.
+  const goal = mustText({ ...finding, unit: '' }).trim()
+  const cells = [`${what}, ${unit}`, spread(ours), spread(theirs), spread(ratios(finding)), goal]
+  console.log(`| ${cells.join(' | ')} | ${verdict(finding)} |`)
+}
+
+function wantedRows(): string[] {
+  const known = [...allRows.map(row => row.name), ...regionRows]
+  const wanted = values.rows?.split(',') ?? (base ? everydayRows.map(row => row.name) : known)
+  const unknown = wanted.find(name => !known.includes(name))
   if (unknown !== undefined) throw new Error(`there is no row ${unknown}\n${usage}`)
+  return wanted
+}
+
+async function printTables(folder: string, nodeCounts: readonly number[]): Promise<void> {
+  const wanted = wantedRows()
+  const simulated = regionRows.filter(name => wanted.includes(name))
+  if (wanted.some(name => !simulated.includes(name))) await printTable(wanted, folder, nodeCounts)
+  if (simulated.length > 0) await printRegions(simulated)
+}
+
+async function printRegions(names: readonly string[]): Promise<void> {
+  console.log('\n| | measured | against | ratio | must | |\n| --- | --- | --- | --- | --- | --- |')
+  const program = join(import.meta.dirname, 'regions/measure.ts')
+  for (const name of names) {
+    const args = ['--expose-gc', program, name, values.rounds, values.scale]
+    const { code, stdout, stderr } = await run(node, args, { timeoutMs: 900_000 })
+    if (code === 0) for (const finding of JSON.parse(stdout)) printFinding(finding)
+    else {
+      console.log(`| ${name} | – | – | – | – | fail: ${/^\w*Error.*/m.exec(stderr)?.[0] ?? `exit ${code}`} |`)
+      process.exitCode = 1
+    }
+  }
+}
+
+async function printTable(
+  wanted: readonly string[],
+  folder: string,
+  nodeCounts: readonly number[],
+): Promise<void> {
   if (base) await installCommit(join(folder, 'base'), base)
   console.log(
     `\n| | Loggerhead | ${base ?? 'etcd'} | ratio | must | |\n| --- | --- | --- | --- | --- | --- |`,
@@ -175,7 +215,7 @@ async function main(): Promise<void> {
   try {
     await installPackage(folder)
     for (const fact of await hostFacts(folder, base ?? 'etcd 3.7')) console.log(`- ${fact}`)
-    await (values.charts ? drawCharts : printTable)(folder, values.nodes.split(',').map(Number))
+    await (values.charts ? drawCharts : printTables)(folder, values.nodes.split(',').map(Number))
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
