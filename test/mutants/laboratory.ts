@@ -117,6 +117,8 @@ function endOf({ startTime = 0, duration = 0 }: TestResult): number {
   return startTime + duration
 }
 
+const REGION_RULES = ['src/kv/regions/rules.test.ts']
+
 /**
  * The paths of the tests that may find a defect. The keys are the folders of the source files. Defects of the
  * write-ahead log may also appear in the tests of an engine that uses it.
@@ -159,6 +161,11 @@ const testsByFolder = {
   'src/cluster/backup/consistent-cut.ts': ['src/broker/backup-requests.test.ts'],
   'src/cluster/': ['src/cluster/partitions/partition.test.ts'],
   'src/coordinator/': ['src/coordinator'],
+  'src/kv/regions/': REGION_RULES,
+  'src/kv/machine/locks.ts': REGION_RULES,
+  'src/kv/machine/root-commands.ts': REGION_RULES,
+  'src/kv/machine/shard-commands.ts': REGION_RULES,
+  'src/kv/server/routed-responder.ts': REGION_RULES,
   'src/kv/': ['src/kv'],
   'src/broker/connections/connection-responses.ts': ['src/broker/fetching/read-partitions.test.ts'],
   'src/broker/kv/': ['src/broker/kv'],

@@ -131,13 +131,19 @@ export const regionMutants: readonly Mutant[] = [
     breaks: 'a hand-over does not wait for the locks of transactions',
     file: `${MACHINE}/shard-commands.ts`,
     text: '  if (refusal) return refusal\n',
-    instead: '  if (refusal && !prepare.gives) return refusal\n',
+    instead: '  if (refusal && prepare.txn) return refusal\n',
   },
   {
     breaks: 'the lock of a hand-over stops only writers',
     file: `${REGIONS}/hand-over.ts`,
-    text: 'const lock = { writes:',
-    instead: 'const lock = { reads:',
+    text: 'const tail = { writes:',
+    instead: 'const tail = { reads:',
+  },
+  {
+    breaks: 'a region loses its last keys while it takes those of its neighbour',
+    file: `${REGIONS}/hand-over.ts`,
+    text: '{ lock: tail,',
+    instead: '{ lock,',
   },
   {
     breaks: 'changes between the first copy and the lock are not copied',

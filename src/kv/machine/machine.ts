@@ -274,7 +274,7 @@ export class Machine {
   /** Takes over the state to which the entries belong that were written to the engine after `clear`. */
   async adopt(encodedState: Buffer): Promise<void> {
     await this.engine.write([{ type: 'put', key: STATE_KEY, value: encodedState }])
-    this.#setState(decodeState(encodedState))
+    this.#setState(decodeState(Buffer.from(encodedState))) // its keys outlive the buffer of the log
     this.#completion?.resolve()
     this.#completion = undefined
   }

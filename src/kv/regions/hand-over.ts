@@ -51,10 +51,12 @@ export async function handOver(commits: Commits, span: Span, giver: number, rece
   for (let round = 0; parts > LAST_PARTS && round < ROUNDS_MAX; round++)
     parts = await catchUp((await router.now()).revision)
   const lock = { writes: lockable([span]) }
+  // The giver also locks the keys after its own, so that it does not take them while its end moves.
+  const tail = { writes: lockable([{ from: span.from }]) }
   let hasLocked = false
   const failure = await commits.run(async attempt => {
     try {
-      const [locked] = await attempt.prepare(new Map([[giver, { lock, span, gives: true }]]))
+      const [locked] = await attempt.prepare(new Map([[giver, { lock: tail, span, gives: true }]]))
       hasLocked = true
       await catchUp(locked!.revision, attempt.id)
       await attempt.prepare(new Map([[receiver, { lock, span, takes: { copy, compactedRevision } }]]))

@@ -9,9 +9,12 @@ import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
+import { encodeState } from '../machine/machine-state.ts'
 import { Compare, CompareTarget, PutRequest, RequestOp } from '../messages.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
 import { LogTrimmer } from '../region/log-trimmer.ts'
+import { Commits } from './commit.ts'
+import { handOver } from './hand-over.ts'
 import { RoutedView } from './routed-reads.ts'
 
 let world: MemoryRegions
@@ -63,7 +66,7 @@ function depose(id: number): void {
   }
 }
 
-/** Begins a put in region 1 whose stamp is taken, but has not arrived. Returns the stamp, and what lets it go on. */
+/** Begins a put in region 1 whose stamp is on its way. Returns the stamp, and what lets the put go on. */
 async function stampWithoutAppend() {
   const release = world.hold('response', ({ take }) => take?.count)
   const result = router().propose(1, { txn: { success: [putOf('h')] }, level: 8 })
@@ -235,6 +238,26 @@ describe('a hand-over', () => {
     release()
     await world.finish(merged)
     expect(await versionsOf('q')).toEqual([1])
+  })
+
+  test('takes no keys from a region that is about to grow', async () => {
+    const release = world.hold('request', isDecide)
+    const merged = merge()
+    await world.waits(merged)
+    const split = handOver(new Commits(router(), world.clock, 2), { from: b('k'), to: b('p') }, 1, 3)
+    expect(await world.waits(split)).toBe(true)
+    release()
+    await world.finish(merged)
+    await expect(world.finish(split)).rejects.toMatchObject({ error: 'WRONG_REGION' })
+  })
+
+  test('is not undone when the log reuses the buffer of a checkpoint', async () => {
+    const { machine } = world.regionOf(1)
+    const state = await machine.atOnce(async (_, present) => encodeState(present))
+    await machine.clear()
+    await machine.adopt(state)
+    state.fill(0)
+    expect(machine.shard!.owned).toEqual({ from: b('g'), to: b('p') })
   })
 
   test('begins again if another copy has removed its own', async () => {
