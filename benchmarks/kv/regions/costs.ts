@@ -20,7 +20,7 @@ const REGIONS = 24
 const ACCOUNTS = 10_000
 const IDLE_MS = 60_000
 
-/** Measures two sides in turn. Returns a function that picks one figure of all rounds but a first, cold one. */
+/** Measures two sides in turn. Returns a function that picks one figure of each warm round. */
 async function inTurn<T>(rounds: number, ours: () => Promise<T>, theirs: () => Promise<T>) {
   const sides = [ours, theirs]
   const found: T[][] = [[], []]

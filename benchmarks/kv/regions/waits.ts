@@ -1,6 +1,6 @@
 /** Measures how long clients wait, in simulated time: during a split, after a kill, and for a watch. */
 import { SeededRandom } from '../../../src/base/random.ts'
-import { RequestOp } from '../../../src/kv/messages.ts'
+import { PutRequest, RequestOp } from '../../../src/kv/messages.ts'
 import { completeMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import type { Finding } from '../../finding.ts'
 import type { RegionRow } from './rows.ts'
@@ -11,7 +11,8 @@ const PUTS_PER_FILL = 128
 const RETRY_MS = 10
 const KILLS = 10
 
-const putOf = (key: Buffer, value: Buffer) => completeMessage(RequestOp, { put: { key, value } })
+const putOf = (key: Buffer, value: Buffer) =>
+  completeMessage(RequestOp, { put: completeMessage(PutRequest, { key, value }) })
 const p99 = (all: readonly number[]) => all.toSorted((a, b) => a - b)[Math.floor(all.length * 0.99)]!
 
 function msOf(what: string, ms: number, atMost?: number): Finding {

@@ -63,6 +63,8 @@ export const kvTopic: InternalTopic = {
   }),
 }
 
+export const REGION_REPLICAS = 3
+
 /** Each region of the store but the first has a partition here. A split adds one if none is spare. */
 export const kvRegionsTopic: InternalTopic = {
   name: KV_REGIONS_TOPIC,
@@ -71,7 +73,10 @@ export const kvRegionsTopic: InternalTopic = {
   featureLevel: FeatureLevel.REGIONS,
   hasOwnCounters: true,
   tailBytesMax: 4 << 20,
-  create: (config, hosts) => ({ ...kvTopic.create!(config, hosts), replicationFactor: Math.min(3, hosts) }),
+  create: (config, hosts, brokers) => ({
+    ...kvTopic.create!(config, hosts, brokers),
+    replicationFactor: Math.min(REGION_REPLICAS, brokers),
+  }),
 }
 
 export const BROKER_TOPICS: readonly InternalTopic[] = [

@@ -45,7 +45,7 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * Returns the shape of the topic, when it is first needed. `hosts` is the number of machines with brokers.
    * Without this, the name is only reserved.
    */
-  create?(config: Config, hosts: number): TopicShape
+  create?(config: Config, hosts: number, brokers: number): TopicShape
   /**
    * Opens the state machine of a partition, on each broker that has a replica. Without this, a part of the
    * broker owns the topic; see `InternalTopics.own`.

@@ -119,8 +119,10 @@ export class InternalTopics {
   async #create(topic: InternalTopic): Promise<TopicImage> {
     const { config, cluster, topicCreation } = this.#options
     if (!topic.create) return topicCreation.createOnUse(topic.name)
-    const hosts = new Set(Array.from(cluster.metadata.brokers, ([nodeId, { host }]) => host || nodeId))
-    const { partitions, replicationFactor = -1 } = topic.create(config, cluster.hasOthers ? hosts.size : 1)
+    const { brokers } = cluster.metadata
+    const hosts = new Set(Array.from(brokers, ([nodeId, { host }]) => host || nodeId))
+    const sizes = cluster.hasOthers ? ([hosts.size, brokers.size] as const) : ([1, 1] as const)
+    const { partitions, replicationFactor = -1 } = topic.create(config, ...sizes)
     return topicCreation.createOnUse(topic.name, {
       partitions,
       replicationFactor:

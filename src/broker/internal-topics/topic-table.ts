@@ -43,7 +43,7 @@ export function clusterTopicsOf(
 
 /** Returns the settings with which a topic is created. Those of a state machine keep its records. */
 export function configsOf(topic: InternalTopic, config: Config): Record<string, string | number> {
-  return { ...(topic.clients === 'administrators' && KEEP_ALL), ...topic.create?.(config, 1).configs }
+  return { ...(topic.clients === 'administrators' && KEEP_ALL), ...topic.create?.(config, 1, 1).configs }
 }
 
 /** Adds the settings that no topic of a user can have, if the topic is internal. */

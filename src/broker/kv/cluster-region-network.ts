@@ -13,7 +13,7 @@ import type { RegionNetwork } from '../../kv/regions/messages.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { decodeStored, encodeMessage, int64, repeated } from '../../protocol/protobuf/protobuf-message.ts'
-import { kvRegionsTopic } from '../internal-topics/broker-topics.ts'
+import { kvRegionsTopic, REGION_REPLICAS } from '../internal-topics/broker-topics.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 
 /** Without brokers, the region is created. The response is the reason for a refusal, as text. */
@@ -80,13 +80,31 @@ export class ClusterRegionNetwork implements RegionNetwork {
     )
     if (refusal) throw new KvError('TIMED_OUT', `${KV_REGIONS_TOPIC} cannot get a partition now: ${refusal}`)
     await this.#until(() => this.#leaderOf(region) >= 0, CONTROLLER_MS)
+    await this.#addReplicas(region)
+  }
+
+  /** A new partition has as many replicas as the first, which may date from a smaller cluster. */
+  async #addReplicas(region: number): Promise<void> {
+    const { replicas } = this.placeOf(region)
+    const others = [...this.#cluster.metadata.brokers.keys()].filter(
+      id => !replicas.includes(id) && this.#isUp(id),
+    )
+    if (replicas.length >= REGION_REPLICAS || others.length === 0 || !replicas.every(id => this.#isUp(id)))
+      return
+    const first = region % others.length
+    const wanted = [...replicas, ...others.slice(first), ...others.slice(0, first)]
+    await this.move(region, wanted.slice(0, REGION_REPLICAS))
+  }
+
+  #isUp(id: number): boolean {
+    const { metadata, quorum } = this.#cluster
+    return id === this.nodeId || (metadata.brokers.has(id) && !!quorum?.gossip.isUp(id))
   }
 
   async move(region: number, brokerIds: readonly number[]): Promise<void> {
-    const { metadata, quorum } = this.#cluster
-    const isUp = (id: number) => id === this.nodeId || (metadata.brokers.has(id) && !!quorum?.gossip.isUp(id))
+    const { metadata } = this.#cluster
     const requireUp = () => {
-      const down = brokerIds.find(id => !isUp(id))
+      const down = brokerIds.find(id => !this.#isUp(id))
       if (down === undefined) return
       throw new KvError(
         'REGION_NOT_MOVED',

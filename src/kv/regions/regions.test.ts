@@ -138,6 +138,15 @@ test('a region without a majority stops its own keys and watches, and no others'
     await expect(store.regions.move(region, [1, 5])).rejects.toThrow('broker 5 is down')
   }))
 
+test('a new region gets three replicas, also if the brokers share a machine and the first region has one', () =>
+  SimulatedCluster.playOn({ brokers: 4, settings: { 'loggerhead.host': 'one' } }, async cluster => {
+    const { regions } = await storeOn(cluster)
+    const replicasOf = async (id: number) => (await regions.list()).find(one => one.id === id)!.replicas
+    expect(await replicasOf(await regions.split(b('g')))).toHaveLength(3)
+    await regions.move(1, [2])
+    expect(await replicasOf(await regions.split(b('p')))).toHaveLength(3)
+  }))
+
 test('a cluster below feature level 11 refuses a split, and names the remedy', () =>
   SimulatedCluster.play(
     async cluster => {
