@@ -27,30 +27,35 @@ async function increment(connect: Connect, think: () => Promise<void>): Promise<
   }
 }
 
-test('clients of three brokers that compete for a key take turns, and no broker waits for a heartbeat', () =>
-  SimulatedCluster.play(async cluster => {
-    const { clock } = cluster.client
-    const stores: KvStore[] = []
-    for (const { context } of cluster.brokers.values()) stores.push(await context.store.open())
-    for (const store of stores) {
-      await store.put({ key, value: Buffer.from('0') })
-      const begin = clock.mono()
-      await store.put({ key, value: Buffer.from('0') })
-      expect(clock.mono() - begin).toBeLessThan(20)
-    }
-    const compete = async (clients: number) => {
-      const count = (_: unknown, client: number) =>
-        increment(
-          () => [stores[client % stores.length]!],
-          () => cluster.pause(1),
-        )
-      const attempts = await Promise.all(Array.from({ length: clients }, count))
-      return attempts.reduce((sum, one) => sum + one)
-    }
-    await compete(18)
-    expect(await compete(18)).toBeLessThan(3 * 18) // without turns, 18 clients need 171 attempts
-    expect(String((await stores[2]!.range({ key })).kvs![0]!.value)).toBe('36')
-  }))
+test.each(['', 'b', 'd'])(
+  'clients of three brokers that compete for a key take turns, and no broker waits for a heartbeat (split at "%s")',
+  border =>
+    SimulatedCluster.play(async cluster => {
+      const { clock } = cluster.client
+      const stores: KvStore[] = []
+      for (const { context } of cluster.brokers.values()) stores.push(await context.store.open())
+      if (border) await stores[0]!.regions.split(Buffer.from(border))
+      await cluster.pause(100)
+      for (const store of stores) {
+        await store.put({ key, value: Buffer.from('0') })
+        const begin = clock.mono()
+        await store.put({ key, value: Buffer.from('0') })
+        expect(clock.mono() - begin).toBeLessThan(20)
+      }
+      const compete = async (clients: number) => {
+        const count = (_: unknown, client: number) =>
+          increment(
+            () => [stores[client % stores.length]!],
+            () => cluster.pause(1),
+          )
+        const attempts = await Promise.all(Array.from({ length: clients }, count))
+        return attempts.reduce((sum, one) => sum + one)
+      }
+      await compete(18)
+      expect(await compete(18)).toBeLessThan(3 * 18) // without turns, 18 clients need 171 attempts
+      expect(String((await stores[2]!.range({ key })).kvs![0]!.value)).toBe('36')
+    }),
+)
 
 /** Clients that change the key again and again. Client n begins at broker n % 3, and broker 0 leads. */
 interface Crowd {

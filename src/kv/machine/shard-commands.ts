@@ -96,7 +96,7 @@ async function findLeased(engine: EngineReader, lease: bigint, within: Span) {
   let [spans, count]: [Span[], number] = [[], 0]
   for await (const entries of chunksOf(engine, leasedRange(lease, within))) {
     count += entries.length
-    spans.push(...entries.map(({ key }) => spanOf(keyOfLeased(key), NO_END)))
+    spans.push(...entries.map(({ key }) => spanOf(keyOfLeased(key))))
     if (count > entries.length) spans = [hullOf(spans)]
   }
   return { spans, count }

@@ -54,9 +54,9 @@ export interface Span {
   readonly to?: Buffer
 }
 
-/** Returns the span that etcd means with `key` and `rangeEnd`. */
-export function spanOf(key: Buffer, rangeEnd: Buffer): Span {
-  if (rangeEnd.length === 0) return { from: key, to: successorOf(key) }
+/** Returns the span that etcd means with `key` and `rangeEnd`. Without an end, it has only the key. */
+export function spanOf(key: Buffer, rangeEnd?: Buffer): Span {
+  if (!rangeEnd?.length) return { from: key, to: successorOf(key) }
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? { from: key } : { from: key, to: rangeEnd }
 }
 

@@ -29,7 +29,7 @@ const NOTHING = Buffer.alloc(0)
 export async function readPage(region: Region, read: Read, generation: number): Promise<NewPage> {
   const { machine } = region
   const span = spanFrom(read.span!)
-  const spans = read.keys.length > 0 ? read.keys.map(key => spanOf(key, NOTHING)) : [span]
+  const spans = read.keys.length > 0 ? read.keys.map(key => spanOf(key)) : [span]
   const needed = read.revision + (read.ownChanges > 0 ? 1 : 0)
   const isFree = (shard: Shard | undefined) =>
     !shard || resolvedRevisionOf(shard, spans, needed, read.ownLock) === needed

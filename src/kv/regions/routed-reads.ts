@@ -26,8 +26,6 @@ export interface PlacedEvent extends KvEvent, ChangePlace {
   readonly key: Buffer
 }
 
-const NO_END = Buffer.alloc(0)
-
 export class RoutedView implements View {
   readonly #router: Router
   readonly #moment: Moment
@@ -130,7 +128,7 @@ export class RoutedView implements View {
   }
 
   #readKeys(region: number, keys: readonly Buffer[]): Promise<Page> {
-    return this.#read({ region, span: hullOf(keys.map(key => spanOf(key, NO_END))) }, { keys })
+    return this.#read({ region, span: hullOf(keys.map(key => spanOf(key))) }, { keys })
   }
 
   /** Yields the pages of one region after another. */

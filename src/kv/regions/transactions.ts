@@ -30,7 +30,6 @@ import type { Attempt, Commits } from './commit.ts'
 import { RoutedView } from './routed-reads.ts'
 import { isKvError, type Router, requireSuccess } from './router.ts'
 
-const NO_END = Buffer.alloc(0)
 /** Time for which the end of a lease waits for its regions. The root's leader then begins again. */
 const LEASE_END_MS = 30_000
 
@@ -206,6 +205,6 @@ function attachedBy(txn: TxnRequest, branches: readonly boolean[]) {
   const puts = [...writesOf(txn, branches.values())].flatMap(({ put }) => (put?.lease ? put : []))
   return Array.from(
     Map.groupBy(puts, ({ lease }) => lease),
-    ([lease, some]) => ({ lease, span: hullOf(some.map(({ key }) => spanOf(key, NO_END))) }),
+    ([lease, some]) => ({ lease, span: hullOf(some.map(({ key }) => spanOf(key))) }),
   )
 }

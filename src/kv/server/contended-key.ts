@@ -33,7 +33,7 @@ import { WaitingLine } from './waiting-line.ts'
 export type Permission = 'try' | 'fail' | 'ask' | 'pass'
 
 /** The parts of a version that conditions compare. A deleted key has only its revision. */
-interface Version extends Pick<KeyValue, 'modRevision' | 'version'> {
+export interface Version extends Pick<KeyValue, 'modRevision' | 'version'> {
   /** Undefined if the value is long. Then no transaction counts as late because of it. */
   readonly value: Buffer | undefined
 }
@@ -83,6 +83,8 @@ const VALUE_BYTES_MAX = 4 << 10
 const ANY_CONNECTION = {}
 
 export class ContendedKey {
+  /** Aborted when the key is forgotten. */
+  readonly closing = new AbortController()
   readonly #clock: Clock
   /** Returns whether this broker grants the turns. */
   readonly #isLeading: () => boolean
@@ -125,15 +127,24 @@ export class ContendedKey {
   }
 
   /** Notes a new version. That ends the turn of a client that may have come back to another broker. */
-  change({ modRevision, version, value }: KeyValue): void {
+  change({ modRevision, version, value }: Version): void {
     // The value is a part of a command, which may be much larger.
-    const copy = value.length <= VALUE_BYTES_MAX ? Buffer.from(value) : undefined
+    const copy = value && value.length <= VALUE_BYTES_MAX ? Buffer.from(value) : undefined
     this.#newest = { modRevision, version, value: copy }
     if (version % WINNERS === 0) this.#answerWinners()
     if (!this.#turn || (!this.#turn.holder.isDistant && this.#isReserving)) return
     this.#noteReturn(this.#turn)
     this.#endTurn()
     this.#admitNext()
+  }
+
+  get newest(): Version | undefined {
+    return this.#newest
+  }
+
+  /** Like `change`, for a version that may be known already, or replaced. */
+  learn(version: Version): void {
+    if (version.modRevision > (this.#newest?.modRevision ?? 0)) this.change(version)
   }
 
   /** Returns whether the key has another version than a condition needs. */
@@ -205,6 +216,7 @@ export class ContendedKey {
 
   /** Refuses all that wait. */
   close(): void {
+    this.closing.abort()
     this.#answerWinners()
     this.#endTurn()
     for (const { answer } of this.#waiting.takeAll()) answer.reject(new KvError('STOPPED'))

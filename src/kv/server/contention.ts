@@ -13,6 +13,7 @@ import type { Outcome } from '../machine/machine.ts'
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from '../messages.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
 import { ContendedKey, type Permission } from './contended-key.ts'
+import type { Changes } from './watcher.ts'
 
 /** The ways to carry out a transaction. */
 export interface Ways {
@@ -38,6 +39,8 @@ export interface ContentionOptions {
   readonly isLeading: () => boolean
   /** Returns the result of the leader's `waitForTurn`, once this broker has what the leader then had. */
   readonly askForTurn: (question: TurnWanted) => Promise<boolean>
+  /** Returns the changes of a key if `notice` does not get them, because the store has regions. */
+  readonly watch?: (key: Buffer, signal: AbortSignal) => AsyncIterable<Pick<Changes, 'events'>> | undefined
 }
 
 /** A key is contended after this many failures within this time. */
@@ -68,6 +71,10 @@ export class Contention {
   notice(events: readonly KvEvent[]): void {
     if (this.#keys.size === 0) return
     for (const { kv } of events) this.#keys.get(nameOf(kv.key))?.change(kv)
+  }
+
+  find(key: Buffer): ContendedKey | undefined {
+    return this.#keys.get(nameOf(key))
   }
 
   /** Carries out a transaction when it is time for it. */
@@ -167,13 +174,25 @@ export class Contention {
     if (this.#keys.has(name) || this.#keys.size >= KEYS_MAX) return
     const { clock, isLeading } = this.#options
     this.#failures.delete(name)
-    this.#keys.set(name, new ContendedKey(clock, isLeading))
+    const key = new ContendedKey(clock, isLeading)
+    this.#keys.set(name, key)
     this.#cleaning ??= this.#cleanLater()
+    this.#follow(name, key).catch(() => {}) // then no transaction is late, and the key is forgotten
+  }
+
+  async #follow(name: string, key: ContendedKey): Promise<void> {
+    for await (const { events } of this.#options.watch?.(Buffer.from(name, 'latin1'), key.closing.signal) ??
+      [])
+      for (const { kv } of events) key.learn(kv)
   }
 
   #cleanLater(): Timer {
     const clean = () => {
-      for (const [name, { idleMs }] of this.#keys) if (idleMs >= QUIET_MS) this.#keys.delete(name)
+      for (const [name, { idleMs, closing }] of this.#keys) {
+        if (idleMs < QUIET_MS) continue
+        this.#keys.delete(name)
+        closing.abort()
+      }
       this.#cleaning = this.#keys.size > 0 ? this.#cleanLater() : undefined
     }
     return this.#options.clock.after(QUIET_MS, clean, 'kv-contention')

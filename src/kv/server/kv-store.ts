@@ -34,6 +34,7 @@ import {
   Compare,
   DeleteRangeRequest,
   DeleteRangeResponse,
+  KeyValue,
   PutRequest,
   PutResponse,
   RangeRequest,
@@ -43,6 +44,7 @@ import {
   TxnResponse,
 } from '../messages.ts'
 import { checkTxn } from '../mvcc/check.ts'
+import { spanOf } from '../mvcc/keys.ts'
 import { checkRange, type RangePart, sizeOf } from '../mvcc/range.ts'
 import { requireRevision, type View } from '../mvcc/view.ts'
 import type { Compactable } from '../region/auto-compaction.ts'
@@ -82,8 +84,11 @@ const PAGES = 4
 
 /** Asks for a turn at a contended key; see `Contention`. The numbers differ from those of other questions. */
 const TurnQuestion = { condition: message(10, Compare), timeoutMs: int64(11), waitedMs: int64(12) }
-/** The revision of the leader when the turn began, or 0 if the transaction has got no turn. */
-const Turn = { revision: int64(1) }
+/**
+ * The revision of the leader when the turn began, or 0 if the transaction has got no turn. With regions, that
+ * does not say which version of the key the leader knows.
+ */
+const Turn = { revision: int64(1), newest: message(2, KeyValue) }
 
 export class KvStore {
   readonly region: Region
@@ -111,12 +116,17 @@ export class KvStore {
       isLeading: () => region.isLeading,
       askForTurn: async question => {
         const answer = await region.ask(encodeMessage(TurnQuestion, question))
-        const { revision } = decodeMessage(Turn, answer)
-        await region.whenReadable({ level: 'local', minRevision: revision })
+        const { revision, newest } = decodeMessage(Turn, answer)
+        if (newest) this.contention.find(question.condition.key)?.learn(newest)
+        if (!regions.isSplit) await region.whenReadable({ level: 'local', minRevision: revision })
         return revision > 0
       },
+      watch: (key, signal) => {
+        const options = { span: spanOf(key), startRevision: 0, isWanted: () => true }
+        return regions.isSplit ? this.watches.watch(options, signal) : undefined
+      },
     })
-    region.observe({ onChanges: ({ events }) => this.contention.notice(events) })
+    region.observe({ onChanges: ({ events }) => regions.isSplit || this.contention.notice(events) })
     const route = async (encoded: Buffer) => {
       const outcome = await regions.transactions.run(encoded)
       this.#routed.writtenRevision = Math.max(this.#routed.writtenRevision, outcome.revision)
@@ -316,7 +326,8 @@ export class KvStore {
     const { condition, ...times } = decodeMessage(TurnQuestion, question)
     if (!condition) return this.region.answer(question)
     const hasTurn = await this.contention.waitForTurn({ condition, ...times })
-    return encodeMessage(Turn, { revision: hasTurn ? this.revision : 0 })
+    const newest = this.routing.isSplit ? this.contention.find(condition.key)?.newest : undefined
+    return encodeMessage(Turn, { revision: hasTurn ? this.revision : 0, newest })
   }
 
   async close(): Promise<void> {

@@ -143,18 +143,13 @@ export class RequestLimiter {
     respond: (outcome: Outcome) => Promise<T>,
   ) {
     const { encoded, cost, weight, hasSession, competes, isTxn } = submission
-    const { space, region } = this.#options
+    const { space } = this.#options
     return this.run(weight, async () => {
       // The client may have sent its next write meanwhile.
       if (caller?.hasGone) throw new KvError('TIMED_OUT')
       // The machine knows whether a session repeats a write that was carried out when there was room.
       if (cost > 0) await (hasSession ? space.require(cost).catch(() => {}) : space.require(cost))
-      const isLocal = !isTxn || !region.machine.shard
-      const outcome = await (!isLocal
-        ? this.#route(encoded)
-        : competes
-          ? this.#compete(submission, caller)
-          : this.#propose(encoded))
+      const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded, isTxn))
       if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
       return respond(outcome)
     })
@@ -163,19 +158,19 @@ export class RequestLimiter {
   #compete({ encoded, hasSession, txn: kept }: Submission, caller: RpcCaller | undefined): Promise<Outcome> {
     const { region, contention } = this.#options
     const txn = kept ?? decodeCommand(encoded).txn!
-    const propose = () => this.#propose(encoded)
+    const propose = () => this.#propose(encoded, true)
     // The first answer to a repeated write is in the log.
     const fail = async () =>
       (hasSession ? undefined : await region.machine.transactUnchanged(txn)) ?? propose()
     return contention.run(txn, caller, { propose, catchUp: () => region.whenCurrent(), fail })
   }
 
-  #propose(encoded: Buffer): Promise<Outcome> {
-    return this.#options.region.proposeEncoded(encoded).catch(error =>
+  #propose(encoded: Buffer, isTxn: boolean): Promise<Outcome> {
+    const { region } = this.#options
+    if (isTxn && region.machine.shard) return this.#route(encoded)
+    return region.proposeEncoded(encoded).catch(error =>
       // The store was split while the command was on its way.
-      isKvError(error, 'WRONG_REGION') && decodeCommand(encoded).txn
-        ? this.#route(encoded)
-        : this.#noteFailure(error),
+      isTxn && isKvError(error, 'WRONG_REGION') ? this.#route(encoded) : this.#noteFailure(error),
     )
   }
 
