@@ -12,16 +12,20 @@ import type { RetentionClock } from '../base/retention-clock.ts'
 import { AppendPauses } from '../cluster/backup/append-pauses.ts'
 import { type CutOptions, completeCut, findMoment } from '../cluster/backup/consistent-cut.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { KV_REGIONS_TOPIC } from '../kv/region/region-log.ts'
 import {
   CUT_FILE,
   type Cut,
   PIN_MS,
   REQUEST_FILE,
   removeCutFile,
+  SNAPSHOT_FILE,
+  SNAPSHOT_PREFIX,
   writeAnswer,
 } from '../storage/directory/cut-files.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
+import type { KeyValueStore } from './kv/key-value-store.ts'
 
 export interface BackupRequestsOptions {
   cluster: Cluster
@@ -39,6 +43,8 @@ const RETRY_MS = 400
 const POLL_MS = 100
 
 export class BackupRequests {
+  /** Set once the broker has it. */
+  store: Pick<KeyValueStore, 'open'> | undefined
   /** Lets this broker take part in the cuts of all brokers of its cluster. */
   readonly #pauses: AppendPauses
   readonly #options: BackupRequestsOptions
@@ -54,7 +60,7 @@ export class BackupRequests {
   static async open(options: BackupRequestsOptions): Promise<BackupRequests> {
     const { disk, directories } = options
     for (const { root } of directories.filter(({ isOffline }) => !isOffline))
-      for (const name of [CUT_FILE, REQUEST_FILE])
+      for (const name of [CUT_FILE, SNAPSHOT_FILE, REQUEST_FILE])
         if (await disk.exists(`${root}/${name}`)) await removeCutFile(disk, root, name)
     return new BackupRequests(options)
   }
@@ -81,7 +87,8 @@ export class BackupRequests {
       await this.#serve(root, pinned)
     } finally {
       // The folder of a closed broker may belong to the next one.
-      if (!this.#isClosed) await removeCutFile(disk, root, CUT_FILE).catch(() => {})
+      for (const name of [CUT_FILE, SNAPSHOT_FILE])
+        if (!this.#isClosed) await removeCutFile(disk, root, name).catch(() => {})
       for (const log of pinned) log.unpin()
       this.#isServing = false
     }
@@ -93,22 +100,41 @@ export class BackupRequests {
     const readRequest = async () => (await readIfExists(disk, `${root}/${REQUEST_FILE}`))?.toString()
     const requestId = await readRequest()
     if (requestId === undefined) return
-    const answer = await this.#takeCut(pinned).then(
-      cut => ({ cut }),
-      error => ({ error: `the broker cannot provide a cut: ${error.message}` }),
-    )
+    const isWanted = async () => !this.#isClosed && (await readRequest()) === requestId
+    const [what, work] = requestId.startsWith(SNAPSHOT_PREFIX)
+      ? ['a snapshot of the key-value store', this.#saveSnapshot(root, isWanted).then(() => ({}))]
+      : ['a cut', this.#takeCut(pinned).then(cut => ({ cut }))]
+    const answer = await work.catch(error => ({
+      error: `the broker cannot provide ${what}: ${error.message}`,
+    }))
     await nextTurn(clock) // encoding thousands of replicas takes a turn of its own
     if (this.#isClosed) return
     await writeAnswer(disk, root, { requestId, ...answer })
     const deadline = clock.mono() + PIN_MS
-    while (!this.#isClosed && (await readRequest()) === requestId) {
+    while (await isWanted()) {
       if (clock.mono() >= deadline) return removeCutFile(disk, root, REQUEST_FILE)
       await pause(clock, POLL_MS, 'backup-pin')
     }
   }
 
+  async #saveSnapshot(root: string, isWanted: () => Promise<boolean>): Promise<void> {
+    const { disk } = this.#options
+    const { sendSnapshot } = await import('../kv/backup/store-moment.ts')
+    const file = await disk.open(`${root}/${SNAPSHOT_FILE}`, { mode: 'create' })
+    let position = 0
+    const write = async (blob: Buffer, remainingBytes: number) => {
+      if (!(await isWanted())) throw new Error('the request is withdrawn')
+      if (position === 0 && 2 * remainingBytes > (await disk.space(root)).availableBytes)
+        throw new Error(`it would take more than half of the free space in ${root}`)
+      await file.write(position, [blob])
+      position += blob.length
+    }
+    await sendSnapshot(await this.store!.open(), { term: 1, send: write }).finally(() => file.close())
+  }
+
   async #takeCut(pinned: Set<PartitionLog>): Promise<Cut> {
-    const { directories, clock, time, random } = this.#options
+    const { cluster, directories, clock, time, random } = this.#options
+    const hasRegions = cluster.hasOthers && cluster.metadata.findTopic(KV_REGIONS_TOPIC) !== undefined
     const options: CutOptions = {
       ...this.#options,
       newId: () => random.bytes(12).toString('base64url'),
@@ -124,7 +150,7 @@ export class BackupRequests {
       const offline = directories.find(({ isOffline }) => isOffline)
       if (offline) throw new Error(`${offline.root} is offline`)
       if (moment.flaws.length === 0 || attempt === ATTEMPTS || this.#isClosed)
-        return { timeMs: Math.floor(time.read()), ...(await completeCut(moment, options)) }
+        return { timeMs: Math.floor(time.read()), hasRegions, ...(await completeCut(moment, options)) }
       await pause(clock, RETRY_MS, 'backup-cut')
     }
   }

@@ -399,6 +399,7 @@ function openStateMachines(
   const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
   const store = new KeyValueStore({ ...shared, directories, space, passwords })
   stops.push(() => store.close())
+  start.backups!.store = store
   const refusesAppends = ({ log }: Partition) => {
     const refusal = space.refusalOf(log.root)
     if (refusal) limitHits.note('loggerhead.disk.reserve.bytes')

@@ -84,7 +84,7 @@ async function backup(
 }
 
 async function report(
-  { partitions, damaged, bytes, directories, brokers, wasRunning, flaws }: BackedUp,
+  { partitions, damaged, bytes, directories, brokers, wasRunning, flaws, snapshot }: BackedUp,
   since: string,
   options: { json?: boolean },
   terminal: Terminal,
@@ -100,6 +100,7 @@ async function report(
     // The replicas of a stopped broker may have lagged by different amounts.
     consistent: flaws.length === 0 && (wasRunning || brokers === 1),
     flaws,
+    snapshot,
   }
   const copied = `${partitionsText(full.length)}, ${bytesText(bytes)}`
   const copies = directories.length === 1 ? 'COPY' : directories.map((_, i) => `COPY/${i + 1}`).join(',')
@@ -109,6 +110,7 @@ async function report(
           result.consistent
             ? `${copied}, with every record acknowledged before ${since}`
             : `${copied}, with every record that this broker of the cluster had at ${since}`,
+          ...(snapshot ? [`${snapshot} has all regions of the key-value store`] : []),
           'docs/guides/backup.md shows how to restore the cluster from it',
         ]
       : [

@@ -1,13 +1,13 @@
 /** Stories of a store with regions on simulated brokers. test/simulation/regions has the random ones. */
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { backUpHost } from '../../../test/support/simulated-restore.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { restoreSnapshot } from '../backup/restore-snapshot.ts'
 import { SnapshotReader } from '../backup/snapshot-reader.ts'
-import { SnapshotWriter } from '../backup/snapshot-writer.ts'
-import { atOneMoment } from '../backup/store-moment.ts'
+import { sendSnapshot } from '../backup/store-moment.ts'
 import { PutRequest, RequestOp } from '../messages.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
 import type { KvStore } from '../server/kv-store.ts'
@@ -57,10 +57,9 @@ function record(store: KvStore, span = ALL_KEYS): [number, string][] {
 
 async function saveSnapshot(store: KvStore): Promise<SnapshotReader> {
   const file = await new MemoryDisk().open('/snapshot', { mode: 'create' })
-  await atOneMoment(store, async moment => {
-    const writer = await SnapshotWriter.open({ ...moment, term: 1, pause: async () => {} })
-    await file.write(0, await Array.fromAsync(writer.write(), part => Buffer.from(part)))
-  })
+  const blobs: Buffer[] = []
+  await sendSnapshot(store, { term: 1, send: blob => blobs.push(blob) })
+  await file.write(0, blobs)
   return SnapshotReader.open(file)
 }
 
@@ -119,6 +118,23 @@ test('a snapshot has all regions at one revision, replaces them, and can be spli
     expect([await contentsOf(store), await contentsOf(store, compacted)]).toEqual([before, past])
     expect(store.region.leases.ids).toEqual([7n])
   }))
+
+test('the backup of a broker has a snapshot with the regions of other brokers', () =>
+  playSplit(
+    async (store, cluster) => {
+      await store.regions.move(1, [2, 3])
+      await fill(store, 'ahq', 100)
+      const before = await contentsOf(store)
+      const world = cluster.hosts.get(1)!
+      const { disk, flaws } = await backUpHost(world, ['/data'])
+      await store.deleteRange(ALL)
+      const snapshot = await SnapshotReader.open(await disk.open('/data/kv-snapshot.db', { mode: 'read' }))
+      await restoreSnapshot(snapshot, { propose: command => store.region.propose(command), replaces: true })
+      expect([flaws, await contentsOf(store)]).toEqual([[], before])
+      expect((await world.disk.list('/data')).filter(name => name.startsWith('backup'))).toEqual([])
+    },
+    { 'log.dirs': '/data' },
+  ))
 
 test('a region without a majority stops its own keys and watches, and no others', () =>
   SimulatedCluster.playOn({ brokers: 5 }, async cluster => {

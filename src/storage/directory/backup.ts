@@ -8,7 +8,7 @@
  * durable in its segment. Therefore, if the journal is copied before the segments, the copy has every record
  * in at least one of the two places. The files are copied in this order:
  *
- * 1. the journal of each log directory, followed by the directory's checkpoint and the log of the key-value
+ * 1. the journal of each log directory, followed by the directory's checkpoint and the logs of the key-value
  *    store (see `copyJournalAndStore`),
  * 2. the partitions with the committed offsets of groups, before the records to which these offsets refer,
  * 3. all other partitions,
@@ -34,7 +34,7 @@ import { readPartitionMetadata } from '../log/partition-metadata.ts'
 import { folderName, parseFolderName, parseSegmentName } from '../log/segment-names.ts'
 import { CHECKPOINT_FILE, readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { type CopiedDirectory, copyCut } from './cut-backup.ts'
-import { NoCutError } from './cut-files.ts'
+import { NoCutError, requestSnapshot, SNAPSHOT_FILE } from './cut-files.ts'
 import { DataFolderError, INCOMPLETE_FILE, requireIdentity } from './data-folder.ts'
 import { META_FILE } from './folder-identity.ts'
 import { type CopyWork, copyFile, PartitionBackup } from './partition-backup.ts'
@@ -79,12 +79,17 @@ export interface BackedUp {
   wasRunning: boolean
   /** Reasons why the logs do not all end at the same moment. */
   flaws: string[]
+  /** The path of the snapshot of a key-value store whose regions may be on other brokers. */
+  snapshot?: string
 }
+
+type Copied = Pick<BackedUp, 'flaws' | 'snapshot'>
 
 const GROUP_OFFSETS = '__consumer_offsets'
 const METADATA = '__cluster_metadata'
-/** The log of the key-value store. */
-const STORE_FOLDER = '__kv-0'
+/** The logs of the key-value store. */
+const STORE_FOLDERS = /^__kv(_regions)?-\d+$/
+const SNAPSHOT_COPY = 'kv-snapshot.db'
 /**
  * Maximum number of searches for new partitions. The directories are searched again because clients may
  * create topics during the backup. Topics that appear after the last search are not copied.
@@ -109,7 +114,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   }
   const directories = await begin(options)
   const wasRunning = await isInUse(disk, directories[0]!.from)
-  const flaws = wasRunning ? await copyRunning(work, directories) : await copyStopped(work, directories)
+  const copied = await (wasRunning ? copyRunning : copyStopped)(work, directories)
   const done: BackedUp = {
     directories: directories.map(({ to }) => to),
     partitions: [],
@@ -117,7 +122,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
     bytes,
     brokers: 1,
     wasRunning,
-    flaws,
+    ...copied,
   }
   for (const directory of directories) await finish(options, directory, done)
   return done
@@ -154,10 +159,11 @@ async function isInUse(disk: Disk, root: string): Promise<boolean> {
   }
 }
 
-/** Copies a cut. If there is none, a backup with flaws is still better than no backup. Returns the flaws. */
-async function copyRunning(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<string[]> {
+/** Copies a cut. If there is none, a backup with flaws is still better than no backup. */
+async function copyRunning(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<Copied> {
   try {
-    return await copyCut(work, directories)
+    const { flaws, hasRegions } = await copyCut(work, directories)
+    return hasRegions ? await addSnapshot(work, directories[0]!, flaws) : { flaws }
   } catch (error) {
     if (!(error instanceof NoCutError)) throw error
     for (const { to } of directories) {
@@ -165,18 +171,34 @@ async function copyRunning(work: CopyWork, directories: readonly CopiedDirectory
       for (const name of folders) await work.disk.removeDirectory(`${to}/${name}`)
     }
     await copyFiles(work, directories)
-    return [error.message]
+    return { flaws: [error.message] }
   }
 }
 
-/**
- * Does not keep the lock, so that the broker can start. Every start writes a checkpoint. Returns the flaws.
- */
-async function copyStopped(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<string[]> {
+/** The backups of several brokers have different moments, so their regions do not fit together. */
+async function addSnapshot(work: CopyWork, { from, to }: CopiedDirectory, flaws: string[]): Promise<Copied> {
+  const { disk, clock } = work
+  const [source, snapshot] = [`${from}/${SNAPSHOT_FILE}`, `${to}/${SNAPSHOT_COPY}`]
+  const isWorking = async () => {
+    work.onBytes(0) // it may cancel the backup
+    return (await disk.exists(source)) && isInUse(disk, from)
+  }
+  try {
+    const release = await requestSnapshot(disk, clock, from, isWorking)
+    await copyFile(work, source, snapshot).finally(release)
+    return { flaws, snapshot }
+  } catch (error) {
+    if (!(error instanceof NoCutError)) throw error
+    return { flaws: [...flaws, error.message] }
+  }
+}
+
+/** Does not keep the lock, so that the broker can start. Every start writes a checkpoint. */
+async function copyStopped(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<Copied> {
   const read = () => readIfExists(work.disk, `${directories[0]!.from}/${CHECKPOINT_FILE}`)
   const before = await read()
   await copyFiles(work, directories)
-  return before?.equals((await read())!) ? [] : ['the broker has started during the backup']
+  return { flaws: before?.equals((await read())!) ? [] : ['the broker has started during the backup'] }
 }
 
 async function copyFiles(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<void> {
@@ -185,20 +207,22 @@ async function copyFiles(work: CopyWork, directories: readonly CopiedDirectory[]
 }
 
 /**
- * Copies the journal and the log of the key-value store. The broker replaces the beginning of this log by a
+ * Copies the journal and the logs of the key-value store. The broker replaces the beginning of a log by a
  * copy of the state at its end. The backup needs one of the two. Therefore, if the beginning was deleted in
- * the meantime, both are copied again.
+ * the meantime, all are copied again.
  */
 async function copyJournalAndStore(work: CopyWork, directory: CopiedDirectory): Promise<void> {
   const { disk } = work
-  const [from, to] = [`${directory.from}/${STORE_FOLDER}`, `${directory.to}/${STORE_FOLDER}`]
+  const { from, to } = directory
+  const names = (await disk.list(from)).filter(name => STORE_FOLDERS.test(name))
+  const findStarts = async () =>
+    String(await Promise.all(names.map(name => findFirstSegment(disk, `${from}/${name}`))))
   for (;;) {
-    const start = await findFirstSegment(disk, from)
+    const starts = await findStarts()
     await copyJournal(work, directory)
-    if (start === undefined) return
-    await new PartitionBackup(work, from, to).copy()
-    if ((await findFirstSegment(disk, from)) === start) return
-    await disk.removeDirectory(to)
+    for (const name of names) await new PartitionBackup(work, `${from}/${name}`, `${to}/${name}`).copy()
+    if ((await findStarts()) === starts) return
+    for (const name of names) await disk.removeDirectory(`${to}/${name}`)
   }
 }
 
@@ -238,7 +262,7 @@ async function copyJournal(work: CopyWork, { from, to, identity }: CopiedDirecto
 async function copyPartitions(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<void> {
   const seen = new Set<string>()
   for (const { from, to } of directories)
-    if (await work.disk.exists(`${to}/${STORE_FOLDER}`)) seen.add(`${from}/${STORE_FOLDER}`)
+    for (const name of await work.disk.list(to)) if (STORE_FOLDERS.test(name)) seen.add(`${from}/${name}`)
   const copyAll = async (isWanted: (topic: string) => boolean) => {
     let count = 0
     for (const { from, to } of directories) {

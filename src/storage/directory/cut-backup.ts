@@ -33,10 +33,13 @@ interface Copy {
 const ROUNDS_MAX = 20
 
 /**
- * Fills the folders with the logs and a checkpoint. Resolves with the flaws of the cut. Rejects with
- * `NoCutError` if the broker provides no cut, or if no round succeeds.
+ * Fills the folders with the logs and a checkpoint. Rejects with `NoCutError` if
+ * the broker provides no cut, or if no round succeeds.
  */
-export async function copyCut(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<string[]> {
+export async function copyCut(
+  work: CopyWork,
+  directories: readonly CopiedDirectory[],
+): Promise<Pick<Cut, 'flaws' | 'hasRegions'>> {
   const { disk, clock } = work
   /** The copies of partitions, by their path. */
   const copies = new Map<string, Copy>()
@@ -51,7 +54,8 @@ export async function copyCut(work: CopyWork, directories: readonly CopiedDirect
     for (const directory of directories) await writeDirectory(work, directory, cut)
     const isNamed = (id: string) => directories.some(({ identity }) => identity.directoryId === id)
     const leftOut = cut.directories.filter(({ directoryId }) => !isNamed(directoryId))
-    return [...cut.flaws, ...leftOut.map(({ root }) => `the broker also uses ${root}; name all its log.dirs`)]
+    const others = leftOut.map(({ root }) => `the broker also uses ${root}; name all its log.dirs`)
+    return { ...cut, flaws: [...cut.flaws, ...others] }
   }
   throw new NoCutError(`the data has changed faster than it was copied, ${ROUNDS_MAX} times in a row`)
 }

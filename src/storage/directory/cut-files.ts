@@ -6,6 +6,9 @@
  *     the command writes `backup-request` ─► the broker pins its logs, and writes `backup-cut`
  *     the command removes `backup-request` ─► the broker removes `backup-cut`, and unpins its logs
  *
+ * The regions of a key-value store may be on other brokers. Then the command also asks for a snapshot of the
+ * store in the same way. The broker writes it to `backup-snapshot`, and removes it with its answer.
+ *
  * Invariant: as long as `backup-cut` exists, retention and compaction have begun nothing since the cut. The
  * broker removes both files after `PIN_MS`, so a command that was killed cannot fill the disk.
  */
@@ -16,6 +19,9 @@ import { openSealedFile, sealFile } from '../sealed-file.ts'
 
 export const REQUEST_FILE = 'backup-request'
 export const CUT_FILE = 'backup-cut'
+export const SNAPSHOT_FILE = 'backup-snapshot'
+/** The id of a request for a snapshot begins with this. */
+export const SNAPSHOT_PREFIX = 'snapshot '
 /** Longest time for which a cut keeps retention and compaction waiting. */
 export const PIN_MS = 60_000
 const MAGIC = 'LHBC'
@@ -31,6 +37,8 @@ export interface Cut {
    * Reasons why some logs do not end at the moment of the cut. They end at what this broker has committed.
    */
   flaws: string[]
+  /** Whether the key-value store has regions, and the cluster other brokers. */
+  hasRegions?: boolean
 }
 
 export interface CutDirectory {
@@ -85,7 +93,7 @@ async function readAnswer(disk: Disk, root: string, requestId: string): Promise<
   return answer.requestId === requestId ? answer : undefined
 }
 
-/** Removes one of the two files, if it exists. */
+/** Removes one of these files, if it exists. */
 export async function removeCutFile(disk: Disk, root: string, name: string): Promise<void> {
   await removeIfExists(disk, `${root}/${name}`)
 }
@@ -97,6 +105,30 @@ export async function requestCut(
   root: string,
   requestId: string,
 ): Promise<PinnedCut> {
+  const { answer, release } = await request(disk, clock, root, requestId)
+  return { ...answer.cut!, release }
+}
+
+/**
+ * Asks the broker to write `SNAPSHOT_FILE`, and waits for as long as `isWorking` says. Returns the function
+ * that lets the broker remove the file.
+ */
+export async function requestSnapshot(
+  disk: Disk,
+  clock: Clock,
+  root: string,
+  isWorking: () => Promise<boolean>,
+): Promise<() => Promise<unknown>> {
+  return (await request(disk, clock, root, `${SNAPSHOT_PREFIX}${clock.wall()}`, isWorking)).release
+}
+
+async function request(
+  disk: Disk,
+  clock: Clock,
+  root: string,
+  requestId: string,
+  isWorking = async () => false,
+) {
   const path = `${root}/${REQUEST_FILE}`
   // Another backup may be in progress.
   await poll(clock, PIN_MS + ANSWER_MS, async () => !(await disk.exists(path)) || undefined)
@@ -109,11 +141,15 @@ export async function requestCut(
   const withdraw = async () => {
     if (String(await readIfExists(disk, path)) === requestId) await removeCutFile(disk, root, REQUEST_FILE)
   }
-  const answer = await poll(clock, ANSWER_MS, async () => {
+  let askedAt = clock.mono()
+  const answer = await poll(clock, Infinity, async () => {
     if (!(await disk.exists(path))) await ask() // the broker has started again
-    return readAnswer(disk, root, requestId)
-  })
-  if (!answer?.cut) {
+    if (await isWorking()) askedAt = clock.mono()
+    return (
+      (await readAnswer(disk, root, requestId)) ?? (clock.mono() - askedAt < ANSWER_MS ? undefined : null)
+    )
+  }).catch(error => withdraw().then(() => Promise.reject(error)))
+  if (!answer || answer.error) {
     await withdraw()
     const silence = `the broker has not answered in ${ANSWER_MS / 1_000} s; it starts, hangs, or has an older version`
     throw new NoCutError(answer?.error ?? silence)
@@ -123,7 +159,7 @@ export async function requestCut(
     await withdraw()
     return isPinned
   }
-  return { ...answer.cut, release }
+  return { answer, release }
 }
 
 /** Calls `find` until it returns something. Returns undefined after `msMax`. */
