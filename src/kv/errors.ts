@@ -130,6 +130,7 @@ const errors = {
   REGION_EXISTS: [Status.FAILED_PRECONDITION, 'a region begins at this key already'],
   REGION_NOT_FOUND: [Status.NOT_FOUND, 'there is no such region'],
   REGIONS_APART: [Status.FAILED_PRECONDITION, 'only regions that are neighbours can be merged'],
+  REGIONS_UNCHANGED: [Status.FAILED_PRECONDITION, 'the regions have not changed'],
   REGION_NOT_MOVED: [Status.FAILED_PRECONDITION, 'the region cannot be moved'],
   REGIONS_NEED_UPGRADE: [Status.FAILED_PRECONDITION, `the store cannot be split ${UNTIL_UPGRADE}`],
   /** Regions tell these three to brokers, which then try again. */

@@ -189,8 +189,15 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       return () => kv.get('past', { revision }).then(Boolean, () => false)
     },
   },
+  'regions of the store': {
+    sources: ['topic __kv_regions'],
+    async create({ broker: { kv } }) {
+      await kv.regions.split('m')
+      return async () => (await kv.regions.list()).length > 1
+    },
+  },
   'keys without a lease': {
-    sources: ['topic __kv', 'topic __kv_regions', 'service etcd'],
+    sources: ['topic __kv', 'service etcd'],
     async create({ broker: { kv } }) {
       await kv.put('plain', 'value')
       return async () => (await kv.get('plain')) !== undefined

@@ -95,6 +95,7 @@ async function deleteOne(
       if (name === null) throw new KafkaError('UNKNOWN_TOPIC_ID', `there is no topic with the id ${topicId}`)
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic '${name}'`)
     }
+    broker.internalTopics.requireDeletable(topic.name)
     charge(topic.partitions.length)
     await cluster.admin.deleteTopic(topic)
     return { name: topic.name, topicId: topic.topicId, errorCode: 0 }

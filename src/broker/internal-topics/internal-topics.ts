@@ -34,6 +34,8 @@ export interface TopicOwner {
   follow(partition: Partition): void
   /** Called when this broker no longer has a replica, or the topic is deleted. */
   leave?(partition: Pick<Partition, 'topic' | 'topicId' | 'index'>): void
+  /** Returns why the topic must not be deleted now. */
+  findNeed?(): string | undefined
   /** Resolves with the log that serves requests of other replicas. */
   openLog?(partition: Partition): Promise<PartitionReplicatedLog>
 }
@@ -74,6 +76,12 @@ export class InternalTopics {
 
   isInternal(name: string): boolean {
     return this.#options.table.has(name)
+  }
+
+  /** Throws POLICY_VIOLATION if the owner of a topic cannot do without it. */
+  requireDeletable(name: string): void {
+    const need = this.#owners.get(name)?.findNeed?.()
+    if (need) throw new KafkaError('POLICY_VIOLATION', `${name} cannot be deleted: ${need}`)
   }
 
   /** Names the one owner of a topic. This must happen in the turn in which this object was created. */

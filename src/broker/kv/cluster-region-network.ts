@@ -22,6 +22,7 @@ const Placement = { region: int64(1), brokerIds: repeated(int64(2)) }
 const ID_BYTES = 4
 const CONTROLLER_MS = 5_000
 const POLL_MS = 20
+const NO_MAJORITY = 'it has no leader, so start a majority of its brokers'
 
 export class ClusterRegionNetwork implements RegionNetwork {
   readonly nodeId: number
@@ -70,7 +71,10 @@ export class ClusterRegionNetwork implements RegionNetwork {
   placeOf(region: number) {
     const { topic, index } = this.#partitionOf(region)
     const image = topic?.partitions[index]
-    return { leaderId: this.#leaderOf(region), replicas: image ? nodesOf(image) : [] }
+    return {
+      leaderId: this.#leaderOf(region),
+      replicas: image ? nodesOf(image).toSorted((a, b) => a - b) : [],
+    }
   }
 
   async create(region: number): Promise<void> {
@@ -102,21 +106,25 @@ export class ClusterRegionNetwork implements RegionNetwork {
   }
 
   async move(region: number, brokerIds: readonly number[]): Promise<void> {
-    const { metadata } = this.#cluster
-    const requireUp = () => {
-      const down = brokerIds.find(id => !this.#isUp(id))
-      if (down === undefined) return
-      throw new KvError(
-        'REGION_NOT_MOVED',
-        `broker ${down} ${metadata.brokers.has(down) ? 'is down' : 'does not exist'}`,
-      )
-    }
     if (brokerIds.length === 0) throw new KvError('REGION_NOT_MOVED', 'it needs at least one broker')
-    requireUp()
-    const refusal = await this.#place(region, brokerIds)
+    let ledAt = this.#clock.mono()
+    const findObstacle = () => {
+      const down = brokerIds.find(id => !this.#isUp(id))
+      if (this.#leaderOf(region) >= 0) ledAt = this.#clock.mono()
+      if (down !== undefined)
+        return `broker ${down} ${this.#cluster.metadata.brokers.has(down) ? 'is down' : 'does not exist'}`
+      return this.#clock.mono() - ledAt < CONTROLLER_MS ? '' : NO_MAJORITY
+    }
+    await this.#until(() => this.#leaderOf(region) >= 0 || findObstacle() !== '', Infinity)
+    const refusal = findObstacle() || (await this.#place(region, brokerIds))
     if (refusal) throw new KvError('REGION_NOT_MOVED', refusal)
     const isMoved = () => {
-      requireUp()
+      const obstacle = findObstacle()
+      if (obstacle)
+        throw new KvError(
+          'REGION_NOT_MOVED',
+          `${obstacle}; the move has begun, and goes on when it can, unless another one replaces it`,
+        )
       const { topic, index } = this.#partitionOf(region)
       return !topic?.partitions[index]?.wanted.length
     }

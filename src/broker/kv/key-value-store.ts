@@ -29,7 +29,11 @@ export class KeyValueStore {
     // Replicas that come before the store is open are found when it opens.
     const open = (partition: Partition) => this.#running?.regionReplicas?.open(partition)
     const leave = ({ index }: Pick<Partition, 'index'>) => this.#running?.regionReplicas?.leave(index, true)
-    options.internalTopics.own(kvRegionsTopic, { lead: open, follow: open, leave })
+    const findNeed = () =>
+      this.stats?.regions.regions === 1 || !options.cluster.metadata.findTopic(KV_TOPIC)
+        ? undefined
+        : 'the key-value store may have keys there; first join all regions with loggerhead kv region merge'
+    options.internalTopics.own(kvRegionsTopic, { lead: open, follow: open, leave, findNeed })
     const { peers } = options.cluster
     peers.handle(PeerMethod.CALL_REGION, async ({ body }) =>
       (this.#running ?? (await this.#load())).serveRegion(body),

@@ -16,7 +16,6 @@ import { EVERYTHING } from '../../kv/mvcc/keys.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_REGIONS_TOPIC } from '../../kv/region/region-log.ts'
 import type { Regions } from '../../kv/regions/regions.ts'
-import { isKvError } from '../../kv/regions/router.ts'
 import type { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSize } from '../../kv/server/store-size.ts'
 import {
@@ -77,7 +76,9 @@ export class RegionReplicas {
     // Before that level, a user may have had a topic of this name.
     if (this.#options.cluster.metadata.featureLevel < FeatureLevel.REGIONS) return
     this.leave(index)
-    const log = this.#options.internalTopics.logOf(partition, { jump: () => this.#jump() })
+    const { internalTopics, regions } = this.#options
+    const jump = async () => (regions.isSplit ? regions.forgetPast() : undefined)
+    const log = internalTopics.logOf(partition, { jump })
     const closing = new AbortController()
     const region = this.#open(partition, log, closing.signal).catch(error => {
       if (!closing.signal.aborted && isError(error)) this.#fail(error, partition)
@@ -131,15 +132,6 @@ export class RegionReplicas {
     region.observe(activity)
     regions.add({ id, region, log, hasRoom: bytes => !space.refusalOf(root) && size.add(bytes) })
     return region
-  }
-
-  /** After a forced recovery, clients must read everything again, so the whole past is compacted. */
-  async #jump(): Promise<void> {
-    const { regions } = this.#options
-    if (!regions.isSplit) return
-    await regions.compact(await regions.router.take(1)).catch(error => {
-      if (!isKvError(error, 'COMPACTED')) throw error
-    })
   }
 
   #engineIn(root: string): Promise<KeyValueEngine> {

@@ -65,11 +65,11 @@ test('a broker in a thread has regions, too', { tags: 'system' }, async () => {
   await expect(regions.split(Buffer.of(0xff))).rejects.toMatchObject({ error: 'REGION_EXISTS' })
 })
 
-test('reset empties all regions, and keeps their boundaries', async () => {
+test('reset empties all regions, and merges them', async () => {
   await using broker = await createBroker()
   await broker.kv.regions.split('m')
   for (const key of ['a', 'x']) await broker.kv.put(key, '1')
   await broker.reset()
   expect([await broker.kv.get('a'), await broker.kv.get('x')]).toEqual([undefined, undefined])
-  expect(await broker.kv.regions.list()).toMatchObject([{ problem: undefined }, { problem: undefined }])
+  expect(await broker.kv.regions.list()).toMatchObject([{ id: 0, problem: undefined }])
 })

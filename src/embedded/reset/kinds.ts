@@ -8,7 +8,7 @@
 import { removeAccessRules, restoreUsers } from './access-steps.ts'
 import type { ResetTarget } from './reset-target.ts'
 import { removeQuotas, removeSettings, restoreLogLevels } from './settings-steps.ts'
-import { deleteKeysWithoutLease, emptyStore, endAlarms } from './store-steps.ts'
+import { deleteKeysWithoutLease, emptyStore, endAlarms, mergeRegions } from './store-steps.ts'
 import { createMissingTopics, deleteEmptyGroups, emptyTopics, replaceTopics } from './topic-steps.ts'
 
 type Step = (target: ResetTarget) => Promise<void> | void
@@ -44,6 +44,7 @@ export const STATE_KINDS = [
   kind('keys without a lease', emptyStore, deleteKeysWithoutLease),
   kind('leases and their keys', emptyStore, KEPT),
   kind('past revisions of keys', emptyStore, KEPT),
+  kind('regions of the store', mergeRegions, KEPT),
   kind('roles of the store, and `auth enable`', removeAccessRules, KEPT),
   kind('topics and memory of services', resetServices, KEPT),
   kind('connections and fetch sessions', KEPT, KEPT),

@@ -38,6 +38,13 @@ export function deleteKeysWithoutLease(target: ResetTarget): Promise<void> {
   })
 }
 
+export function mergeRegions(target: ResetTarget): Promise<void> {
+  return inStore(target, async ({ routing, regions }) => {
+    const [root, ...others] = (await routing.router.map()).pieces
+    for (const { region } of others) await regions.merge(root!.region, region)
+  })
+}
+
 /** Runs a step that may be repeated, unless nobody has used the store yet. */
 async function inStore({ nodes }: ResetTarget, run: (store: KvStore) => Promise<void>): Promise<void> {
   const access = new StoreAccess(nodes)

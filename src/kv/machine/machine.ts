@@ -436,7 +436,7 @@ export class Machine {
     if (prepare) return applyPrepare(prepare, stamp, at)
     if (resolve) return applyResolve(resolve, at)
     if (command.beginCopy) return applyBeginCopy(command, at)
-    return command.copy ? applyCopy(command, at) : applyInRoot(command, shard, engine)
+    return command.copy ? applyCopy(command, at) : applyInRoot(command, at)
   }
 
   #compact(revision: number): Effects {

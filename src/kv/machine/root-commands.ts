@@ -27,6 +27,7 @@ import { lockable } from './locks.ts'
 import { rebase } from './rebase.ts'
 import { RegionMap } from './region-map.ts'
 import { answerOperation, encodeAnswer, findAnswer } from './sessions.ts'
+import type { Applying } from './shard-commands.ts'
 import { type Decide, Decision, type Shard } from './shard-messages.ts'
 
 /** A lease from before the first split has no span, although it may have keys anywhere. */
@@ -44,7 +45,7 @@ export function spanOfLease(stored: Buffer): Span | undefined {
   return hasSpan ? span && spanFrom(span) : ALL_KEYS
 }
 
-export async function applyInRoot(command: Command, shard: Shard, engine: EngineReader): Promise<Effects> {
+export async function applyInRoot(command: Command, { state, shard, engine }: Applying): Promise<Effects> {
   const { stamp, reserve, decide, settle, forget, compactStore } = command
   const change = (fields: Partial<Shard>) => ({ state: { shard: { ...shard, ...fields } } })
   if (reserve) return change({ ceiling: Math.max(shard.ceiling, reserve.ceiling) })
@@ -55,10 +56,11 @@ export async function applyInRoot(command: Command, shard: Shard, engine: Engine
     return change({ horizon: Math.max(shard.horizon, settle.id) })
   }
   if (forget) return { operations: forget.ids.map(id => ({ type: 'delete', key: decisionKey(id) })) }
-  const { revision } = compactStore!
+  const { revision, followsLoss } = compactStore!
   if (revision >= stamp) throw new KvError('FUTURE_REVISION')
   if (revision <= shard.compactedRevision) throw new KvError('COMPACTED')
-  return change({ compactedRevision: revision, firstRevision: revision })
+  const compacted = change({ compactedRevision: revision, firstRevision: revision })
+  return followsLoss ? { state: { ...compacted.state, restores: state.restores + 1 } } : compacted
 }
 
 async function applyDecide(

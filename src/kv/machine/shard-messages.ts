@@ -138,8 +138,11 @@ export const shardFields = {
   settle: message(28, { id: int64(1) }),
   /** Removes decisions that all their regions have resolved. */
   forget: message(29, { ids: repeated(int64(1)) }),
-  /** Compacts the store, as clients see it. `compact` then follows in each region. */
-  compactStore: message(30, { revision: int64(1) }),
+  /**
+   * Compacts the store, as clients see it. `compact` then follows in each region. With `followsLoss`, all
+   * watches end, as after a restore.
+   */
+  compactStore: message(30, { revision: int64(1), followsLoss: bool(2) }),
   /** Names a copy, and removes the remains of earlier ones. */
   beginCopy: message(31, { copy: int64(1), span: message(2, StoredSpan) }),
   copy: message(32, {

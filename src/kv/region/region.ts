@@ -429,9 +429,9 @@ export class Region {
     for (const observer of this.#observers) observer.onChanges?.(changes)
   }
 
-  #noteSideEffects({ grant, revoke, compact, restore }: Command): void {
+  #noteSideEffects({ grant, revoke, compact, compactStore, restore }: Command): void {
     if (restore?.replaces) this.leases.clear()
-    if (restore) this.#noteReplaced()
+    if (restore || compactStore?.followsLoss) this.#noteReplaced()
     if (grant) this.leases.add(grant.lease, grant.ttl)
     if (revoke) this.leases.remove(revoke.lease)
     if (compact) this.cleaner.run().catch(error => this.#fail(error))

@@ -95,7 +95,7 @@ export class Attempt {
   readonly #commits: Commits
   /** The regions that may have a lock which this attempt must release, each with the end of its `prepare`. */
   readonly #locked = new Map<number, Promise<unknown>>()
-  /** The region in which the last attempt had to yield. */
+  /** The region in which the last attempt had to yield, or that had no leader. */
   #contended: number | undefined
 
   constructor(commits: Commits, id: number, patienceMs: number, last: Attempt | undefined) {
@@ -167,7 +167,7 @@ export class Attempt {
     try {
       return requireSuccess(await sent)
     } catch (error) {
-      if (isKvError(error, 'LOCKED')) this.#contended = region
+      if (isKvError(error, 'LOCKED', 'NO_LEADER')) this.#contended = region
       if (!isKvError(error, ...UNSURE)) this.#locked.delete(region)
       return repeatable(error) // the next attempt has another id
     }

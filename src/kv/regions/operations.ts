@@ -96,6 +96,7 @@ export class Operations implements RegionAdmin {
   merge(one: number, other: number): Promise<number> {
     return this.#run('merge', async map => {
       const [left, right] = [indexOf(map, one), indexOf(map, other)].sort((a, b) => a - b)
+      if (one === other) throw new KvError('REGIONS_APART', `region ${one} is named twice`)
       if (right! - left! !== 1) throw new KvError('REGIONS_APART', `regions ${one} and ${other} are not`)
       const { region: giver, span } = map.pieces[right!]!
       return { span, giver, receiver: map.pieces[left!]!.region }
@@ -105,6 +106,8 @@ export class Operations implements RegionAdmin {
   async move(region: number, brokerIds: readonly number[]): Promise<void> {
     indexOf(await this.#currentMap(), region)
     if (region === ROOT) throw new KvError('REGION_NOT_MOVED', 'region 0 has a replica on every broker')
+    if (new Set(brokerIds).size < brokerIds.length)
+      throw new KvError('REGION_NOT_MOVED', 'a broker is named twice')
     await this.#options.network.move(region, brokerIds)
   }
 
@@ -125,9 +128,8 @@ export class Operations implements RegionAdmin {
             continue
           }
           this.handOvers.failed++
-          throw isUndone
-            ? new KvError('TIMED_OUT', `nothing has changed (${error.message}); try again`)
-            : error
+          const reason = `the regions ${giver} and ${receiver} report "${(error as Error).message}"; try again`
+          throw isUndone ? new KvError('REGIONS_UNCHANGED', reason) : error
         }
         this.handOvers[kind]++
         logger.info(
@@ -153,7 +155,9 @@ export class Operations implements RegionAdmin {
       const report = await this.describe(spare).catch(() => undefined)
       // If its leader does not answer, the next attempt takes another one.
       if (!report) tried.add(spare)
-      if (!report?.owned || report.generation < commits.router.generation) return spare
+      const { generation } = commits.router
+      if (!report || report.generation < generation || (report.generation === generation && !report.owned))
+        return spare
     }
   }
 

@@ -97,6 +97,8 @@ async function readVersions(view: View, span: Span, wanted: NonNullable<Read['ve
 
 async function readChanges(history: History, state: State, read: Read, span: Span): Promise<NewPage> {
   const from = read.changes!
+  // A compaction takes nothing from a reader who has the last change of a quiet region.
+  if (from.modRevision > state.shard!.changedRevision) return {}
   if (from.modRevision < state.compactedRevision) throw new KvError('COMPACTED')
   const changes: NonNullable<NewPage['changes']>[number][] = []
   let bytes = 0

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { backUpHost } from '../../../test/support/simulated-restore.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
+import { deleteTopics } from '../../client/topics.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { restoreSnapshot } from '../backup/restore-snapshot.ts'
@@ -152,6 +153,29 @@ test('a region without a majority stops its own keys and watches, and no others'
       'its leader does not answer',
     ])
     await expect(store.regions.move(region, [1, 5])).rejects.toThrow('broker 5 is down')
+    await expect(store.regions.move(region, [1, 2])).rejects.toThrow('start a majority of its brokers')
+  }))
+
+test('a broker without a majority serves serializable reads, also after a write to another region', () =>
+  playSplit(async (store, cluster) => {
+    for (const key of 'hq') await store.put({ key: b(key) })
+    await cluster.pause(500)
+    for (const nodeId of [2, 3]) cluster.hosts.get(nodeId)!.cutPower()
+    await cluster.pause(5_000)
+    expect((await store.range({ key: b('h'), serializable: true })).kvs).toHaveLength(1)
+  }))
+
+test('the topic of the regions can be deleted only when it has no keys, and a split creates it again', () =>
+  playSplit(async (store, cluster) => {
+    const remove = async () => (await deleteTopics(cluster.client, ['__kv_regions']))[0]
+    await store.put({ key: b('q') })
+    expect(await remove()).toMatchObject({ error: { message: expect.stringMatching(/kv region merge/) } })
+    for (const id of [1, 2]) await store.regions.merge(0, id)
+    await cluster.pause(500)
+    expect((await remove())!.error).toBeUndefined()
+    await cluster.pause(500)
+    await store.regions.split(b('m'))
+    expect(await contentsOf(store)).toHaveLength(1)
   }))
 
 test('a new region gets three replicas, also if the brokers share a machine and the first region has one', () =>

@@ -73,7 +73,7 @@ export class Regions {
   get stats(): RegionStats {
     const led = [...this.#servers.values()].filter(({ region }) => region.isLeading).map(one => one.lockStats)
     return {
-      regions: this.router.lastMap.pieces.length,
+      regions: this.isSplit ? this.router.lastMap.pieces.length : 1,
       leading: led.length,
       locks: led.reduce((sum, { locks }) => sum + locks, 0),
       oldestLockMs: Math.max(0, ...led.map(one => one.oldestLockMs)),
@@ -99,6 +99,11 @@ export class Regions {
     region.observe({ onClosed: () => this.#servers.get(id) === server && this.#servers.delete(id) })
   }
 
+  /** Whether the oracle may be asked, as far as this broker knows. */
+  get hasOracle(): boolean {
+    return this.#options.network.placeOf(ROOT).leaderId >= 0
+  }
+
   /** Returns the server of a region, if this broker has an open replica. */
   serverOf(region: number): RegionServer | undefined {
     return this.#servers.get(region)
@@ -118,6 +123,10 @@ export class Regions {
     return { region, revision: resolvedRevisionOf(shard, [span], revision) }
   }
 
+  get compactedRevision(): number {
+    return this.#options.root.machine.shard?.compactedRevision ?? 0
+  }
+
   /** Compacts the store, and returns its revision. With `isPhysical`, waits for the regions. */
   async compact(revision: number, isPhysical = false): Promise<number> {
     const { router } = this
@@ -127,6 +136,15 @@ export class Regions {
     router.note(result.revision)
     if (isPhysical) await this.#janitor.compactRegions(revision, true)
     return result.revision
+  }
+
+  /** Compacts the whole past and ends all watches. A region has lost changes that clients have seen. */
+  async forgetPast(): Promise<void> {
+    const { router } = this
+    await router.repeat(async () => {
+      const compactStore = { revision: await router.take(1), followsLoss: true }
+      requireSuccess(await router.propose(ROOT, { compactStore }))
+    })
   }
 
   /** Yields the keys of a lease that this broker knows. */

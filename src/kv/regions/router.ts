@@ -29,7 +29,9 @@ export interface RouterOptions {
 export const TIMEOUT_MS = 7_000
 /** Time after which a question to the oracle is asked again. */
 const ORACLE_MS = 1_500
+/** A pause between two attempts grows to this time, and then is this share of the time since the first. */
 const RETRY_MS = 20
+const RETRY_SHARE = 0.05
 
 const causes: Partial<Record<KvErrorName, RetryCause>> = {
   WRONG_REGION: 'wrong_region',
@@ -132,8 +134,8 @@ export class Router {
         if (cause === 'wrong_region') await this.refresh()
         // A snapshot has replaced the store, so the revisions of this request mean nothing any more.
         if (generation !== this.generation) throw new KvError('LEADER_CHANGED')
-        if (cause === 'no_leader' || count > 0)
-          await pause(clock, Math.min(count + 1, RETRY_MS), 'kv-region-retry')
+        const pauseMs = Math.max(Math.min(count + 1, RETRY_MS), (clock.mono() - began) * RETRY_SHARE)
+        if (cause === 'no_leader' || count > 0) await pause(clock, Math.floor(pauseMs), 'kv-region-retry')
       }
     }
   }

@@ -11,6 +11,7 @@ import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
 import { encodeState } from '../machine/machine-state.ts'
 import { Compare, CompareTarget, PutRequest, RequestOp } from '../messages.ts'
+import { spanOf } from '../mvcc/keys.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
 import { LogTrimmer } from '../region/log-trimmer.ts'
 import { Commits } from './commit.ts'
@@ -270,4 +271,58 @@ describe('a hand-over', () => {
     await world.finish(merged)
     expect(await versionsOf('q')).toEqual([1])
   })
+})
+
+describe('a watch', () => {
+  /** Returns a list that gets the key of each later change, and the error that ends the watch. */
+  async function watch(key: string): Promise<string[]> {
+    const seen: string[] = []
+    const options = { span: spanOf(b(key)), startRevision: 0, isWanted: () => true }
+    const follow = async () => {
+      for await (const { events } of world.store.watches.watch(options, new AbortController().signal))
+        seen.push(...events.map(({ kv }) => String(kv.key)))
+    }
+    follow().catch(({ error }) => seen.push(error))
+    await world.clock.advance(50)
+    return seen
+  }
+
+  test.each([false, true])('of a quiet region outlasts a compaction (physical: %s)', async isPhysical => {
+    const seen = await watch('q')
+    await world.finish(put('a'))
+    await world.finish(world.store.compact(await world.finish(put('a')), isPhysical))
+    for (let second = 0; second < (isPhysical ? 0 : 12); second++) await world.clock.advance(1_000)
+    await world.finish(put('q'))
+    await world.clock.advance(50)
+    expect(seen).toEqual(['q'])
+  })
+
+  test('does not wait for a region that has split off its own', async () => {
+    const seen = await watch('q')
+    world.logs[await world.finish(world.store.regions.split(b('r')))]!.isLeading = false
+    await world.finish(put('q'))
+    for (let step = 0; step < 100 && seen.length === 0; step++) await world.clock.advance(100)
+    expect(seen).toEqual(['q'])
+  })
+
+  test('ends when a region has lost changes', async () => {
+    const seen = await watch('q')
+    await world.finish(world.store.routing.forgetPast())
+    await world.clock.advance(50)
+    expect(seen).toEqual(['COMPACTED'])
+  })
+})
+
+test('a serializable read of a quiet region reports no compacted revision', async () => {
+  const revision = await world.finish(router().take(1))
+  await world.finish(world.store.compact(revision))
+  const { header } = await world.finish(world.store.range({ key: b('q'), serializable: true }))
+  expect(header!.revision).toBeGreaterThanOrEqual(revision)
+})
+
+test('a transaction that waits for a region without a leader locks no other one again and again', async () => {
+  world.logs[2]!.isLeading = false
+  await expect(world.finish(transfer())).rejects.toThrow('no leader')
+  expect(world.store.routing.stats.retries.no_leader).toBeLessThan(100)
+  expect(world.logs[1]!.committedEnd).toBeLessThan(20)
 })

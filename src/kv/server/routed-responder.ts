@@ -82,8 +82,11 @@ export class RoutedResponder extends OutcomeResponder {
   async #readLocally(request: RangeRequest, reading: Reading, headerOf: HeaderOf) {
     const { level, maxStalenessMs, minRevision = 0 } = reading
     if (level !== 'local' || maxStalenessMs !== undefined || request.revision > 0) return undefined
-    const local = this.#regions.findLocal(spanOf(request.key, request.rangeEnd))
-    if (!local || local.revision < Math.max(minRevision, this.writtenRevision)) return undefined
+    const regions = this.#regions
+    const local = regions.findLocal(spanOf(request.key, request.rangeEnd))
+    // The replica of a quiet region cannot know that it is up to date. Without an oracle, it must do.
+    const wanted = regions.hasOracle ? Math.max(this.writtenRevision, regions.compactedRevision) : 0
+    if (!local || local.revision < Math.max(minRevision, wanted)) return undefined
     return new Responder(local.region.machine).range(request, headerOf, local.revision).catch(error => {
       if (!isKvError(error, 'WRONG_REGION', 'COMPACTED', 'NOT_CAPABLE', 'STOPPED')) throw error
     })

@@ -16,7 +16,7 @@ import { share, type Watcher, type WatchSource } from './watcher.ts'
 /** Number of changes after which a step ends with the present revision. */
 const STEP_CHANGES = 2_048
 /** Number of watchers that are moved in or out in one turn of the event loop. */
-const TURN_WATCHERS = 1_000
+export const TURN_WATCHERS = 1_000
 /** Number of offers that take as long as scanning one entry. */
 const OFFERS_PER_ENTRY = 4
 /** Work of removing a watcher and of waking its reader, as a number of scanned entries. */

@@ -10,7 +10,7 @@
  */
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import { KvError } from '../errors.ts'
-import type { Piece } from '../machine/region-map.ts'
+import type { Piece, RegionMap } from '../machine/region-map.ts'
 import type { ChangePlace, Span } from '../mvcc/keys.ts'
 import { POLL_MS } from '../regions/region-server.ts'
 import { type PlacedEvent, RoutedView } from '../regions/routed-reads.ts'
@@ -18,6 +18,7 @@ import { isKvError, type Router } from '../regions/router.ts'
 import type { ChangeSource, OpenChanges } from './change-source.ts'
 import { WatchCatchUp } from './watch-catch-up.ts'
 import { WatchFeed } from './watch-feed.ts'
+import type { Watcher } from './watcher.ts'
 
 const RETRY_MS = 50
 
@@ -25,8 +26,11 @@ export class WatchLane implements ChangeSource {
   readonly feed: WatchFeed
   readonly catchUp: WatchCatchUp
   revision: number
-  /** Number of watchers. The lane ends with the last one. */
-  users = 0
+  /** The lane ends with the last one. */
+  readonly watchers = new Set<Watcher>()
+  readonly #onStalled: () => void
+  /** The map with which the lane has last stalled. */
+  #stalledWith: RegionMap | undefined
   readonly #span: Span
   readonly #router: Router
   readonly #clock: Clock
@@ -38,7 +42,9 @@ export class WatchLane implements ChangeSource {
   /** The number of changes of a revision that the feed has, while more may follow. */
   #partial: ChangePlace | undefined
 
-  constructor(span: Span, router: Router, clock: Clock) {
+  /** `onStalled` is called when a region does not answer, once for each map. */
+  constructor(span: Span, router: Router, clock: Clock, onStalled: () => void) {
+    this.#onStalled = onStalled
     this.#span = span
     this.#router = router
     this.#clock = clock
@@ -74,7 +80,7 @@ export class WatchLane implements ChangeSource {
   }
 
   get #isOpen(): boolean {
-    return this.users > 0 && !this.#router.isClosed
+    return this.watchers.size > 0 && !this.#router.isClosed
   }
 
   async #read(): Promise<void> {
@@ -142,7 +148,14 @@ export class WatchLane implements ChangeSource {
   async #rest(error: unknown): Promise<void> {
     if (!this.#isOpen) throw new KvError('STOPPED')
     if (!isKvError(error, 'NO_LEADER', 'TIMED_OUT', 'LEADER_CHANGED', 'NOT_CAPABLE')) throw error
-    await pause(this.#clock, RETRY_MS, 'kv-watch-retry')
+    await this.#stall()
+  }
+
+  #stall(): Promise<void> {
+    const { lastMap } = this.#router
+    if (this.#stalledWith !== lastMap) this.#onStalled()
+    this.#stalledWith = lastMap
+    return pause(this.#clock, RETRY_MS, 'kv-watch-retry')
   }
 
   #pollAll(): void {
@@ -163,7 +176,7 @@ export class WatchLane implements ChangeSource {
       }
     } catch (error) {
       if (isKvError(error, 'WRONG_REGION')) await router.refresh().catch(() => {})
-      if (this.#isOpen) await pause(this.#clock, RETRY_MS, 'kv-watch-retry')
+      if (this.#isOpen) await this.#stall()
     }
     this.#polled.delete(region)
     this.#pollAll()

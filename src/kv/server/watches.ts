@@ -27,7 +27,7 @@ import type { Region } from '../region/region.ts'
 import type { Router } from '../regions/router.ts'
 import { changesOf } from './change-source.ts'
 import { StoredChanges } from './stored-changes.ts'
-import { WatchCatchUp } from './watch-catch-up.ts'
+import { TURN_WATCHERS, WatchCatchUp } from './watch-catch-up.ts'
 import { WatchFeed } from './watch-feed.ts'
 import { WatchLane } from './watch-lane.ts'
 import {
@@ -51,6 +51,7 @@ export class Watches {
   readonly #lanes = new Map<string, WatchLane>()
   readonly #laneOf = new Map<Watcher, readonly [name: string, WatchLane]>()
   #isSplit: boolean
+  #compactedRevision = 0
   readonly #limits: Limits
   readonly #watchers = new Set<Watcher>()
   readonly #feed: WatchFeed
@@ -91,7 +92,7 @@ export class Watches {
     }
     region.observe({
       onChanges: changes => followSplit() || feed.notice(changes),
-      onProgress: followSplit,
+      onProgress: () => followSplit() && this.#passCompaction(machine.shard!.compactedRevision),
       onRestored: () => followSplit() || feed.skipTo(machine.revision),
       onReplaced: () => {
         this.#failAll(new KvError('COMPACTED'))
@@ -205,15 +206,39 @@ export class Watches {
     return [this.#feed, ...Array.from(this.#lanes.values(), ({ feed }) => feed)]
   }
 
-  /** Returns the lane of a watcher. It has the whole regions of its keys, so that many watchers share it. */
+  /** Lets quiet lanes read past a compaction of the store, before the regions follow it. */
+  #passCompaction(revision: number): void {
+    if (revision === this.#compactedRevision) return
+    this.#compactedRevision = revision
+    for (const lane of this.#lanes.values()) void lane.reach(revision)
+  }
+
+  /** Returns the whole regions of a watcher's keys, so that many watchers share a lane, and their name. */
+  #regionsOf({ span: own }: Watcher): [name: string, Span] {
+    const span = hullOf([own, ...this.#routing!.router.lastMap.ownersOf(own).map(one => one.span)])
+    return [namesOf(span).join('\u0101'), span]
+  }
+
+  /** Takes those watchers out of a stalled lane that need fewer regions since a split. */
+  async #narrow(lane: WatchLane): Promise<void> {
+    let count = 0
+    for (const watcher of [...lane.watchers]) {
+      if (++count % TURN_WATCHERS === 0) await lane.pause()
+      const [name, present] = this.#laneOf.get(watcher) ?? []
+      if (present !== lane || name === this.#regionsOf(watcher)[0]) continue
+      this.#leaveLane(watcher)
+      watcher.leave(watcher.knownRevision + 1)
+    }
+  }
+
   #laneFor(watcher: Watcher): WatchLane {
     const known = this.#laneOf.get(watcher)
     if (known) return known[1]
     const { router, clock } = this.#routing!
-    const span = hullOf([watcher.span, ...router.lastMap.ownersOf(watcher.span).map(one => one.span)])
-    const name = namesOf(span).join('\u0101')
-    const lane = this.#lanes.get(name) ?? new WatchLane(span, router, clock)
-    lane.users++
+    const [name, span] = this.#regionsOf(watcher)
+    const lane: WatchLane =
+      this.#lanes.get(name) ?? new WatchLane(span, router, clock, () => void this.#narrow(lane))
+    lane.watchers.add(watcher)
     this.#lanes.set(name, lane)
     this.#laneOf.set(watcher, [name, lane])
     return lane
@@ -222,7 +247,7 @@ export class Watches {
   #leaveLane(watcher: Watcher): void {
     const [name, lane] = this.#laneOf.get(watcher) ?? []
     this.#laneOf.delete(watcher)
-    if (lane && --lane.users === 0) this.#lanes.delete(name!)
+    if (lane?.watchers.delete(watcher) && lane.watchers.size === 0) this.#lanes.delete(name!)
   }
 
   #failAll(error: KvError): void {

@@ -25,7 +25,13 @@ const HAND_OVERS_MAX = 3
 const QUIET_MS = 30_000
 const RUN_MS_MAX = 300_000
 /** Hand-overs race with each other, and brokers are down. */
-const REFUSALS = ['REGION_EXISTS', 'REGION_NOT_FOUND', 'REGIONS_APART', 'REGION_NOT_MOVED']
+const REFUSALS = [
+  'REGION_EXISTS',
+  'REGION_NOT_FOUND',
+  'REGIONS_APART',
+  'REGION_NOT_MOVED',
+  'REGIONS_UNCHANGED',
+]
 
 const SETTINGS = {
   'loggerhead.journal.bytes': 1 << 20,

@@ -17,6 +17,7 @@ type Messages = typeof regionMessages
 
 const examples = `
 split, merge and move wait until they are done, whatever --command-timeout says.
+With --hex, the key of split is hexadecimal too.
 
 Examples:
   loggerhead kv region list
@@ -48,7 +49,9 @@ async function list(session: KvSession, args: readonly string[]): Promise<void> 
 
 async function split(session: KvSession, args: readonly string[]): Promise<void> {
   if (args.length !== 1) throw badArguments('region split needs 1 argument: the first key of the new region')
-  const key = Buffer.from(args[0]!)
+  if (session.isHex && !/^([\da-f]{2})+$/i.test(args[0]!))
+    throw badArguments('with --hex, the key must be hexadecimal, such as 6f7264')
+  const key = Buffer.from(args[0]!, session.isHex ? 'hex' : 'utf8')
   await change(session, async () => {
     const { id } = await call(session, 'Split', { key })
     return { id, text: `Region ${id} begins at ${keyText(key, session.isHex)}` }
@@ -71,7 +74,10 @@ async function move(session: KvSession, args: readonly string[]): Promise<void> 
   const brokerIds = args[1]!.split(',').map(text => idOf(text.trim(), 'broker'))
   await change(session, async () => {
     await call(session, 'Move', { id, brokerIds })
-    return { id, text: `Region ${id} moved to brokers ${brokerIds.join(',')}` }
+    return {
+      id,
+      text: `Region ${id} moved to ${brokerIds.length > 1 ? 'brokers' : 'broker'} ${brokerIds.join(',')}`,
+    }
   })
 }
 
