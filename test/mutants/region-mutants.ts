@@ -78,7 +78,7 @@ export const regionMutants: readonly Mutant[] = [
     breaks: 'a transaction locks only what it writes',
     file: `${MACHINE}/locks.ts`,
     text: 'reads: inside(reads)',
-    instead: 'reads: []',
+    instead: 'reads: inside([])',
   },
   {
     breaks: 'a resolve goes to the log without a stamp, past commands that wait for theirs',

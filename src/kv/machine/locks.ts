@@ -6,7 +6,7 @@
  */
 import type { Footprint } from '../mvcc/footprint.ts'
 import type { Span } from '../mvcc/keys.ts'
-import { hullOf, intersect, overlaps, shorten, storedSpan } from '../mvcc/spans.ts'
+import { contains, hullOf, intersect, overlaps, shorten, storedSpan } from '../mvcc/spans.ts'
 import type { Lock, Shard } from './shard-messages.ts'
 
 /** The keys that a command needs. */
@@ -22,7 +22,11 @@ const KEY_BYTES_MAX = 256
 /** Returns the spans that a transaction locks in the region that owns `owned`. */
 export function claimIn({ reads, writes }: Footprint, owned: Span): Pick<Lock, 'reads' | 'writes'> {
   const inside = (spans: readonly Span[]) => lockable(spans.flatMap(span => intersect(span, owned) ?? []))
-  return { reads: inside(reads), writes: inside(writes) }
+  const exclusive = inside(writes)
+  return {
+    reads: inside(reads).filter(read => !exclusive.some(one => contains(one, read))),
+    writes: exclusive,
+  }
 }
 
 export function lockable(spans: readonly Span[]): Lock['writes'] {

@@ -104,6 +104,8 @@ export class Machine {
   #state: State
   /** The state after the last command. */
   #next: State
+  /** The last state in both forms. With many locks, decoding it would cost more than most reads. */
+  #written: { readonly state: State; readonly encoded: Buffer } | undefined
   readonly #batch: EngineBatch
   /** The changes in the batch, for each command. */
   #batchEvents: (readonly KvEvent[])[] = []
@@ -210,7 +212,8 @@ export class Machine {
   /** Returns the state of a snapshot. It may have a command of which this object has not heard yet. */
   async stateOf(snapshot: MachineSnapshot): Promise<State> {
     const stored = await snapshot.get(STATE_KEY)
-    return stored ? decodeState(stored) : newState(this.#state.incarnation)
+    if (!stored) return newState(this.#state.incarnation)
+    return this.#written?.encoded.equals(stored) ? this.#written.state : decodeState(stored)
   }
 
   /**
@@ -366,7 +369,8 @@ export class Machine {
     const written = Promise.withResolvers<void>()
     this.writing = written.promise
     try {
-      operations.push({ type: 'put', key: STATE_KEY, value: encodeState(state) })
+      this.#written = { state, encoded: encodeState(state) }
+      operations.push({ type: 'put', key: STATE_KEY, value: this.#written.encoded })
       await this.engine.write(operations)
       for (const events of changes) this.counter.note(events)
       if (state.restores !== this.#state.restores || state.shard?.layout !== this.#state.shard?.layout)

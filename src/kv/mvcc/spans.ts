@@ -1,5 +1,6 @@
 /** Arithmetic with spans of keys, and their form in commands and messages. Pure. */
 import { bytes, type DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { compareKeys } from '../../storage/engine/key-order.ts'
 import type { Span } from './keys.ts'
 
 const NO_KEY = Buffer.alloc(0)
@@ -18,7 +19,7 @@ export function storedSpan({ from, to = NO_KEY }: Span): StoredSpan {
 }
 
 /** Returns whether a key comes before the end of a span. */
-const isBefore = (key: Buffer, to: Buffer | undefined) => !to?.length || key.compare(to) < 0
+const isBefore = (key: Buffer, to: Buffer | undefined) => !to?.length || compareKeys(key, to) < 0
 
 export function overlaps(one: Span, other: Span): boolean {
   return isBefore(one.from, other.to) && isBefore(other.from, one.to)

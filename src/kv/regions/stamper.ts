@@ -68,6 +68,7 @@ export class Stamper {
       })
       this.#asking = this.#stamp(this.#queue.splice(0, end < 0 ? Infinity : end + 1))
       await this.#asking
+      await this.#appended?.committed // the queue grows meanwhile, and large batches cost less
     }
     this.#asking = undefined
     this.#isRunning = false
