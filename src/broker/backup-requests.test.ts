@@ -74,6 +74,7 @@ async function backUpUnderLoad(cluster: SimulatedCluster, nodeId: number) {
   await witness.start()
   await drawOwnNumbers(cluster.brokers.get(nodeId)!)
   await cluster.pause(300)
+  await cluster.until(() => witness.promised.transactions.length > 2)
   const { promised } = witness
   const host = cluster.hosts.get(nodeId)!
   // Each partition takes a while, as a large one does.
@@ -82,7 +83,6 @@ async function backUpUnderLoad(cluster: SimulatedCluster, nodeId: number) {
   const backup = await backUpHost(host, ROOTS)
   await witness.stop()
   expect(backup).toMatchObject({ flaws: [], damaged: [] })
-  expect(promised.transactions.length).toBeGreaterThan(2)
   return { witness, promised, backup }
 }
 

@@ -84,6 +84,7 @@ class Site extends SimulatedCluster {
 
   /** Stops nodes, and replaces their disks by empty ones. Returns the old ones. */
   async putAside(ids = NODES): Promise<MemoryDisk[]> {
+    await this.pause(100) // a node that stops amid a write leaves its records in the journal
     await this.stop(ids)
     const disks = ids.map(id => this.host(id).disk)
     for (const id of ids) this.end(id, host => host.loseDisk())

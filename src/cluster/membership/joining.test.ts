@@ -250,9 +250,8 @@ test(
         cluster.hosts.get(id)!.disk = new MemoryDisk()
       }
       let hasStarted = false
-      const founders = [1, 2, 3].map(id =>
-        cluster.start(id, { 'controller.quorum.bootstrap.servers': 'broker-4:9093' }),
-      )
+      // They do not know the observer, so it needs a moment to find them.
+      const founders = [1, 2, 3].map(id => cluster.pause(1_000 * id).then(() => cluster.start(id)))
       void Promise.race(founders).then(() => (hasStarted = true))
       await cluster.pause(10_000)
       expect(hasStarted).toBe(false)
