@@ -65,7 +65,9 @@ describe.skipIf(goMissing)("while regions change, etcd's Go client", { timeout }
   beforeAll(async () => {
     const client = await goProgram('etcd-client')
     // The keys of a scenario begin with its title.
-    const names = Object.keys(recorded).map(title => `etcd-client-${title.toLowerCase().replaceAll(/\W+/g, '-')}`)
+    const names = Object.keys(recorded).map(
+      title => `etcd-client-${title.toLowerCase().replaceAll(/\W+/g, '-')}`,
+    )
     await store.start(
       names.flatMap(name => ['/', '/3', '/a/2', '/b'].map(end => name + end)),
       48,

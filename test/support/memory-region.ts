@@ -57,6 +57,7 @@ function neverSplit(region: Region, clock: ManualClock, level: number): Regions 
   return new Regions({
     root: region,
     rootLog: new MemoryRegionLog(),
+    rootHasRoom: () => true,
     network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, placeOf },
     clock,
     random: new SeededRandom(1),

@@ -77,10 +77,17 @@ export class MemoryRegions {
     return work
   }
 
+  /** Opens the replica of a region besides the root, in place of the present one. */
+  async openReplica(id: number, log = this.logs[id]!): Promise<void> {
+    this.store.routing.add({ id, region: await this.#regionOn(log), log, hasRoom: () => true })
+  }
+
+  async #regionOn(log: MemoryRegionLog) {
+    return (await openMemoryRegion({ log, clock: this.clock, timeoutMs: 7_000 })).region
+  }
+
   async #open(): Promise<void> {
     const { clock } = this
-    const open = async (id: number) =>
-      (await openMemoryRegion({ log: this.logs[id]!, clock, timeoutMs: 7_000 })).region
     const call = (region: number, encoded: Buffer) => {
       const request = decodeStored(Request, encoded)
       const command = request.commands[0] && decodeCommand(request.commands[0])
@@ -93,10 +100,11 @@ export class MemoryRegions {
     }
     const nothing = async () => {}
     const placeOf = () => ({ leaderId: 1, replicas: [1] })
-    const root = await open(0)
+    const root = await this.#regionOn(this.logs[0]!)
     const regions = new Regions({
       root,
       rootLog: this.logs[0]!,
+      rootHasRoom: () => true,
       network: { nodeId: 1, call, create: nothing, move: nothing, isAlive: () => true, placeOf },
       clock,
       random: new SeededRandom(1),
@@ -104,8 +112,7 @@ export class MemoryRegions {
       featureLevel: () => NEWEST_LEVEL,
       isAutomatic: false,
     })
-    for (const id of [1, 2, 3])
-      regions.add({ id, region: await open(id), log: this.logs[id]!, hasRoom: () => true })
     this.store = storeOf(root, clock, {}, NEWEST_LEVEL, regions)
+    for (const id of [1, 2, 3]) await this.openReplica(id)
   }
 }

@@ -13,6 +13,8 @@ import type { KvNode } from './kv-node.ts'
 import type { RunningStore } from './running-store.ts'
 import type { KeyValueStoreOptions } from './store-options.ts'
 
+const HAS_REGIONS = 'the key-value store has regions; first join them with loggerhead kv region merge'
+
 export class KeyValueStore {
   readonly #options: KeyValueStoreOptions
   #loading: Promise<RunningStore> | undefined
@@ -25,15 +27,19 @@ export class KeyValueStore {
     // until this broker has applied all commands.
     const start = () => void this.#start().catch(() => {}) // the broker stops
     const openLog = async () => (await this.#load()).openLog()
-    options.internalTopics.own(kvTopic, { lead: start, follow: start, openLog })
+    options.internalTopics.own(kvTopic, {
+      lead: start,
+      follow: start,
+      openLog,
+      findNeed: () => ((this.#regionCount ?? 1) > 1 ? HAS_REGIONS : undefined),
+    })
     // Replicas that come before the store is open are found when it opens.
-    const open = (partition: Partition) => this.#running?.regionReplicas?.open(partition)
+    const lead = (partition: Partition) => this.#running?.regionReplicas?.lead(partition)
+    const follow = (partition: Partition) => this.#running?.regionReplicas?.open(partition)
     const leave = ({ index }: Pick<Partition, 'index'>) => this.#running?.regionReplicas?.leave(index, true)
     const findNeed = () =>
-      this.stats?.regions.regions === 1 || !options.cluster.metadata.findTopic(KV_TOPIC)
-        ? undefined
-        : 'the key-value store may have keys there; first join all regions with loggerhead kv region merge'
-    options.internalTopics.own(kvRegionsTopic, { lead: open, follow: open, leave, findNeed })
+      this.#regionCount === 1 || !options.cluster.metadata.findTopic(KV_TOPIC) ? undefined : HAS_REGIONS
+    options.internalTopics.own(kvRegionsTopic, { lead, follow, leave, findNeed })
     const { peers } = options.cluster
     peers.handle(PeerMethod.CALL_REGION, async ({ body }) =>
       (this.#running ?? (await this.#load())).serveRegion(body),
@@ -57,6 +63,10 @@ export class KeyValueStore {
   /** Returns the store for a service. This neither opens nor creates it. */
   node(): Promise<KvNode> {
     return this.#load()
+  }
+
+  get #regionCount(): number | undefined {
+    return this.stats?.regions.regions
   }
 
   async #start(): Promise<void> {

@@ -66,7 +66,7 @@ export class RegionReplicas {
 
   constructor(options: RegionReplicasOptions) {
     this.#options = options
-    for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.open(partition)
+    for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.lead(partition)
   }
 
   /** Opens a replica, unless it is open. */
@@ -85,6 +85,13 @@ export class RegionReplicas {
       return undefined
     })
     this.#replicas.set(index, { partition, log, closing, region })
+  }
+
+  /** Like `open`. After a forced recovery, the store must hear of the loss although no client asks. */
+  lead(partition: Partition): void {
+    this.open(partition)
+    const { log, region } = this.#replicas.get(partition.index) ?? {}
+    region?.then(() => log!.jumpIfDue()).catch(() => {}) // the next request tries again
   }
 
   /** Closes a replica. With `isGone`, its entries are removed. */

@@ -21,7 +21,7 @@ import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
-import { Regions } from '../../kv/regions/regions.ts'
+import { Regions, type RegionsOptions } from '../../kv/regions/regions.ts'
 import { KvStore } from '../../kv/server/kv-store.ts'
 import { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSpace } from '../../kv/server/store-space.ts'
@@ -233,7 +233,12 @@ export class RunningStore implements KvNode {
       this.#syncLater(engine)
       const space = this.#watchSpace(region, partition)
       const featureLevel = () => cluster.metadata.featureLevel
-      const regions = this.#openRegions(region, options.log, featureLevel)
+      const regions = this.#openRegions({
+        root: region,
+        rootLog: options.log,
+        rootHasRoom: bytes => space.add(bytes),
+        featureLevel,
+      })
       const store = new KvStore({
         ...this.#options,
         region,
@@ -258,10 +263,10 @@ export class RunningStore implements KvNode {
     }
   }
 
-  #openRegions(root: Region, rootLog: PartitionRegionLog, featureLevel: () => number): Regions {
+  #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'featureLevel'>): Regions {
     const { network, activity } = this
     const isAutomatic = this.#options.config.value('loggerhead.kv.regions') === 'auto'
-    const regions = new Regions({ ...this.#options, root, rootLog, network, featureLevel, isAutomatic })
+    const regions = new Regions({ ...this.#options, ...root, network, isAutomatic })
     this.#regions = regions
     this.regionReplicas = new RegionReplicas({
       ...this.#options,

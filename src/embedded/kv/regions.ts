@@ -56,11 +56,8 @@ export interface KvRegions<Text = string> {
    *
    * @example
    * ```ts
-   * import { createCluster } from 'loggerhead'
-   *
-   * await using cluster = await createCluster({ nodes: 4 })
    * const id = await cluster.kv.regions.split('orders/')
-   * await cluster.kv.regions.move(id, [2, 3, 4])
+   * await cluster.kv.regions.move(id, [2, 3])
    * ```
    */
   move(id: number, brokerIds: readonly number[]): Promise<void>

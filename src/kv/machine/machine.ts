@@ -459,6 +459,7 @@ export class Machine {
       horizon: revision,
       compactedRevision: revision,
       firstRevision: revision,
+      lossRevision: revision,
     }
     return { state: { revision, restores: this.#next.restores + 1, shard: { ...shard, ...skipped } } }
   }

@@ -46,7 +46,7 @@ export function spanOfLease(stored: Buffer): Span | undefined {
 }
 
 export async function applyInRoot(command: Command, { state, shard, engine }: Applying): Promise<Effects> {
-  const { stamp, reserve, decide, settle, forget, compactStore } = command
+  const { stamp, reserve, decide, settle, forget, repaired, compactStore } = command
   const change = (fields: Partial<Shard>) => ({ state: { shard: { ...shard, ...fields } } })
   if (reserve) return change({ ceiling: Math.max(shard.ceiling, reserve.ceiling) })
   if (decide) return applyDecide(decide, stamp, shard, engine)
@@ -56,11 +56,13 @@ export async function applyInRoot(command: Command, { state, shard, engine }: Ap
     return change({ horizon: Math.max(shard.horizon, settle.id) })
   }
   if (forget) return { operations: forget.ids.map(id => ({ type: 'delete', key: decisionKey(id) })) }
+  if (repaired) return repaired.lossRevision === shard.lossRevision ? change({ lossRevision: 0 }) : {}
   const { revision, followsLoss } = compactStore!
   if (revision >= stamp) throw new KvError('FUTURE_REVISION')
   if (revision <= shard.compactedRevision) throw new KvError('COMPACTED')
-  const compacted = change({ compactedRevision: revision, firstRevision: revision })
-  return followsLoss ? { state: { ...compacted.state, restores: state.restores + 1 } } : compacted
+  const compacted = { ...shard, compactedRevision: revision, firstRevision: revision }
+  if (!followsLoss) return change(compacted)
+  return { state: { shard: { ...compacted, lossRevision: revision }, restores: state.restores + 1 } }
 }
 
 async function applyDecide(

@@ -62,6 +62,8 @@ export const Shard = {
   firstRevision: int64(10),
   /** The stamp of the last change of the map. */
   mapRevision: int64(11),
+  /** The revision at which a log was found to have lost commands; 0 once `repair` is done. */
+  lossRevision: int64(12),
 }
 export type Shard = DecodedMessage<typeof Shard>
 
@@ -138,6 +140,7 @@ export const shardFields = {
   settle: message(28, { id: int64(1) }),
   /** Removes decisions that all their regions have resolved. */
   forget: message(29, { ids: repeated(int64(1)) }),
+  repaired: message(33, { lossRevision: int64(1) }),
   /**
    * Compacts the store, as clients see it. `compact` then follows in each region. With `followsLoss`, all
    * watches end, as after a restore.

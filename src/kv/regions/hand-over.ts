@@ -75,3 +75,14 @@ export async function handOver(commits: Commits, span: Span, giver: number, rece
   })
   if (failure) throw failure
 }
+
+/** Gives a region that has lost its log the span that the map has for it. */
+export async function takeEmpty(commits: Commits, span: Span, region: number): Promise<void> {
+  const { router } = commits
+  const copy = await router.take(1)
+  requireSuccess(await router.propose(region, { beginCopy: { copy, span } }))
+  await commits.run(async attempt => {
+    await attempt.prepare(new Map([[region, { lock: { writes: lockable([span]) }, span, takes: { copy } }]]))
+    await (await attempt.decide({ decision: { shares: [{ region }] } })).finished
+  })
+}

@@ -12,21 +12,17 @@ import type { KeyRange } from '../../storage/engine.ts'
 import { Decision } from '../machine/shard-messages.ts'
 import { ALL_DECISIONS, ALL_ENDING_LEASES, leaseOfKey } from '../mvcc/keys.ts'
 import { chunksOf } from '../mvcc/view.ts'
-import type { Region } from '../region/region.ts'
-import type { Commits } from './commit.ts'
+import { type RepairOptions, repair } from './repair.ts'
 import { isKvError, requireSuccess } from './router.ts'
-import type { Transactions } from './transactions.ts'
 
-export interface JanitorOptions {
-  readonly root: Region
-  readonly commits: Commits
-  readonly transactions: Transactions
+export interface JanitorOptions extends RepairOptions {
   readonly clock: Clock
 }
 
 const DECISIONS_MS = 1_000
 const LEASES_MS = 100
 const COMPACTION_MS = 5_000
+const REPAIR_MS = 1_000
 const AT_ONCE = 100
 
 export class Janitor {
@@ -47,6 +43,7 @@ export class Janitor {
     return [
       [DECISIONS_MS, () => this.#finishDecisions()],
       [LEASES_MS, () => this.#endLeases()],
+      [REPAIR_MS, () => repair(this.#options)],
       [COMPACTION_MS, () => this.#followCompaction()],
     ]
   }

@@ -71,6 +71,8 @@ export const Report = {
   /** Requests in each second since the last report, and some of their keys in the order of time. */
   rate: int64(7),
   samples: repeated(bytes(8)),
+  /** Whether the region has never owned a key, and is not about to. */
+  isBlank: bool(9),
 }
 export type Report = DecodedMessage<typeof Report>
 

@@ -197,6 +197,7 @@ export class RegionServer {
       owned,
       generation,
       compactedRevision,
+      isBlank: !shard || (!owned && shard.changedRevision === 0 && shard.locks.length === 0),
       ...(await this.#meter.measure()),
     }
   }

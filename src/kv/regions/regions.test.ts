@@ -1,7 +1,9 @@
 /** Stories of a store with regions on simulated brokers. test/simulation/regions has the random ones. */
 import { expect, test } from 'vitest'
+import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
+import { MemoryRegions } from '../../../test/support/memory-regions.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { backUpHost } from '../../../test/support/simulated-restore.ts'
+import { backUpHost, recoverPartitions } from '../../../test/support/simulated-restore.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
@@ -155,6 +157,47 @@ test('a region without a majority stops its own keys and watches, and no others'
     await expect(store.regions.move(region, [1, 5])).rejects.toThrow('broker 5 is down')
     await expect(store.regions.move(region, [1, 2])).rejects.toThrow('start a majority of its brokers')
   }))
+
+test('a forced recovery of a region ends watches, and brings back no key whose lease is gone', () =>
+  SimulatedCluster.playOn({ brokers: 5, listed: 3 }, async cluster => {
+    const store = await storeOn(cluster)
+    await store.regions.move(await store.regions.split(b('g')), [3, 4, 5])
+    for (const lease of [7n, 8n]) await store.propose({ grant: { lease, ttl: 600 } })
+    await store.transact({ success: [putOf('lock', 7n), putOf('held', 8n)] })
+    await cluster.pause(500)
+    cluster.hosts.get(3)!.kill()
+    await store.revoke(7n)
+    await cluster.pause(500)
+    for (const nodeId of [4, 5]) cluster.hosts.get(nodeId)!.kill()
+    await cluster.start(3)
+    const options = { span: ALL_KEYS, startRevision: 0, isWanted: () => true }
+    const watched = Array.fromAsync(store.watches.watch(options, new AbortController().signal)).catch(String)
+    await cluster.pause(5_000)
+    while (await recoverPartitions(cluster.client)) await cluster.pause(200)
+    await cluster.pause(5_000)
+    expect(await contentsOf(store)).toEqual([expect.stringMatching(/^held /)])
+    expect(await watched).toMatch(/compacted/)
+  }))
+
+test('a region that has lost its log gets its span back, and the others keep their keys', async () => {
+  const world = await MemoryRegions.open()
+  for (const key of 'ahq') await world.finish(world.store.put({ key: b(key) }))
+  await world.openReplica(1, new MemoryRegionLog())
+  await world.finish(world.store.routing.forgetPast())
+  await world.finish(world.store.put({ key: b('i') }))
+  expect((await world.finish(contentsOf(world.store))).map(line => line[0])).toEqual(['a', 'i', 'q'])
+})
+
+test('the quota counts the writes of each region for that region only', () =>
+  playSplit(
+    async store => {
+      const put = (key: string) => store.put({ key: b(key), value: Buffer.alloc(900_000) })
+      for (const key of 'abcghipqr') await put(key)
+      await expect(put('d').then(() => put('e'))).rejects.toMatchObject({ error: 'NO_SPACE' })
+      await store.put({ key: b('z') })
+    },
+    { 'loggerhead.kv.quota.bytes': 3 << 20 },
+  ))
 
 test('a broker without a majority serves serializable reads, also after a write to another region', () =>
   playSplit(async (store, cluster) => {

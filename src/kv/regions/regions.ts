@@ -20,11 +20,12 @@ import { Policy } from './policy.ts'
 import type { RegionStats } from './region-admin.ts'
 import { RegionServer, type RegionServerOptions } from './region-server.ts'
 import { RoutedView } from './routed-reads.ts'
-import { Router, requireSuccess } from './router.ts'
+import { afterCommit, Router, requireSuccess } from './router.ts'
 import { Transactions } from './transactions.ts'
 
 export interface RegionsOptions extends Omit<OperationsOptions, 'commits'> {
   readonly rootLog: RegionLog
+  readonly rootHasRoom: RegionServerOptions['hasRoom']
   /** Whether regions split and merge by the policy. */
   readonly isAutomatic: boolean
 }
@@ -52,8 +53,7 @@ export class Regions {
     this.transactions = new Transactions(root, commits, clock)
     this.admin = new Operations({ ...options, commits })
     this.#janitor = new Janitor({ root, commits, transactions: this.transactions, clock })
-    // The store watches the room of the root.
-    this.add({ id: ROOT, region: root, log: rootLog, hasRoom: () => true })
+    this.add({ id: ROOT, region: root, log: rootLog, hasRoom: options.rootHasRoom })
     root.observe({ onProgress: () => this.#startRounds(), onClosed: () => this.#close() })
     this.#startRounds()
     if (options.isAutomatic) this.#every(POLICY_MS, () => this.#followPolicy())
@@ -134,7 +134,8 @@ export class Regions {
       router.propose(ROOT, { compactStore: { revision } }).then(requireSuccess),
     )
     router.note(result.revision)
-    if (isPhysical) await this.#janitor.compactRegions(revision, true)
+    if (isPhysical)
+      await this.#janitor.compactRegions(revision, true).catch(error => Promise.reject(afterCommit(error)))
     return result.revision
   }
 

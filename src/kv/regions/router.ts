@@ -45,6 +45,11 @@ export function isKvError(error: unknown, ...names: KvErrorName[]): error is KvE
   return error instanceof KvError && names.includes(error.error)
 }
 
+/** Returns the error of a step after a commit. NO_LEADER would tell the client that nothing has happened. */
+export function afterCommit(error: unknown): unknown {
+  return isKvError(error, 'NO_LEADER') ? new KvError('TIMED_OUT') : error
+}
+
 /** Returns a result, or throws its error. */
 export function requireSuccess(result: Result): Result {
   if (result.error) throw new KvError(result.error as KvErrorName)

@@ -326,3 +326,14 @@ test('a transaction that waits for a region without a leader locks no other one 
   expect(world.store.routing.stats.retries.no_leader).toBeLessThan(100)
   expect(world.logs[1]!.committedEnd).toBeLessThan(20)
 })
+
+test('a write that is committed is not answered with NO_LEADER if its response cannot be read', async () => {
+  await world.finish(world.store.put({ key: b('q'), value: Buffer.alloc(1 << 20) }))
+  await world.finish(world.store.put({ key: b('r'), value: Buffer.alloc(1 << 20) }))
+  world.intercept(
+    ({ command }) => command?.txn,
+    serve => serve().finally(() => (world.logs[2]!.isLeading = false)),
+  )
+  const deleted = world.store.deleteRange({ key: b('q'), rangeEnd: b('s'), prevKv: true })
+  await expect(world.finish(deleted)).rejects.toMatchObject({ error: 'TIMED_OUT' })
+})

@@ -53,7 +53,7 @@ import type { Region } from '../region/region.ts'
 import type { RegionAdmin } from '../regions/region-admin.ts'
 import type { Regions } from '../regions/regions.ts'
 import { RoutedView } from '../regions/routed-reads.ts'
-import { isKvError } from '../regions/router.ts'
+import { afterCommit, isKvError } from '../regions/router.ts'
 import { Contention } from './contention.ts'
 import { RequestLimiter } from './request-limiter.ts'
 import { RoutedResponder } from './routed-responder.ts'
@@ -290,7 +290,8 @@ export class KvStore {
   /** Ends a lease, and deletes its keys. Returns the revision of the store. `isOwn` passes the limits. */
   async revoke(lease: bigint, isOwn = false): Promise<number> {
     const { revision } = await (isOwn ? this.region : this).propose({ revoke: { lease } })
-    return this.routing.isSplit ? this.routing.transactions.endLease(lease) : revision
+    if (!this.routing.isSplit) return revision
+    return this.routing.transactions.endLease(lease).catch(error => Promise.reject(afterCommit(error)))
   }
 
   /** Returns the keys of a lease as this broker knows them. They can be read until they are released. */

@@ -143,12 +143,13 @@ export class RequestLimiter {
     respond: (outcome: Outcome) => Promise<T>,
   ) {
     const { encoded, cost, weight, hasSession, competes, isTxn } = submission
-    const { space } = this.#options
+    const { space, region } = this.#options
     return this.run(weight, async () => {
       // The client may have sent its next write meanwhile.
       if (caller?.hasGone) throw new KvError('TIMED_OUT')
       // The machine knows whether a session repeats a write that was carried out when there was room.
-      if (cost > 0) await (hasSession ? space.require(cost).catch(() => {}) : space.require(cost))
+      const room = cost > 0 ? space.require(cost, isTxn && region.machine.shard !== undefined) : undefined
+      if (room) await (hasSession ? room.catch(() => {}) : room)
       const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded, isTxn))
       if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
       return respond(outcome)

@@ -25,7 +25,7 @@ import { requireRevision } from '../mvcc/view.ts'
 import type { Reading } from '../region/reads.ts'
 import type { Regions } from '../regions/regions.ts'
 import { RoutedView } from '../regions/routed-reads.ts'
-import { isKvError } from '../regions/router.ts'
+import { afterCommit, isKvError } from '../regions/router.ts'
 
 /** Size of a response that is made at once. */
 const SMALL_BYTES = 512 << 10
@@ -73,9 +73,15 @@ export class RoutedResponder extends OutcomeResponder {
     _: Outcome,
     make: (read: Read) => Parts,
   ) {
-    return this.#respond(fields, make).catch(error => {
-      throw isKvError(error, 'COMPACTED') ? new KvError('RESULT_COMPACTED') : error
-    })
+    const afterWrite = (read: Read): Read =>
+      async function* (...wanted) {
+        try {
+          yield* read(...wanted)
+        } catch (error) {
+          throw isKvError(error, 'COMPACTED') ? new KvError('RESULT_COMPACTED') : afterCommit(error)
+        }
+      }
+    return this.#respond(fields, read => make(afterWrite(read)))
   }
 
   /** Serves a serializable read from this broker's replica, if that has all its keys and is fresh enough. */

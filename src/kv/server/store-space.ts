@@ -45,8 +45,16 @@ export class StoreSpace {
     return this.#size.bytes
   }
 
-  /** Throws if there is no room for a command that adds about this number of bytes. */
-  async require(bytes: number): Promise<void> {
+  /** Notes that the root of several regions gets some bytes. Returns false if its quota does not allow it. */
+  add(bytes: number): boolean {
+    return this.#size.add(bytes)
+  }
+
+  /**
+   * Throws if there is no room for a command that adds about this number of bytes. Each region counts the
+   * bytes of a routed command itself.
+   */
+  async require(bytes: number, isRouted = false): Promise<void> {
     const { region, limits, isDiskFull, onDiskFull } = this.#options
     const { machine } = region
     // Another node may have ended the alarm.
@@ -56,7 +64,7 @@ export class StoreSpace {
       onDiskFull()
       throw new KvError('NO_SPACE')
     }
-    const isFull = !alarm && !this.#size.add(bytes)
+    const isFull = !alarm && !isRouted && !this.#size.add(bytes)
     if (isFull) this.#change({ isRaised: true, isTemporary: false })
     if (isFull || alarm) limits.refuse('quota', 'NO_SPACE')
   }
