@@ -21,7 +21,7 @@ import { BATCH_BYTES } from './stamper.ts'
 export interface RouterOptions {
   /** This broker's replica of the root. It has the map. */
   readonly root: Region
-  readonly network: RegionNetwork
+  readonly network: Pick<RegionNetwork, 'call'>
   readonly clock: Clock
 }
 

@@ -1,0 +1,68 @@
+/** Ends a coordinator before and after each of its requests. The regions must finish its work. */
+import { expect, test } from 'vitest'
+import { MemoryRegions } from '../../../test/support/memory-regions.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { encodeCommand } from '../machine/command.ts'
+import { Commits } from './commit.ts'
+import { handOver } from './hand-over.ts'
+import type { RegionNetwork } from './messages.ts'
+import { Router } from './router.ts'
+import { Transactions } from './transactions.ts'
+
+const b = (text: string) => Buffer.from(text)
+const NEVER = new Promise<never>(() => {})
+
+type Work = (commits: Commits, world: MemoryRegions) => Promise<unknown>
+
+/** Yields a store in which some work has ended at its first step, at its second, and so on to its last. */
+async function* endEachStep(work: Work): AsyncIterable<MemoryRegions> {
+  for (let last = 0, hasDied = true; hasDied; last++) {
+    const world = await MemoryRegions.open()
+    for (const key of 'hq') await world.finish(world.store.put({ key: b(key) }))
+    let step = 0
+    const call: RegionNetwork['call'] = async (region, request) => {
+      if (step++ >= last) return NEVER
+      const response = await world.store.routing.serverOf(region)!.serve(request)
+      return step++ >= last ? NEVER : response
+    }
+    const router = new Router({ root: world.regionOf(0), network: { call }, clock: world.clock })
+    await world.waits(
+      work(new Commits(router, world.clock, 2), world).then(() => NEVER),
+      100,
+    )
+    hasDied = step > last
+    for (let seconds = 0; seconds < 5; seconds++) await world.clock.advance(1_000)
+    expect(world.store.routing.stats.locks).toBe(0)
+    yield world
+  }
+}
+
+async function versionsIn({ store }: MemoryRegions): Promise<string> {
+  const { kvs } = await store.range({ key: b('a'), rangeEnd: b('z') })
+  return kvs!.map(({ key, version }) => `${key}${version}`).join()
+}
+
+test('a transaction is carried out in both regions or in none', async () => {
+  const txn = { success: ['h', 'q'].map(key => ({ put: { key: b(key) } })) }
+  const command = encodeCommand({ txn, level: FeatureLevel.REGIONS })
+  const work: Work = (commits, world) =>
+    new Transactions(world.regionOf(0), commits, world.clock).run(command)
+  const endings = new Set<string>()
+  for await (const world of endEachStep(work)) endings.add(await world.finish(versionsIn(world)))
+  expect([...endings]).toEqual(['h1,q1', 'h2,q2'])
+})
+
+test.each([
+  ['split', 3, 'q', [3, 4]],
+  ['merge', 1, 'p', [3, 2]],
+])('a %s leaves each key with one owner, where it can be written', async (_, receiver, from, counts) => {
+  const endings = new Set<number>()
+  for await (const world of endEachStep(commits => handOver(commits, { from: b(from) }, 2, receiver))) {
+    await world.finish(world.store.put({ key: b('q') }))
+    const regions = await world.finish(world.store.regions.list())
+    expect(regions.flatMap(({ problem }) => problem ?? [])).toEqual([])
+    expect(await world.finish(versionsIn(world))).toBe('h1,q2')
+    endings.add(regions.length)
+  }
+  expect([...endings]).toEqual(counts)
+})
