@@ -21,6 +21,7 @@
  *
  * With `--regions`, the regions of the key-value store split, merge and move all the time, so that many
  * transactions cross regions. A move changes the brokers of a region only with more than three nodes.
+ * `--long` does this in every second round.
  *
  * If something is wrong, or with `--keep`, the folders of the nodes remain, and the faults are listed with
  * their times. The last line of the output is `N passed, N failed`.
@@ -144,7 +145,8 @@ async function playRound(cluster: Cluster, number: number, plan: readonly string
   const began = performance.now()
   await startAll(cluster.nodes)
   console.log(`        the cluster serves clients after ${Math.round(performance.now() - began)} ms`)
-  const round = new Round(cluster, number, { draw, report, hasRegions: values.regions })
+  const hasRegions = values.regions || (values.long && !values.peer && number % 2 === 0)
+  const round = new Round(cluster, number, { draw, report, hasRegions })
   const isGood = await round.play(plan, folder)
   if (!isGood || values.keep) for (const line of round.faultLines) console.log(`        ${line}`)
   return isGood

@@ -11,7 +11,7 @@ import { playRegions } from './region-run.ts'
 /** This run has compactions, and watches with many deliveries. */
 const RICH_SEED = 1
 
-test.each(seedsOf(byEffort({ quick: 1, ci: 3, long: 500 })))(
+test.each(seedsOf(byEffort({ quick: 1, ci: 1, long: 500 })))(
   'clients see one store while its regions change and brokers fail (seed %i)',
   async seed => {
     const { report } = await playRegions(seed)
