@@ -145,7 +145,7 @@ async function playRound(cluster: Cluster, number: number, plan: readonly string
   const began = performance.now()
   await startAll(cluster.nodes)
   console.log(`        the cluster serves clients after ${Math.round(performance.now() - began)} ms`)
-  const hasRegions = values.regions || (values.long && !values.peer && number % 2 === 0)
+  const hasRegions = values.regions || (values.long && kind === 'loggerhead' && number % 2 === 0)
   const round = new Round(cluster, number, { draw, report, hasRegions })
   const isGood = await round.play(plan, folder)
   if (!isGood || values.keep) for (const line of round.faultLines) console.log(`        ${line}`)

@@ -219,7 +219,7 @@ describe('a client that sends hasleader', () => {
       for (const id of others) cluster.simulation.network.cut(`broker-${away}`, `broker-${id}`)
       await cluster.until(() => ending.every(({ end }) => end !== undefined), 10_000)
       ending.push(...(await open(away)))
-      await cluster.pause(10)
+      await cluster.pause(1_100)
       expect(ending).toEqual(Array(4).fill({ end: '14 etcdserver: no leader' }))
       await expect(readLocally(cluster, away, hasLeader)).rejects.toThrow('etcdserver: no leader')
       await readLocally(cluster, away, {})
@@ -227,6 +227,19 @@ describe('a client that sends hasleader', () => {
       expect(staying).toEqual([{}, {}, {}, {}])
     }),
   )
+
+  test('can open a stream during an election', () =>
+    SimulatedCluster.play(async cluster => {
+      await put(cluster, 1, 'key', 'value')
+      const leader = cluster.leadersOf('__kv', 1)[0]!
+      const other = (leader % 3) + 1
+      await readLocally(cluster, other, hasLeader)
+      cluster.hosts.get(leader)!.kill()
+      while (cluster.leadersOf('__kv', other)[0] === leader) await cluster.pause(0.1)
+      const stream = await openStream(cluster, other, paths[0]!, hasLeader)
+      await cluster.pause(2_000)
+      expect(stream).toEqual({})
+    }))
 })
 
 describe('a read by lease', () => {

@@ -4,14 +4,18 @@
  *
  * As in etcd, new calls are refused at once. Open streams end only after some seconds without a leader,
  * because they survive an election, and opening all of them again is costly.
+ *
+ * A new stream waits a second for a leader. The clients of a dead leader come at once, and Go's client gives
+ * up its watches if it is refused. etcd's followers still believe in the old leader then, and ours do not.
  */
-import type { Clock, Timer } from '../../../base/clock.ts'
+import { type Clock, pause, type Timer } from '../../../base/clock.ts'
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { type EtcdMethod, type EtcdServices, type MessageStream, mapMethods } from './method.ts'
 import type { StoreNode } from './store-node.ts'
 
 const CHECK_MS = 1_000
+const ELECTION_POLL_MS = 50
 /** Number of checks in a row without a leader after which streams end. */
 const MISSES_MAX = 3
 
@@ -33,7 +37,7 @@ export function requireLeader(services: EtcdServices, node: StoreNode, clock: Cl
     }
     const stream = (one: MessageStream) => {
       if (!needsLeader(one.headers)) return method.stream(one)
-      return hasLeader(node) ? streams.serve(one, method.stream) : refuse()
+      return streams.serve(one, method.stream)
     }
     return { ...method, stream }
   })
@@ -61,6 +65,11 @@ class LeaderStreams {
   }
 
   async serve(stream: MessageStream, serve: (stream: MessageStream) => Promise<void>): Promise<void> {
+    for (let ms = 0; !hasLeader(this.#node); ms += ELECTION_POLL_MS) {
+      if (ms >= CHECK_MS) throw new KvError('NO_LEADER')
+      await pause(this.#clock, ELECTION_POLL_MS, 'kv-has-leader')
+      stream.signal.throwIfAborted()
+    }
     const lost = Promise.withResolvers<never>()
     const ended = new AbortController()
     const end = () => ended.abort(stream.signal.reason)
