@@ -273,11 +273,12 @@ export class RegionClients {
 
   async #watch(keys: Keys, start: number, signal: AbortSignal): Promise<void> {
     let noted: Watch | undefined
+    let isOver = false
     const follow = async (store: KvStore) => {
       const deliveries = await watch(store, keys, start, signal)
       noted = { keys, start, begunAt: this.history.calls.length, deliveries: [], compacting: 0 }
       this.history.watches.push(noted)
-      this.#openWatches.add(noted)
+      if (!isOver) this.#openWatches.add(noted) // a broker that stops may begin it after the call has ended
       for await (const delivery of deliveries) {
         noted.deliveries.push(delivery)
         noted.compacting = this.#compacting
@@ -285,6 +286,7 @@ export class RegionClients {
       }
     }
     const { error } = await this.#access.call(follow, ['COMPACTED'])
+    isOver = true
     if (noted) this.#openWatches.delete(noted)
     const next = Math.max(start, (noted?.deliveries.at(-1)?.revision ?? 0) + 1)
     if (error && next > this.#compacting) this.#fail(`a watch at ${next} was told that it is compacted`)
