@@ -5,8 +5,8 @@
  * As in etcd, new calls are refused at once. Open streams end only after some seconds without a leader,
  * because they survive an election, and opening all of them again is costly.
  *
- * A new stream waits a second for a leader. The clients of a dead leader come at once, and Go's client gives
- * up its watches if it is refused. etcd's followers still believe in the old leader then, and ours do not.
+ * A new stream waits a second for a leader. The clients of a dead leader come at once, and Go's client ends
+ * its watches if it is refused. etcd's followers still believe in the old leader then, and ours do not.
  */
 import { type Clock, pause, type Timer } from '../../../base/clock.ts'
 import type { RpcHeaders } from '../../../base/rpc.ts'
