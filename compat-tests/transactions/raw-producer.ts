@@ -170,7 +170,9 @@ export class RawProducer implements ProducerIdentity {
   }
 
   /** Commits an offset of the first partition of a topic as part of the transaction. */
-  async commitOffset({ group, ...member }: GroupMember, topic: string, offset: number): Promise<string> {
+  async commitOffset(committer: GroupMember, topic: string, offset: number): Promise<string> {
+    const { group, generationId: generationIdOrMemberEpoch = -1, ...names } = committer
+    const member = { ...names, generationIdOrMemberEpoch }
     const { producerId, producerEpoch, id: transactionalId } = this
     const partition = { partitionIndex: 0, committedOffset: offset, committedMetadata: 'note' }
     const topics = [{ name: topic, partitions: [partition] }]

@@ -375,7 +375,7 @@ test('a transaction cannot commit offsets of a member that has lost its partitio
     const { topics } = await coordinator.commitInTransaction(
       {
         ...{ transactionalId: 'x', producerId: 7, producerEpoch: 0 },
-        ...{ groupId: 'g', memberId, generationId: 1, groupInstanceId: null },
+        ...{ groupId: 'g', memberId, generationIdOrMemberEpoch: 1, groupInstanceId: null },
         topics: commitRequest('g', { 0: 5 }).topics,
       },
       admit,

@@ -254,7 +254,8 @@ export class GroupCoordinator {
     request: RequestOf<typeof TxnOffsetCommit>,
     admit: () => Promise<void> | undefined,
   ): Promise<ResponseOf<typeof TxnOffsetCommit>> {
-    const { groupId, memberId, groupInstanceId, generationId, producerId, producerEpoch } = request
+    const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
+    const { producerId, producerEpoch } = request
     const topics = request.topics.map(topic => ({ ...topic, topicId: ZERO_UUID }))
     const wanted = { groupId, retentionTimeMs: -1, topics }
     const now = this.#clock.wall()

@@ -130,7 +130,7 @@ describe('the catalogue', () => {
     expect(apis.map(api => [api.key, api.name, ...api.versions])).toEqual(
       served.map(api => [api.key, api.name, api.min, api.max]),
     )
-    expect(served.filter(api => api.listeners.includes('BROKER'))).toHaveLength(77)
+    expect(served.filter(api => api.listeners.includes('BROKER'))).toHaveLength(79)
   })
 
   test('finds messages by name and APIs by key', () => {

@@ -1,5 +1,5 @@
 /**
- * Provides facts about Kafka 4.3 that were exported from Kafka's own classes: the schemas of all messages,
+ * Provides facts about Kafka 4.4 that were exported from Kafka's own classes: the schemas of all messages,
  * the API keys, the error codes, and 1,250 encoded messages.
  */
 import { readFileSync } from 'node:fs'

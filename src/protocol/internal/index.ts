@@ -72,7 +72,7 @@ import {
   StreamsGroupTopologyKey,
   StreamsGroupTopologyValue,
 } from './streams-group-records.ts'
-import { TransactionLogKey, TransactionLogValue } from './transaction-records.ts'
+import { AbortedTxn, TransactionLogKey, TransactionLogValue } from './transaction-records.ts'
 
 export const internalMessages: readonly AnyMessage[] = [
   ControlRecordTypeSchema,
@@ -136,4 +136,5 @@ export const internalMessages: readonly AnyMessage[] = [
   ShareUpdateValue,
   TransactionLogKey,
   TransactionLogValue,
+  AbortedTxn,
 ]

@@ -35,6 +35,8 @@ export const StreamsGroupMetadataValue = message('StreamsGroupMetadataValue', {
     metadataHash: int64,
     validatedTopologyEpoch: int32.tagged(0).default(-1),
     lastAssignmentConfigs: arrayOf({ key: string, value: string }).nullable().tagged(1),
+    storedDescriptionTopologyEpoch: int32.tagged(2).default(-1),
+    failedDescriptionTopologyEpoch: int32.tagged(3).default(-1),
   },
 })
 

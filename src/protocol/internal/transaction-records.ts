@@ -1,6 +1,6 @@
 /**
  * Defines the records for transactions in `__transaction_state`. v1 is the first flexible version, and adds
- * the previous and the next producer id (KIP-890).
+ * the previous and the next producer id (KIP-890). Also defines the entries of transaction indexes.
  */
 import { arrayOf, int8, int16, int32, int64, message, string } from '../schema.ts'
 
@@ -25,4 +25,10 @@ export const TransactionLogValue = message('TransactionLogValue', {
     transactionStartTimestampMs: int64,
     clientTransactionVersion: int16.since(1).tagged(2),
   },
+})
+
+/** An entry of a segment's transaction index. In the file, it follows its version. */
+export const AbortedTxn = message('AbortedTxn', {
+  versions: [0, 0],
+  fields: { producerId: int64, firstOffset: int64, lastOffset: int64, lastStableOffset: int64 },
 })

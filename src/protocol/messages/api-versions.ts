@@ -7,6 +7,7 @@
  * - v3: the request contains the name and version of the client's software, and the response contains
  *   features
  * - v4: the minimum version of a feature may be 0
+ * - v5: the request names the cluster and the node that the client expects at this address (KIP-1242)
  *
  * If the broker does not support the version of the request, it sends a v0 response with the error
  * UNSUPPORTED_VERSION. The header of the response has version 0 in all versions.
@@ -14,11 +15,13 @@
 import { api, arrayOf, bool, int16, int32, int64, type ResponseOf, string } from '../schema.ts'
 
 export const ApiVersions = api(18, 'ApiVersions', {
-  versions: [0, 4],
+  versions: [0, 5],
   flexibleSince: 3,
   request: {
     clientSoftwareName: string.since(3).default(''),
     clientSoftwareVersion: string.since(3).default(''),
+    clusterId: string.since(5).nullable().default(null),
+    nodeId: int32.since(5).default(-1),
   },
   response: {
     errorCode: int16,

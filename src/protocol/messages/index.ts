@@ -1,5 +1,5 @@
 /**
- * Lists all APIs of Kafka 4.3 by key, and finds messages by name (such as `FetchRequest`).
+ * Lists all APIs of Kafka 4.4 by key, and finds messages by name (such as `FetchRequest`).
  *
  * Only tools and tests use this file. The broker imports only the APIs that it serves, each from its own
  * file.
@@ -86,9 +86,11 @@ import { ShareGroupDescribe } from './share-group-describe.ts'
 import { ShareGroupHeartbeat } from './share-group-heartbeat.ts'
 import { StreamsGroupDescribe } from './streams-group-describe.ts'
 import { StreamsGroupHeartbeat } from './streams-group-heartbeat.ts'
+import { StreamsGroupTopologyDescriptionUpdate } from './streams-group-topology-description-update.ts'
 import { SyncGroup } from './sync-group.ts'
 import { TxnOffsetCommit } from './txn-offset-commit.ts'
 import { UnregisterBroker } from './unregister-broker.ts'
+import { UnregisterController } from './unregister-controller.ts'
 import { UpdateFeatures } from './update-features.ts'
 import { UpdateRaftVoter } from './update-raft-voter.ts'
 import { Vote } from './vote.ts'
@@ -177,9 +179,11 @@ export {
   ShareGroupHeartbeat,
   StreamsGroupDescribe,
   StreamsGroupHeartbeat,
+  StreamsGroupTopologyDescriptionUpdate,
   SyncGroup,
   TxnOffsetCommit,
   UnregisterBroker,
+  UnregisterController,
   UpdateFeatures,
   UpdateRaftVoter,
   Vote,
@@ -277,6 +281,8 @@ export const apis: readonly AnyApi[] = [
   DescribeShareGroupOffsets,
   AlterShareGroupOffsets,
   DeleteShareGroupOffsets,
+  StreamsGroupTopologyDescriptionUpdate,
+  UnregisterController,
 ]
 
 export interface NamedMessage {

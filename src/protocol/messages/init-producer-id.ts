@@ -6,7 +6,7 @@
  * - v3: a producer can send its current id to get a higher epoch
  * - v4: the error PRODUCER_FENCED
  * - v5: the error TRANSACTION_ABORTABLE (KIP-890)
- * - v6: two-phase commit; this version is unstable, and Kafka 4.3 does not advertise it
+ * - v6: two-phase commit; this version is unstable, and Kafka 4.4 does not advertise it
  */
 import { api, bool, int16, int32, int64, string } from '../schema.ts'
 

@@ -1,5 +1,9 @@
-/** StreamsGroupDescribe: returns the state, the topology and the members of Kafka Streams groups. */
-import { api, arrayOf, bool, int16, int32, int64, string, struct, uint16 } from '../schema.ts'
+/**
+ * StreamsGroupDescribe: returns the state, the topology and the members of Kafka Streams groups. v1 adds the
+ * description of the topology (KIP-1331) and the name of the assignor (KIP-1357).
+ */
+import { api, arrayOf, bool, int8, int16, int32, int64, string, struct, uint16 } from '../schema.ts'
+import { topologyDescription } from './streams-group-topology-description-update.ts'
 
 const keyValue = {
   key: string,
@@ -31,11 +35,12 @@ const assignment = {
 }
 
 export const StreamsGroupDescribe = api(89, 'StreamsGroupDescribe', {
-  versions: [0, 0],
+  versions: [0, 1],
   flexibleSince: 0,
   request: {
     groupIds: arrayOf(string),
     includeAuthorizedOperations: bool,
+    includeTopologyDescription: bool.since(1).default(false),
   },
   response: {
     throttleTimeMs: int32.default(0),
@@ -78,6 +83,9 @@ export const StreamsGroupDescribe = api(89, 'StreamsGroupDescribe', {
         isClassic: bool,
       }),
       authorizedOperations: int32.default(-2147483648),
+      topologyDescription: struct(topologyDescription).since(1).nullable().default(null),
+      topologyDescriptionStatus: int8.since(1).default(0),
+      assignorName: string.since(1).nullable().default(null),
     }),
   },
 })

@@ -1,6 +1,9 @@
 /**
  * StreamsGroupHeartbeat: lets a member join a Kafka Streams group, stay in it, and leave it. The response
  * contains the tasks of the member (KIP-1071).
+ *
+ * In v1, the acceptable lag has 64 bits, the broker can ask for a description of the topology (KIP-1331), and
+ * it can report the status MISSING_CLIENT_TAGS.
  */
 import { api, arrayOf, bool, int8, int16, int32, int64, string, struct, uint16 } from '../schema.ts'
 
@@ -33,7 +36,7 @@ const topicPartition = {
 }
 
 export const StreamsGroupHeartbeat = api(88, 'StreamsGroupHeartbeat', {
-  versions: [0, 0],
+  versions: [0, 1],
   flexibleSince: 0,
   request: {
     groupId: string,
@@ -78,12 +81,14 @@ export const StreamsGroupHeartbeat = api(88, 'StreamsGroupHeartbeat', {
     memberId: string,
     memberEpoch: int32,
     heartbeatIntervalMs: int32,
-    acceptableRecoveryLag: int32,
+    acceptableRecoveryLagLegacy: int32.until(0).default(0),
     taskOffsetIntervalMs: int32,
+    acceptableRecoveryLag: int64.since(1).default(-1),
     status: arrayOf({ statusCode: int8, statusDetail: string }).nullable(),
     activeTasks: arrayOf(taskIds).nullable().default(null),
     standbyTasks: arrayOf(taskIds).nullable().default(null),
     warmupTasks: arrayOf(taskIds).nullable().default(null),
+    topologyDescriptionRequired: bool.since(1).default(false),
     endpointInformationEpoch: int32,
     partitionsByUserEndpoint: arrayOf({
       userEndpoint: struct({ host: string, port: uint16 }),
