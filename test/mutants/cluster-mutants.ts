@@ -56,7 +56,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     breaks: 'an offset of an earlier generation is committed',
-    file: 'src/coordinator/groups/classic-group.ts',
+    file: 'src/coordinator/groups/classic/classic-group.ts',
     text: 'return generationId === this.#generation ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION',
     instead: 'return ErrorCode.NONE',
   },

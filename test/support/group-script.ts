@@ -13,9 +13,9 @@
  *     crash                                   the group is restored from its last record
  *     show
  */
-import { ClassicGroup } from '../../src/coordinator/groups/classic-group.ts'
-import type { JoinInput } from '../../src/coordinator/groups/group-input.ts'
-import type { GroupOutput } from '../../src/coordinator/groups/group-responses.ts'
+import { ClassicGroup } from '../../src/coordinator/groups/classic/classic-group.ts'
+import type { JoinInput } from '../../src/coordinator/groups/classic/group-input.ts'
+import type { GroupOutput } from '../../src/coordinator/groups/classic/group-responses.ts'
 import { GROUP_SETTINGS, type GroupSettings } from '../../src/coordinator/groups/group-settings.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 

@@ -10,8 +10,8 @@
  * - No member waits for a rebalance longer than twice the rebalance timeout plus the session timeout.
  */
 import { SeededRandom } from '../../src/base/random.ts'
-import { ClassicGroup } from '../../src/coordinator/groups/classic-group.ts'
-import type { GroupOutput } from '../../src/coordinator/groups/group-responses.ts'
+import { ClassicGroup } from '../../src/coordinator/groups/classic/classic-group.ts'
+import type { GroupOutput } from '../../src/coordinator/groups/classic/group-responses.ts'
 import { GROUP_SETTINGS } from '../../src/coordinator/groups/group-settings.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { subscription } from './group-script.ts'

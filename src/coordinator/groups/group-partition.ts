@@ -17,15 +17,15 @@ import { randomUuid } from '../../protocol/uuid.ts'
 import type { Sleeper } from '../deadlines.ts'
 import type { RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
-import { ClassicGroup } from './classic-group.ts'
-import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './group-input.ts'
+import { ClassicGroup } from './classic/classic-group.ts'
+import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './classic/group-input.ts'
 import {
   type GroupOutput,
   type JoinResponse,
   refusedJoin,
   refusedSync,
   type SyncResponse,
-} from './group-responses.ts'
+} from './classic/group-responses.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { groupRecord } from './record-codec.ts'

@@ -24,7 +24,7 @@ import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
 import { type PartitionState, REST_START } from '../partition-state.ts'
-import type { GroupRecord } from './group-record.ts'
+import type { GroupRecord } from './classic/group-record.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import { type CommittedOffset, kindOf, readGroup, readOffset } from './record-codec.ts'
 

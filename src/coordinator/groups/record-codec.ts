@@ -12,7 +12,7 @@ import { OffsetCommitKey, OffsetCommitValue } from '../../protocol/internal/offs
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Encodable, Fields, Message } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
-import type { GroupRecord } from './group-record.ts'
+import type { GroupRecord } from './classic/group-record.ts'
 
 const OFFSET_KEY = 1
 /** Type of an offset's key in Kafka before 0.9. */

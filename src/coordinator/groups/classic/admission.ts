@@ -1,5 +1,5 @@
 /** Decides whether a JoinGroup request is accepted, without changing the group. */
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { JoinInput } from './group-input.ts'
 import type { GroupState } from './group-state.ts'
 import type { Membership } from './membership.ts'

@@ -3,7 +3,7 @@
  *
  * Responses use the field names of Kafka's schemas, and are the same for all versions of an API.
  */
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { type GroupMember, metadataOf, NO_BYTES } from './group-member.ts'
 import type { GroupRecord } from './group-record.ts'
 import type { Membership } from './membership.ts'

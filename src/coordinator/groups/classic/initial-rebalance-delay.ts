@@ -6,7 +6,7 @@
  * delay, another delay follows, up to the rebalance timeout in total (KIP-134). If the setting is 0,
  * `groupStragglerDelayMs` may add a few milliseconds after each arrival.
  */
-import { type GroupSettings, STRAGGLER_WAIT_MS_MAX } from './group-settings.ts'
+import { type GroupSettings, STRAGGLER_WAIT_MS_MAX } from '../group-settings.ts'
 
 /** The delay before the first generation of one group. */
 export class InitialRebalanceDelay {

@@ -21,8 +21,14 @@
  * files: the members (`membership`), the checks before a join (`admission`), the initial delay
  * (`initialDelay`) and the stored form (`group-record`).
  */
-import { assert } from '../../base/assert.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { assert } from '../../../base/assert.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import {
+  type GroupSettings,
+  NEW_MEMBER_JOIN_TIMEOUT_MS,
+  PENDING_MEMBERS_PER_MEMBER,
+  REJOIN_WAIT_MS_MIN,
+} from '../group-settings.ts'
 import { admit } from './admission.ts'
 import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './group-input.ts'
 import { type GroupMember, metadataOf, NO_BYTES, newMember, offersSame } from './group-member.ts'
@@ -40,12 +46,6 @@ import {
   refusedJoin,
   refusedSync,
 } from './group-responses.ts'
-import {
-  type GroupSettings,
-  NEW_MEMBER_JOIN_TIMEOUT_MS,
-  PENDING_MEMBERS_PER_MEMBER,
-  REJOIN_WAIT_MS_MIN,
-} from './group-settings.ts'
 import type { GroupState } from './group-state.ts'
 import { InitialRebalanceDelay } from './initial-rebalance-delay.ts'
 import { Membership } from './membership.ts'

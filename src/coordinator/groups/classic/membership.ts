@@ -7,8 +7,8 @@
  * - `#staticIds` has the member id of each static member, by instance id.
  * - `#awaitingJoin` is the number of members with a waiting JoinGroup request.
  */
-import { assert } from '../../base/assert.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { assert } from '../../../base/assert.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MemberProtocol } from './group-input.ts'
 import type { GroupMember } from './group-member.ts'
 
