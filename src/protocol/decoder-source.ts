@@ -96,6 +96,7 @@ class DecoderBuilder {
       case 'records':
         return `reader.${this.#variant(field, field.kind)}(${label})`
       case 'int64':
+        if (field.isHash) return `reader.hash64(${label})`
         return `reader.${field.fallback === MAX_INT64 ? 'int64OrMax' : 'int64'}(${label})`
       default:
         return `reader.${field.kind}(${label})`

@@ -123,6 +123,14 @@ export class Reader {
     return this.int64(what)
   }
 
+  /** Reads an int64 that is a hash. If it does not fit into a number, returns its low 53 bits. */
+  hash64(what = ''): number {
+    const high = this.int32(what)
+    const low = this.uint32(what)
+    const value = high * 0x1_0000_0000 + low
+    return Number.isSafeInteger(value) ? value : (high & 0x1fffff) * 0x1_0000_0000 + low
+  }
+
   float64(what = ''): number {
     return this.buffer.readDoubleBE(this.#take(8, what))
   }

@@ -70,6 +70,8 @@ interface Shape {
   readonly omittable: boolean
   /** Whether an `EncodedArray` may stand for this array. */
   readonly takesEncoded: boolean
+  /** Whether this int64 is a hash, of which only the low 53 bits are decoded. */
+  readonly isHash: boolean
 }
 
 /** The elements of an array, already encoded in the version of their message. */
@@ -88,6 +90,7 @@ const plain = {
   compact: true,
   omittable: false,
   takesEncoded: false,
+  isHash: false,
 }
 
 /** The type and the modifiers of a field. A field never changes: each modifier returns a new field. */
@@ -108,6 +111,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   readonly fallback: unknown
   readonly omittable: boolean
   readonly takesEncoded: boolean
+  readonly isHash: boolean
 
   constructor(shape: Shape) {
     this.kind = shape.kind
@@ -121,6 +125,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     this.fallback = shape.fallback
     this.omittable = shape.omittable
     this.takesEncoded = shape.takesEncoded
+    this.isHash = shape.isHash
   }
 
   since(version: number): Field<Read, Write, Optional> {
@@ -181,6 +186,8 @@ export const int32 = new Field<number>({ ...plain, kind: 'int32', fallback: 0 })
 export const uint32 = new Field<number>({ ...plain, kind: 'uint32', fallback: 0 })
 /** An int64. Values outside ±(2^53−1) are refused, never rounded. */
 export const int64 = new Field<number>({ ...plain, kind: 'int64', fallback: 0 })
+/** An int64 that is only compared. Of a value outside ±(2^53−1), the low 53 bits are kept. */
+export const hash64 = new Field<number>({ ...plain, kind: 'int64', fallback: 0, isHash: true })
 export const float64 = new Field<number>({ ...plain, kind: 'float64', fallback: 0 })
 export const bool = new Field<boolean>({ ...plain, kind: 'bool', fallback: false })
 export const string = new Field<string>({ ...plain, kind: 'string', fallback: '' })

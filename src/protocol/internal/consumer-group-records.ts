@@ -3,7 +3,7 @@
  * group, its members with their subscriptions, the target assignment, and the current assignment of each
  * member.
  */
-import { arrayOf, bytes, int8, int32, int64, message, string, struct, uuid } from '../schema.ts'
+import { arrayOf, bytes, hash64, int8, int32, int64, message, string, struct, uuid } from '../schema.ts'
 
 const topicPartitions = {
   topicId: uuid,
@@ -19,7 +19,7 @@ export const ConsumerGroupMetadataKey = message('ConsumerGroupMetadataKey', {
 export const ConsumerGroupMetadataValue = message('ConsumerGroupMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
-  fields: { epoch: int32, metadataHash: int64.tagged(0) },
+  fields: { epoch: int32, metadataHash: hash64.tagged(0) },
 })
 
 export const ConsumerGroupPartitionMetadataKey = message('ConsumerGroupPartitionMetadataKey', {

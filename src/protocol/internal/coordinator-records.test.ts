@@ -92,3 +92,11 @@ test('the presence of a tagged nullable struct is a varint, as in Kafka', () => 
   const read = readRecordValue(type, encodeRecordValue(type, { ...member, classicMemberMetadata: full }))
   expect(read.classicMemberMetadata).toEqual(full)
 })
+
+test("Kafka's hash of the metadata is cut to 53 bits, and a smaller one stays as it is", () => {
+  const type = groupRecords.consumerGroupMetadata
+  const ofKafka = Buffer.from('000000000002010008036440ab5a99918b', 'hex')
+  expect(readRecordValue(type, ofKafka)).toEqual({ epoch: 2, metadataHash: 0x0440ab5a99918b })
+  const ours = { epoch: 2, metadataHash: -7 }
+  expect(readRecordValue(type, encodeRecordValue(type, ours))).toEqual(ours)
+})

@@ -2,7 +2,7 @@
  * Defines the records for share groups (KIP-932) in `__consumer_offsets`. They contain the group, its members
  * and their assignments.
  */
-import { arrayOf, int8, int32, int64, message, string, uuid } from '../schema.ts'
+import { arrayOf, hash64, int8, int32, int64, message, string, uuid } from '../schema.ts'
 
 const topicPartitionsInfo = {
   topicId: uuid,
@@ -34,7 +34,7 @@ export const ShareGroupMetadataKey = message('ShareGroupMetadataKey', {
 export const ShareGroupMetadataValue = message('ShareGroupMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
-  fields: { epoch: int32, metadataHash: int64 },
+  fields: { epoch: int32, metadataHash: hash64 },
 })
 
 export const ShareGroupTargetAssignmentMetadataKey = message('ShareGroupTargetAssignmentMetadataKey', {

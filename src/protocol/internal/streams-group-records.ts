@@ -2,7 +2,7 @@
  * Defines the records for Kafka Streams groups (KIP-1071) in `__consumer_offsets`. They contain the group,
  * its topology, its members and their tasks.
  */
-import { arrayOf, int8, int16, int32, int64, message, string, struct, uint16 } from '../schema.ts'
+import { arrayOf, hash64, int8, int16, int32, int64, message, string, struct, uint16 } from '../schema.ts'
 
 const taskIds = {
   subtopologyId: string,
@@ -32,7 +32,7 @@ export const StreamsGroupMetadataValue = message('StreamsGroupMetadataValue', {
   flexibleSince: 0,
   fields: {
     epoch: int32,
-    metadataHash: int64,
+    metadataHash: hash64,
     validatedTopologyEpoch: int32.tagged(0).default(-1),
     lastAssignmentConfigs: arrayOf({ key: string, value: string }).nullable().tagged(1),
     storedDescriptionTopologyEpoch: int32.tagged(2).default(-1),
