@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { ensureJars, type JarSet, jarFolder, jarPath } from './maven-jars.ts'
 import { type Finished, type RunOptions, run } from './process.ts'
 
-export const kafkaVersion = '4.3.0'
+export const kafkaVersion = '4.4.0'
 
 export const log4j = (target: 'SYSTEM_OUT' | 'SYSTEM_ERR', level: string) => `Configuration:
   status: ERROR
