@@ -56,6 +56,7 @@ import { ResponseMemory } from './connections/response-memory.ts'
 import { Server } from './connections/server.ts'
 import type { BrokerContext } from './context.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
+import { ClusterTopics } from './groups/cluster-topics.ts'
 import { CoordinatorOwners } from './groups/coordinator-owners.ts'
 import { withEvent } from './groups/event-logger.ts'
 import { StateEngines } from './groups/state-engines.ts'
@@ -352,7 +353,7 @@ function passwordsOf({ config, clock, random }: Start, { credentials }: Metadata
 function openGroups(
   start: Start,
   { time }: OpenStorage,
-  { cluster, engines, askAsBroker }: OpenCluster,
+  { cluster, settings, engines, askAsBroker }: OpenCluster,
   internalTopics: InternalTopics,
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
@@ -366,14 +367,8 @@ function openGroups(
     time,
     random,
     logger: withEvent(logger, 'groups'),
-    topics: {
-      findTopic(name) {
-        const topic = metadata.findTopic(name)
-        return topic && { topicId: topic.topicId, partitions: topic.partitions.length }
-      },
-      findTopicName: topicId => metadata.findTopicById(topicId)?.name,
-    },
-    settings: coordinatorSettingsOf(config, limitHits),
+    topics: new ClusterTopics(metadata),
+    settings: coordinatorSettingsOf({ config, settings, metadata, limitHits }),
   })
   stops.push(() => groups.close())
   const parts = { config, clock, time, limitHits, cluster, groups, askController: askAsBroker }
@@ -386,6 +381,7 @@ function openGroups(
   coordinators.add(offsetsTopic, groups)
   coordinators.add(transactionsTopic, transactions)
   cluster.onTopicDeleted.subscribe(topic => void groups.onTopicDeleted(topic))
+  cluster.onLevelRaised.subscribe(() => groups.onLevelRaised())
   return { groups, transactions, participants }
 }
 

@@ -378,6 +378,7 @@ test('a transaction cannot commit offsets of a member that has lost its partitio
         ...{ groupId: 'g', memberId, generationIdOrMemberEpoch: 1, groupInstanceId: null },
         topics: commitRequest('g', { 0: 5 }).topics,
       },
+      { version: 5 },
       admit,
     )
     return topics[0]!.partitions[0]!.errorCode

@@ -5,16 +5,16 @@
  * This class checks requests, finds the partition that a group belongs to, and builds errors in the form that
  * each API and version requires. The groups themselves are in `groups/`.
  *
- * In the classic protocol, the coordinator does not assign partitions to members. One client of each group,
- * the leader, does that. Loggerhead's own client uses `src/client/assignors.ts`.
+ * In the classic protocol, one client of each group assigns the partitions. In consumer groups (KIP-848) and
+ * streams groups (KIP-1071), the coordinator does.
  *
  * This file is long because all methods use the same checks, and report errors in the same form.
  */
-import { type Clock, pause, type Timer } from '../base/clock.ts'
+import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
-import { ErrorCode, KafkaError, shortened } from '../protocol/errors.ts'
+import { ErrorCode, errorName, KafkaError, shortened } from '../protocol/errors.ts'
 import type { DeleteGroups } from '../protocol/messages/delete-groups.ts'
 import type { DescribedGroup, DescribeGroups } from '../protocol/messages/describe-groups.ts'
 import type { Heartbeat } from '../protocol/messages/heartbeat.ts'
@@ -28,20 +28,48 @@ import type {
   OffsetFetchGroup,
   OffsetFetchGroupResult,
 } from '../protocol/messages/offset-fetch.ts'
+import type { StreamsGroupTopologyDescriptionUpdate } from '../protocol/messages/streams-group-topology-description-update.ts'
 import type { SyncGroup } from '../protocol/messages/sync-group.ts'
 import type { TxnOffsetCommit } from '../protocol/messages/txn-offset-commit.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../protocol/schema.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
+import {
+  memberUuid,
+  serveHeartbeat,
+  serveJoin,
+  serveLeave,
+  serveSync,
+} from './groups/classic/classic-requests.ts'
 import { type JoinResponse, refusedJoin, refusedSync } from './groups/classic/group-responses.ts'
+import type { ConsumerHeartbeat } from './groups/consumer/consumer-group.ts'
+import {
+  type ConsumerClient,
+  describeConsumerGroup,
+  requireValidConsumerHeartbeat,
+  serveConsumerHeartbeat,
+} from './groups/consumer/consumer-requests.ts'
+import { notFoundText } from './groups/group.ts'
 import type { GroupPartition } from './groups/group-partition.ts'
 import { GROUP_SETTINGS, type GroupSettings } from './groups/group-settings.ts'
 import { GroupStore } from './groups/group-store.ts'
-import { commitAnswer, hasPartition, planCommit, type TopicDirectory } from './groups/offset-commit.ts'
+import { HeartbeatGroup } from './groups/heartbeat/heartbeat-group.ts'
+import { DutyCycle } from './groups/heartbeat/pace.ts'
+import { requireValid } from './groups/heartbeat/request-checks.ts'
+import { commitAnswer, hasPartition, planCommit } from './groups/offset-commit.ts'
 import { fetchOffsets, refusedOffsets } from './groups/offset-fetch.ts'
 import { deleteGroup, deleteOffsets, expireOffsets, forgetTopic, inParts } from './groups/offset-removal.ts'
 import { openGroupPartition } from './groups/open-partition.ts'
+import type { StreamsHeartbeat } from './groups/streams/streams-group.ts'
+import {
+  describeStreamsGroup,
+  requireValidStreamsHeartbeat,
+  type StreamsClient,
+  serveStreamsHeartbeat,
+  serveTopologyDescription,
+} from './groups/streams/streams-requests.ts'
+import type { TopicDirectory } from './groups/topic-directory.ts'
 import { appendErrorCode, CoordinatorRuntime } from './runtime.ts'
 import type { StateEngine } from './state-engine.ts'
 
@@ -64,6 +92,18 @@ export interface Visibility {
 /** Topic whose partitions are the logs of the group coordinators. */
 export const GROUP_TOPIC = '__consumer_offsets'
 
+/** What ConsumerGroupDescribe and StreamsGroupDescribe say about a group that has an error. */
+export const BLANK_DESCRIPTION = {
+  groupState: '',
+  groupEpoch: 0,
+  assignmentEpoch: 0,
+  members: [],
+  topology: null,
+}
+
+/** Part of the time that the broker may spend on the regular expressions of consumers. */
+const REGEX_SHARE = 0.25
+
 export interface GroupCoordinatorOptions {
   /** Returns the number of partitions of `__consumer_offsets`, even before the topic exists. */
   partitions: () => number
@@ -81,6 +121,8 @@ export class GroupCoordinator {
   readonly #partitions: () => number
   readonly #clock: Clock
   readonly #time: RetentionClock
+  readonly #random: Random
+  readonly #budget: TurnBudget
   readonly #topics: TopicDirectory
   readonly #settings: GroupSettings
   readonly #runtime: CoordinatorRuntime<GroupPartition>
@@ -94,15 +136,18 @@ export class GroupCoordinator {
     this.#partitions = options.partitions
     this.#clock = clock
     this.#time = options.time
+    this.#random = random
+    this.#budget = new TurnBudget(clock)
     this.#topics = options.topics
     this.#settings = settings
     this.#logger = logger
+    const world = { clock, topics: options.topics, settings, regexTime: new DutyCycle(REGEX_SHARE) }
     this.#runtime = new CoordinatorRuntime({
       kind: 'groups',
       clock,
       logger,
       openStore: GroupStore.open,
-      open: context => openGroupPartition(context, settings, random),
+      open: context => openGroupPartition(context, world, () => this.size),
     })
     this.#scheduleExpiry()
   }
@@ -139,6 +184,13 @@ export class GroupCoordinator {
     return this.#runtime
   }
 
+  /** Number of groups that this node coordinates. */
+  get size(): number {
+    let count = 0
+    for (const { size } of this.#runtime.coordinators()) count += size
+    return count
+  }
+
   coordinatorPartition(groupId: string): number {
     return coordinatorPartition(groupId, this.#partitions())
   }
@@ -167,14 +219,14 @@ export class GroupCoordinator {
       protocols: firstOfEachName(request.protocols),
       clientId,
       clientHost,
+      newMemberId: `${request.groupInstanceId ?? clientId}-${memberUuid(this.#random)}`,
       // Version 0 of JoinGroup has no separate rebalance timeout, so the session timeout is used instead.
       rebalanceTimeoutMs: version === 0 ? sessionTimeoutMs : request.rebalanceTimeoutMs,
       requiresMemberId: version >= 4,
       supportsSkippingAssignment: version >= 9,
     }
     try {
-      const partition = this.#require(groupId)
-      return await partition.join(groupId, input, this.#groupsOutside(partition))
+      return await serveJoin(this.#require(groupId), groupId, input)
     } catch (error) {
       return refusedJoin(appendErrorCode(error), memberId)
     }
@@ -189,7 +241,7 @@ export class GroupCoordinator {
     }
     if (request.groupId === '') return refusedSync(ErrorCode.INVALID_GROUP_ID)
     try {
-      return await this.#require(request.groupId).sync(request.groupId, request)
+      return await serveSync(this.#require(request.groupId), request.groupId, request)
     } catch (error) {
       return refusedSync(appendErrorCode(error))
     }
@@ -198,7 +250,7 @@ export class GroupCoordinator {
   async heartbeat(request: RequestOf<typeof Heartbeat>): Promise<ResponseOf<typeof Heartbeat>> {
     if (request.groupId === '') return { errorCode: ErrorCode.INVALID_GROUP_ID }
     try {
-      return { errorCode: await this.#require(request.groupId).heartbeat(request.groupId, request) }
+      return { errorCode: await serveHeartbeat(this.#require(request.groupId), request.groupId, request) }
     } catch (error) {
       const errorCode = appendErrorCode(error)
       // While the coordinator loads its groups, every heartbeat succeeds, because the member's group most
@@ -215,7 +267,7 @@ export class GroupCoordinator {
     const leavers =
       version >= 3 ? request.members : [{ memberId: request.memberId, groupInstanceId: null, reason: null }]
     try {
-      const errorCodes = await this.#require(request.groupId).leave(request.groupId, leavers)
+      const errorCodes = await serveLeave(this.#require(request.groupId), request.groupId, leavers)
       if (version < 3) return { errorCode: errorCodes[0]! }
       const members = leavers.map(({ memberId, groupInstanceId }, i) => {
         return { memberId, groupInstanceId, errorCode: errorCodes[i]! }
@@ -226,18 +278,58 @@ export class GroupCoordinator {
     }
   }
 
+  /** Rejects with the error for the client. So do the two methods below. */
+  async consumerHeartbeat(sent: ConsumerHeartbeat, client: ConsumerClient & { version: number }) {
+    // From version 1 on, the client chooses its member id.
+    const needsId = client.version === 0 && sent.memberId === '' && sent.memberEpoch === 0
+    const request = needsId ? { ...sent, memberId: memberUuid(this.#random) } : sent
+    requireValidConsumerHeartbeat(request, this.#settings.consumerAssignors)
+    return await serveConsumerHeartbeat(this.#require(request.groupId), request, client).catch(forMembers)
+  }
+
+  async streamsHeartbeat(request: StreamsHeartbeat, client: StreamsClient) {
+    requireValidStreamsHeartbeat(request, client)
+    return await serveStreamsHeartbeat(this.#require(request.groupId), request, client).catch(forMembers)
+  }
+
+  describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): void {
+    requireValid(request.groupId !== '' && request.memberId !== '', 'The groupId or the memberId is empty.')
+    serveTopologyDescription(this.#require(request.groupId), request)
+  }
+
+  describeConsumerGroups(groupIds: readonly string[]) {
+    return this.#describeEach(groupIds, describeConsumerGroup, { ...BLANK_DESCRIPTION, assignorName: '' })
+  }
+
+  describeStreamsGroups(groupIds: readonly string[], withDescription = false) {
+    const describe = (partition: GroupPartition, id: string) =>
+      describeStreamsGroup(partition, id, withDescription)
+    return this.#describeEach(groupIds, describe, BLANK_DESCRIPTION)
+  }
+
+  /** Removes a member of a group of any type, as the end of its session would. Returns the error code. */
+  async expireMember(groupId: string, memberId: string): Promise<number> {
+    const leaver = { memberId, groupInstanceId: null, reason: 'its session was ended' }
+    return (await serveLeave(this.#require(groupId), groupId, [leaver]).catch(forMembers))[0]!
+  }
+
+  /** Must be called when the cluster's feature level has grown. */
+  onLevelRaised(): void {
+    for (const partition of this.#runtime.coordinators()) partition.onLevelRaised()
+  }
+
   async commitOffsets(
     request: RequestOf<typeof OffsetCommit>,
     { version }: Pick<GroupRequestContext, 'version'>,
   ): Promise<ResponseOf<typeof OffsetCommit>> {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
     const now = this.#clock.wall()
-    const plan = planCommit(request, version, this.#topics, this.#settings.offsetMetadataMaxBytes, now)
+    const plan = planCommit(request, version >= 10, this.#topics, this.#settings.offsetMetadataMaxBytes, now)
     try {
       const partition = this.#require(groupId)
       const claim = { memberId, groupInstanceId, generationId }
-      const rules = { knowsGroupIdNotFound: version >= 9 }
-      const committer = partition.requireCommitter(groupId, claim, rules, this.#groupsOutside(partition))
+      const commit = { isTransactional: false, knowsEpochs: version >= 9, partitions: plan.partitions }
+      const committer = partition.requireCommitter(groupId, claim, commit)
       if (typeof committer === 'number') return commitAnswer(request, committer, plan.errorCodes)
       if (plan.records.length > 0) await partition.appendOffsets(committer, plan.records)
       return commitAnswer(request, ErrorCode.NONE, plan.errorCodes)
@@ -252,14 +344,14 @@ export class GroupCoordinator {
    */
   async commitInTransaction(
     request: RequestOf<typeof TxnOffsetCommit>,
+    { version }: Pick<GroupRequestContext, 'version'>,
     admit: () => Promise<void> | undefined,
   ): Promise<ResponseOf<typeof TxnOffsetCommit>> {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
     const { producerId, producerEpoch } = request
-    const topics = request.topics.map(topic => ({ ...topic, topicId: ZERO_UUID }))
-    const wanted = { groupId, retentionTimeMs: -1, topics }
+    const wanted = { groupId, retentionTimeMs: -1, topics: request.topics }
     const now = this.#clock.wall()
-    const plan = planCommit(wanted, 0, this.#topics, this.#settings.offsetMetadataMaxBytes, now)
+    const plan = planCommit(wanted, version >= 6, this.#topics, this.#settings.offsetMetadataMaxBytes, now)
     if (groupId === '') return commitAnswer(wanted, ErrorCode.INVALID_GROUP_ID, plan.errorCodes)
     try {
       this.#require(groupId)
@@ -268,8 +360,8 @@ export class GroupCoordinator {
       if (plan.records.length > 0) await admit()
       const partition = this.#require(groupId)
       const claim = { memberId, groupInstanceId, generationId }
-      const rules = { isTransactional: true }
-      const committer = partition.requireCommitter(groupId, claim, rules, this.#groupsOutside(partition))
+      const commit = { isTransactional: true, knowsEpochs: version >= 6, partitions: plan.partitions }
+      const committer = partition.requireCommitter(groupId, claim, commit)
       if (typeof committer === 'number') return commitAnswer(wanted, committer, plan.errorCodes)
       if (plan.records.length > 0)
         await partition.appendOffsets(committer, plan.records, { producerId, producerEpoch })
@@ -316,7 +408,12 @@ export class GroupCoordinator {
     request: RequestOf<typeof DescribeGroups>,
     { version }: Pick<GroupRequestContext, 'version'>,
   ): Promise<ResponseOf<typeof DescribeGroups>> {
-    return { groups: request.groups.map(groupId => this.#describeGroup(groupId, version)) }
+    const groups = []
+    for (const groupId of request.groups) {
+      groups.push(this.#describeGroup(groupId, version))
+      if (request.groups.length > 1) await this.#budget.pause()
+    }
+    return { groups }
   }
 
   async list(request: RequestOf<typeof ListGroups>): Promise<ResponseOf<typeof ListGroups>> {
@@ -324,13 +421,12 @@ export class GroupCoordinator {
     const states = new Set(request.statesFilter.map(state => state.toLowerCase()))
     const types = new Set(request.typesFilter.map(type => type.toLowerCase()))
     const groups = []
-    if (types.size === 0 || types.has('classic')) {
-      for (const partition of this.#runtime.coordinators()) {
-        for (const { group } of partition.groups()) {
-          if (states.size > 0 && !states.has(group.state.toLowerCase())) continue
-          const { id: groupId, state: groupState } = group
-          groups.push({ groupId, protocolType: group.protocolType ?? '', groupState, groupType: 'classic' })
-        }
+    for (const partition of this.#runtime.coordinators()) {
+      for (const { group } of partition.groups()) {
+        const { id: groupId, state: groupState, type: groupType } = group
+        if (states.size > 0 && !states.has(groupState.toLowerCase())) continue
+        if (types.size > 0 && !types.has(groupType)) continue
+        groups.push({ groupId, protocolType: group.protocolType ?? '', groupState, groupType })
       }
     }
     return { errorCode: ErrorCode.NONE, groups }
@@ -394,10 +490,24 @@ export class GroupCoordinator {
     return this.#runtime.require(this.coordinatorPartition(groupId))
   }
 
-  #groupsOutside(partition: GroupPartition): number {
-    let count = -partition.size
-    for (const { size } of this.#runtime.coordinators()) count += size
-    return count
+  /** Describes groups one after another, and lets other work run in between. */
+  async #describeEach<Described, Blank>(
+    groupIds: readonly string[],
+    describe: (partition: GroupPartition, groupId: string) => Described,
+    blank: Blank,
+  ) {
+    const groups = []
+    for (const groupId of new Set(groupIds)) {
+      try {
+        if (groupId === '') throw new KafkaError('INVALID_GROUP_ID', 'The group id is empty.')
+        groups.push(describe(this.#require(groupId), groupId))
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error
+        groups.push({ ...blank, groupId, errorCode: error.code, errorMessage: error.message })
+      }
+      await this.#budget.pause()
+    }
+    return groups
   }
 
   async #fetchGroup(
@@ -409,6 +519,8 @@ export class GroupCoordinator {
       if (visible && !visible.group(group.groupId)) throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
       const partition = this.#require(group.groupId)
       await partition.confirm()
+      const found = partition.find(group.groupId)?.group
+      if (found instanceof HeartbeatGroup) found.requireFetcher(group.memberId, group.memberEpoch)
       if (requireStable) await partition.settled()
       const options = { byId: version >= 10, needsStable: requireStable }
       return await fetchOffsets(group, options, partition.store, this.#topics, visible?.topic)
@@ -421,10 +533,12 @@ export class GroupCoordinator {
     const nothing = { groupId, groupState: '', protocolType: '', protocolData: '', members: [] }
     try {
       const entry = this.#require(groupId).find(groupId)
-      if (entry !== undefined) return { errorCode: ErrorCode.NONE, groupId, ...entry.group.describe() }
+      // From version 6 on, the response can send the client to the API for the group's type.
+      const isShown = entry && (entry.group.type === 'classic' || version < 6)
+      if (isShown) return { errorCode: ErrorCode.NONE, groupId, ...entry.group.describe() }
       const dead = { ...nothing, groupState: 'Dead' }
       if (version < 6) return { ...dead, errorCode: ErrorCode.NONE }
-      const errorMessage = shortened(`Group ${groupId} not found.`)
+      const errorMessage = shortened(notFoundText(groupId, 'classic', entry?.group))
       return { ...dead, errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
     } catch (error) {
       return { ...nothing, errorCode: appendErrorCode(error) }
@@ -474,6 +588,12 @@ function firstOfEachName(protocols: readonly JoinGroupProtocol[]): readonly Join
   const names = new Set(protocols.map(({ name }) => name))
   if (names.size === protocols.length) return protocols
   return protocols.filter(({ name }) => names.delete(name))
+}
+
+/** Rethrows the error of a failed append as the error that group members know how to handle. */
+function forMembers(error: unknown): never {
+  const code = appendErrorCode(error)
+  throw code === errorCodeOf(error) ? error : new KafkaError(errorName(code)!, (error as Error).message)
 }
 
 function commitErrorCode(error: unknown): number {

@@ -9,7 +9,7 @@
  * are in the back section.
  *
  * In the front section, the entry of kind `a` has the applied offset as an int64, followed by the incarnation
- * of the log. The coordinator defines all other kinds.
+ * of the log and the number of the state's format. The coordinator defines all other kinds.
  *
  * Invariant: the state and the applied offset change in one atomic batch, so no record is applied twice.
  */
@@ -25,6 +25,11 @@ import { readUnsigned, writeUnsigned } from '../storage/int64.ts'
 export const REST_START = 6
 /** The front and the back section of each internal topic. */
 const SECTIONS = { groups: [1, 2], transactions: [3, 4] } as const
+/**
+ * A state in another format is rebuilt from the log. The first format has no number. For groups, it lacks the
+ * records of all groups that are not classic, although its applied offset is beyond them.
+ */
+const FORMATS = { groups: ' 2', transactions: '' } as const
 const APPLIED = 'a'.charCodeAt(0)
 const NOTHING = Buffer.alloc(0)
 const SCAN_ENTRIES = 128
@@ -45,6 +50,8 @@ export class PartitionState {
   readonly #engine: KeyValueEngine
   readonly #onBroken: (error: Error) => void
   readonly #appliedKey: Buffer
+  /** What follows the applied offset. */
+  readonly #origin: string
   #isEnded = false
   /** Called once, when the state is closed. */
   onEnd: () => void = () => {}
@@ -56,11 +63,12 @@ export class PartitionState {
     this.owner = owner
     this.#onBroken = onBroken
     this.#appliedKey = this.frontKey(APPLIED)
+    this.#origin = owner.incarnation + FORMATS[owner.kind]
   }
 
   /**
-   * Opens the state of a partition. If the stored state belongs to an earlier log, it is removed. If the
-   * engine fails later, `onBroken` is called.
+   * Opens the state of a partition. If the stored state belongs to an earlier log, or has another format,
+   * it is removed. If the engine fails later, `onBroken` is called.
    */
   static async open(
     engine: KeyValueEngine,
@@ -69,7 +77,7 @@ export class PartitionState {
   ): Promise<PartitionState> {
     const state = new PartitionState(engine, owner, onBroken)
     const found = await state.get(state.#appliedKey)
-    if (found?.toString('latin1', 8) === owner.incarnation) state.applied = readUnsigned(found, 0)
+    if (found?.toString('latin1', 8) === state.#origin) state.applied = readUnsigned(found, 0)
     else if (found) await state.clear()
     return state
   }
@@ -109,10 +117,9 @@ export class PartitionState {
   /** Applies the operations and the new applied offset in one atomic batch. */
   async apply(operations: readonly Operation[], nextOffset: number): Promise<void> {
     this.#requireOpen()
-    const { incarnation } = this.owner
-    const value = Buffer.allocUnsafe(8 + incarnation.length)
+    const value = Buffer.allocUnsafe(8 + this.#origin.length)
     writeUnsigned(value, nextOffset, 0)
-    value.write(incarnation, 8, 'latin1')
+    value.write(this.#origin, 8, 'latin1')
     const position = { type: 'put', key: this.#appliedKey, value } as const
     await this.#engine.write([...operations, position]).catch(error => this.#refuse(error))
     this.applied = nextOffset

@@ -22,6 +22,8 @@ const UNSAVED_BYTES_MAX = 16 * 1024 * 1024
 /** Upper bound for the number of bytes that a record needs in a batch in addition to its key and value. */
 const RECORD_OVERHEAD_BYTES = 32
 const BATCH_HEADER_BYTES = 61
+/** The duration of an append says something about the next one for this long. */
+const RECENT_MS = 3_000
 
 interface Unit {
   records: NewRecord[]
@@ -42,6 +44,8 @@ export class RecordWriter {
   #units: Unit[] = []
   #unsavedBytes = 0
   #isFlushing = false
+  #appendingSince: number | undefined
+  #lastAppend = { endedAt: Number.NEGATIVE_INFINITY, ms: 0 }
   #failure: { error: unknown } | null = null
   /** The promise that the latest call to `append` has returned. */
   #last: Promise<void> = Promise.resolve()
@@ -75,7 +79,24 @@ export class RecordWriter {
    * records are part of the producer's transaction, and count when it is committed.
    */
   append(records: readonly KeyedRecord[], producer?: Producer): Promise<void> {
+    if (bytesOf(records) + BATCH_HEADER_BYTES > this.#batchBytesMax())
+      return Promise.reject(this.#failure?.error ?? new KafkaError('RECORD_LIST_TOO_LARGE'))
     return this.#add(records, producer)
+  }
+
+  /**
+   * Like `append`, but the batch may be larger than the topic's limit. It is for the coordinator's own
+   * decisions, whose size follows from the size of a group, and which must reach the log whole or not at all.
+   */
+  appendUnlimited(records: readonly KeyedRecord[]): Promise<void> {
+    return this.#add(records, undefined)
+  }
+
+  /** Duration of the append in progress, or of one that has just ended, whichever is longer. */
+  get appendMs(): number {
+    const now = this.#clock.mono()
+    const { endedAt, ms } = this.#lastAppend
+    return Math.max(now - (this.#appendingSince ?? now), now - endedAt < RECENT_MS ? ms : 0)
   }
 
   /** Appends the end of a transaction. Resolves when it is durable and applied. */
@@ -86,8 +107,6 @@ export class RecordWriter {
   #add(records: readonly KeyedRecord[], transaction: Unit['transaction']): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure.error)
     const bytes = bytesOf(records)
-    if (bytes + BATCH_HEADER_BYTES > this.#batchBytesMax())
-      return Promise.reject(new KafkaError('RECORD_LIST_TOO_LARGE'))
     const timestamp = this.#clock.wall()
     const stamped = records.map(({ key, value }) => ({ key, value, timestamp }))
     const done = new Promise<void>((resolve, reject) => {
@@ -148,6 +167,8 @@ export class RecordWriter {
         batch[0].reject(fault)
         continue
       }
+      const begun = this.#clock.mono()
+      this.#appendingSince = begun
       try {
         if (transaction && 'isCommit' in transaction) await this.#writeEnd(transaction)
         else
@@ -159,6 +180,9 @@ export class RecordWriter {
         this.#stop(error, batch)
         return
       }
+      const endedAt = this.#clock.mono()
+      this.#appendingSince = undefined
+      this.#lastAppend = { endedAt, ms: endedAt - begun }
       for (const unit of batch) {
         this.#unsavedBytes -= unit.bytes
         unit.resolve()

@@ -62,7 +62,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a static member that was replaced goes on',
-    file: 'src/coordinator/groups/membership.ts',
+    file: 'src/coordinator/groups/classic/membership.ts',
     text: '      if (known.id !== memberId) return ErrorCode.FENCED_INSTANCE_ID\n',
   },
   {

@@ -8,6 +8,7 @@ import { subscription } from './group-script.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryCoordinatorLog } from './memory-coordinator-log.ts'
 import { openStateEngine } from './state-engine.ts'
+import { TestTopics } from './test-topics.ts'
 
 export const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
@@ -41,23 +42,18 @@ export async function openCoordinator(
     },
   }
   const ids: Record<string, string | undefined> = { t: TOPIC_ID, u: 'AAAAAAAAAAAAAAAAAAAAAg' }
+  const topics = new TestTopics(ids)
   const coordinator = new GroupCoordinator({
     partitions: () => partitions,
     clock,
     time: new RetentionClock(clock),
     random: new SeededRandom(1),
     logger,
-    topics: {
-      findTopic(name) {
-        const topicId = ids[name]
-        return topicId === undefined ? undefined : { topicId, partitions: 10 }
-      },
-      findTopicName: topicId => Object.keys(ids).find(name => ids[name] === topicId),
-    },
+    topics,
     settings: { groupInitialRebalanceDelayMs: 0, ...options.settings },
   })
   await coordinator.lead(0, log, engine)
-  return { coordinator, clock, log: log as MemoryCoordinatorLog, engine, warnings, causes, ids }
+  return { coordinator, clock, log: log as MemoryCoordinatorLog, engine, warnings, causes, ids, topics }
 }
 
 export const client = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }

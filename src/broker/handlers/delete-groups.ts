@@ -3,6 +3,6 @@ import { DeleteGroups } from '../../protocol/messages/delete-groups.ts'
 import { handler } from '../requests/handler.ts'
 
 export const deleteGroups = handler(DeleteGroups, {
-  versions: [0, 2],
+  versions: [0, 3],
   handle: (request, context) => context.broker.groups.delete(request),
 })

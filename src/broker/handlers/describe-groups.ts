@@ -1,4 +1,4 @@
-/** DescribeGroups: returns the state and the members of classic groups. */
+/** DescribeGroups: returns the state and the members of classic groups, and up to v5 also of the others. */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeGroups } from '../../protocol/messages/describe-groups.ts'
 import { groupContextOf } from '../groups/group-context.ts'
@@ -7,6 +7,7 @@ import { handler } from '../requests/handler.ts'
 
 export const describeGroups = handler(DescribeGroups, {
   versions: [0, 6],
+  notes: 'Up to v5, consumer groups and streams groups are shown with their members, and not as `Dead`.',
   async handle(request, context) {
     const answer = await context.broker.groups.describe(request, groupContextOf(context))
     if (!request.includeAuthorizedOperations) return answer

@@ -16,9 +16,11 @@ import { admissionError } from '../transactions/admission-error.ts'
 const ADDS_PARTITION_SINCE = 5
 /** The first version of clients that know TRANSACTION_ABORTABLE. */
 const KNOWS_ABORTABLE_SINCE = 4
+/** The first version that names topics by their ids (KIP-1319). */
+const TOPIC_IDS_SINCE = 6
 
 export const txnOffsetCommit = handler(TxnOffsetCommit, {
-  versions: [0, 5],
+  versions: [0, 6],
   async handle(request, context) {
     const { broker, version } = context
     const { groupId, transactionalId, topics } = request
@@ -29,18 +31,22 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
     } catch (error) {
       return { topics: refused(topics, wireErrorOf(error, broker).errorCode) }
     }
-    const readable = topics.filter(({ name }) => isGrantedOnTopic(context, Operation.READ, name))
-    const answer = await broker.groups.commitInTransaction({ ...request, topics: readable }, () =>
+    const isReadable = ({ name, topicId }: TxnOffsetCommitTopic) => {
+      const known = version >= TOPIC_IDS_SINCE ? broker.cluster.metadata.findTopicById(topicId)?.name : name
+      return known === undefined || isGrantedOnTopic(context, Operation.READ, known)
+    }
+    const readable = topics.filter(isReadable)
+    const answer = await broker.groups.commitInTransaction({ ...request, topics: readable }, context, () =>
       admit(request, context),
     )
-    const found = new Map(answer.topics.map(topic => [topic.name, topic]))
+    const found = new Map(readable.map((topic, i) => [topic, answer.topics[i]!]))
     const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode
     return {
       topics: topics.map(topic => {
-        const { partitions } = found.get(topic.name) ?? refused([topic], TOPIC_AUTHORIZATION_FAILED)[0]!
+        const result = found.get(topic) ?? refused([topic], TOPIC_AUTHORIZATION_FAILED)[0]!
         return {
-          name: topic.name,
-          partitions: partitions.map(one => ({ ...one, errorCode: codeFor(one, version) })),
+          ...result,
+          partitions: result.partitions.map(one => ({ ...one, errorCode: codeFor(one, version) })),
         }
       }),
     }
@@ -66,8 +72,9 @@ async function admit(
 }
 
 function refused(topics: readonly TxnOffsetCommitTopic[], errorCode: number) {
-  return topics.map(({ name, partitions }) => ({
+  return topics.map(({ name, topicId, partitions }) => ({
     name,
+    topicId,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
   }))
 }

@@ -305,11 +305,7 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
       return damaged
     },
   )
-  metrics.gauge('loggerhead_groups', 'Consumer groups.', () => {
-    let count = 0
-    for (const { size } of groups.runtime.coordinators()) count += size
-    return count
-  })
+  metrics.gauge('loggerhead_groups', 'Consumer groups.', () => groups.size)
   metrics.gauge('loggerhead_groups_max', 'The setting loggerhead.groups.max.', () =>
     config.value('loggerhead.groups.max'),
   )

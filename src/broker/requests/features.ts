@@ -8,6 +8,7 @@
  *
  * - `transaction.version` tells producers that the epoch grows with every transaction (KIP-890). It is there
  *   as soon as our own level allows transactions.
+ * - `group.version` and `streams.version` tell of consumer groups (KIP-848) and streams groups (KIP-1071).
  *
  * Our level is a feature of its own, because the levels of Kafka have other meanings.
  */
@@ -29,10 +30,12 @@ function featuresIn({ levels, metadata }: Cluster): readonly Feature[] {
   const { oldest: minVersion, newest: maxVersion } = levels
   const { featureLevel } = metadata
   const hasTransactions = featureLevel >= FeatureLevel.TRANSACTIONS
+  const hasGroupProtocols = featureLevel >= FeatureLevel.GROUP_PROTOCOLS
   return [
     fixed('metadata.version', METADATA_LEVEL),
     { name: LEVEL_FEATURE, minVersion, maxVersion, finalized: featureLevel },
     ...(hasTransactions ? [fixed('transaction.version', TRANSACTION_LEVEL)] : []),
+    ...(hasGroupProtocols ? [fixed('group.version', 1), fixed('streams.version', 1)] : []),
   ]
 }
 

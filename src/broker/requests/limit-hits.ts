@@ -13,7 +13,9 @@ import type { EffectiveName } from '../settings/broker-settings.ts'
 
 export const LIMITS = [
   'connections.max.idle.ms',
+  'group.consumer.max.size',
   'group.max.size',
+  'group.streams.max.size',
   'max.connection.creation.rate',
   'max.connections',
   'max.connections.per.ip',

@@ -9,6 +9,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { authorizerSettings } from './authorizer-settings.ts'
+import { protocolSettings } from './groups/protocol-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import {
@@ -38,6 +39,7 @@ export const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareRep
 /** Kafka's settings that have an effect. */
 export const kafkaSettings = {
   ...authorizerSettings,
+  ...protocolSettings,
   ...tlsSettings,
   ...tokenSettings,
   ...transactionSettings,

@@ -1,17 +1,18 @@
 /**
- * Defines the settings that can be set for a single group, which are the same as in Kafka 4.3. They belong to
- * group protocols that Loggerhead does not support yet (KIP-848, KIP-932, KIP-1071). So they are checked,
- * stored and reported, but have no effect.
+ * Defines the settings that can be set for a single group, which are the same as in Kafka 4.3. Those of
+ * share groups (KIP-932) are checked, stored and reported, but have no effect yet.
  *
  * The default of a group setting is a broker setting with the prefix `group.`. For example, the default of
  * `share.session.timeout.ms` is `group.share.session.timeout.ms`. Two more broker settings limit the value:
  * `group.share.min.session.timeout.ms` and `group.share.max.session.timeout.ms`.
  */
-import type { GroupSettings } from '../../coordinator/groups/group-settings.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
+import { GROUP_SETTINGS, type GroupSettings } from '../../coordinator/groups/group-settings.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type SettingsReader, settingsTable } from './broker-settings.ts'
 import type { Config } from './load.ts'
-import { boolean, int, refusalOf, type Setting, string } from './setting.ts'
+import { boolean, int, list, refusalOf, type Setting, string } from './setting.ts'
 
 const startOffset = {
   test: /^(earliest|latest|by_duration:P(?!$)(\d+D)?(T(?=\d)(\d+H)?(\d+M)?(\d+(\.\d{1,9})?S)?)?)$/,
@@ -20,8 +21,8 @@ const startOffset = {
 
 export const groupSettings: Readonly<Record<string, Setting>> = {
   'consumer.session.timeout.ms': int(45_000, { min: 1 }),
-  'consumer.heartbeat.interval.ms': int(5_000, { min: 1 }),
-  'consumer.assignment.interval.ms': int(1_000, { min: 0 }),
+  'consumer.heartbeat.interval.ms': int(1_000, { min: 1 }),
+  'consumer.assignment.interval.ms': int(0, { min: 0 }),
   'share.session.timeout.ms': int(45_000, { min: 1 }),
   'share.heartbeat.interval.ms': int(5_000, { min: 1 }),
   'share.record.lock.duration.ms': int(30_000, { min: 1_000 }),
@@ -32,10 +33,12 @@ export const groupSettings: Readonly<Record<string, Setting>> = {
   'share.isolation.level': string('read_uncommitted', { oneOf: ['read_committed', 'read_uncommitted'] }),
   'share.renew.acknowledge.enable': boolean(true),
   'streams.session.timeout.ms': int(45_000, { min: 1 }),
-  'streams.heartbeat.interval.ms': int(5_000, { min: 1 }),
+  'streams.heartbeat.interval.ms': int(1_000, { min: 1 }),
   'streams.num.standby.replicas': int(0, { min: 0 }),
   'streams.initial.rebalance.delay.ms': int(3_000, { min: 0 }),
-  'streams.assignment.interval.ms': int(1_000, { min: 0 }),
+  'streams.assignment.interval.ms': int(0, { min: 0 }),
+  'streams.assignor.name': string(null, { oneOf: ['sticky'] }),
+  'streams.rack.aware.assignment.tags': list(''),
 }
 
 const KINDS = ['consumer', 'share', 'streams']
@@ -115,11 +118,16 @@ function refuse(why: string): never {
  */
 const DEV_STRAGGLER_MS = 5
 
-/** Returns the settings of the group coordinator, which are the same for all groups. */
-export function coordinatorSettingsOf(
-  config: Config,
-  limitHits: { note: GroupSettings['onLimit'] },
-): Partial<GroupSettings> {
+/** Returns the settings of the group coordinator. `settings` are the broker's present ones. */
+export function coordinatorSettingsOf(parts: {
+  config: Config
+  settings: SettingsReader
+  metadata: Metadata
+  limitHits: { note: GroupSettings['onLimit'] }
+}): Partial<GroupSettings> {
+  const { config, settings, metadata, limitHits } = parts
+  const assignors = config.value('group.consumer.assignors')
+  const ownOf = (groupId: string) => metadata.configsOf(ConfigResource.GROUP, groupId)
   const straggler = config.value('loggerhead.group.straggler.delay.ms')
   const isDev = config.value('loggerhead.dev') && !config.isGiven('loggerhead.group.straggler.delay.ms')
   return {
@@ -134,5 +142,39 @@ export function coordinatorSettingsOf(
     batchBytesMax: config.value('message.max.bytes'),
     groupsMax: config.value('loggerhead.groups.max'),
     onLimit: limit => limitHits.note(limit),
+    hasNewProtocols: () => metadata.featureLevel >= FeatureLevel.GROUP_PROTOCOLS,
+    consumerAssignors: assignors.length > 0 ? assignors : GROUP_SETTINGS.consumerAssignors,
+    migrationPolicy: config
+      .value('group.consumer.migration.policy')
+      .toLowerCase() as GroupSettings['migrationPolicy'],
+    consumerSettingsOf: groupId => heartbeatSettingsOf('consumer', ownOf(groupId), settings),
+    streamsSettingsOf: groupId => streamsSettingsOf(ownOf(groupId), settings),
+  }
+}
+
+function heartbeatSettingsOf(
+  type: 'consumer' | 'streams',
+  own: ReadonlyMap<string, string>,
+  broker: SettingsReader,
+) {
+  const msOf = (name: `${'session.timeout' | 'heartbeat.interval' | 'assignment.interval'}.ms`) =>
+    Number(own.get(`${type}.${name}`) ?? broker.value(`group.${type}.${name}`))
+  return {
+    sizeMax: broker.value(`group.${type}.max.size`),
+    sessionTimeoutMs: msOf('session.timeout.ms'),
+    heartbeatIntervalMs: msOf('heartbeat.interval.ms'),
+    assignmentIntervalMs: msOf('assignment.interval.ms'),
+  }
+}
+
+function streamsSettingsOf(own: ReadonlyMap<string, string>, broker: SettingsReader) {
+  const numberOf = (name: `streams.${'initial.rebalance.delay.ms' | 'num.standby.replicas'}`) =>
+    Number(own.get(name) ?? broker.value(`group.${name}`))
+  const tags = own.get('streams.rack.aware.assignment.tags')?.split(',').filter(Boolean)
+  return {
+    ...heartbeatSettingsOf('streams', own, broker),
+    initialRebalanceDelayMs: numberOf('streams.initial.rebalance.delay.ms'),
+    standbyReplicas: numberOf('streams.num.standby.replicas'),
+    rackAwareTags: tags ?? broker.value('group.streams.rack.aware.assignment.tags'),
   }
 }

@@ -5,7 +5,7 @@
 import { boolean, double, int, javaClass, LONG_MAX, list, long, password, short, string } from './setting.ts'
 
 /**
- * Settings of features that are planned: logins, TLS, new group protocols, replication and
+ * Settings of features that are planned: logins, TLS, share groups, replication and
  * tiered storage.
  */
 export const plannedSettings = {
@@ -27,25 +27,6 @@ export const plannedSettings = {
   'controller.quorum.retry.backoff.ms': int(20, { min: 0 }),
   'early.start.listeners': list(null),
   'follower.fetch.last.tiered.offset.enable': boolean(false, { dynamic: true }),
-  'group.consumer.assignment.interval.ms': int(1000, { min: 0, dynamic: true }),
-  'group.consumer.assignors': list('uniform,range'),
-  'group.consumer.heartbeat.interval.ms': int(5000, { min: 1 }),
-  'group.consumer.max.assignment.interval.ms': int(15000, { min: 0 }),
-  'group.consumer.max.heartbeat.interval.ms': int(15000, { min: 1 }),
-  'group.consumer.max.session.timeout.ms': int(60000, { min: 1 }),
-  'group.consumer.max.size': int(2_147_483_647, { min: 1 }),
-  'group.consumer.migration.policy': string('bidirectional', {
-    oneOf: ['DISABLED', 'DOWNGRADE', 'UPGRADE', 'BIDIRECTIONAL'],
-    ignoreCase: true,
-  }),
-  'group.consumer.min.assignment.interval.ms': int(0, { min: 0 }),
-  'group.consumer.min.heartbeat.interval.ms': int(5000, { min: 1 }),
-  'group.consumer.min.session.timeout.ms': int(45000, { min: 1 }),
-  'group.consumer.session.timeout.ms': int(45000, { min: 1 }),
-  'group.coordinator.rebalance.protocols': list('classic', {
-    kafka: 'classic,consumer,streams',
-    oneOf: ['consumer', 'classic', 'share', 'streams'],
-  }),
   'group.share.assignment.interval.ms': int(1000, { min: 0, dynamic: true }),
   'group.share.assignors': list('simple'),
   'group.share.delivery.count.limit': int(5, { min: 2, max: 10 }),
@@ -67,19 +48,6 @@ export const plannedSettings = {
   'group.share.partition.max.record.locks': int(2000, { min: 100, max: 10000 }),
   'group.share.record.lock.duration.ms': int(30000, { min: 1000, max: 3600000 }),
   'group.share.session.timeout.ms': int(45000, { min: 1 }),
-  'group.streams.assignment.interval.ms': int(1000, { min: 0, dynamic: true }),
-  'group.streams.heartbeat.interval.ms': int(5000, { min: 1 }),
-  'group.streams.initial.rebalance.delay.ms': int(3000, { min: 0 }),
-  'group.streams.max.assignment.interval.ms': int(15000, { min: 0 }),
-  'group.streams.max.heartbeat.interval.ms': int(15000, { min: 1 }),
-  'group.streams.max.session.timeout.ms': int(60000, { min: 1 }),
-  'group.streams.max.size': int(2_147_483_647, { min: 1 }),
-  'group.streams.max.standby.replicas': int(2, { min: 0 }),
-  'group.streams.min.assignment.interval.ms': int(0, { min: 0 }),
-  'group.streams.min.heartbeat.interval.ms': int(5000, { min: 1 }),
-  'group.streams.min.session.timeout.ms': int(45000, { min: 1 }),
-  'group.streams.num.standby.replicas': int(0, { min: 0 }),
-  'group.streams.session.timeout.ms': int(45000, { min: 1 }),
   'initial.broker.registration.timeout.ms': int(60000),
   'log.dir.failure.timeout.ms': long(30000, { min: 1 }),
   'log.local.retention.bytes': long(-2, { min: -2, dynamic: true }),
@@ -175,6 +143,8 @@ export const unneededSettings = {
   'group.coordinator.background.threads': int(2, { min: 1 }),
   'group.coordinator.cached.buffer.max.bytes': int(1_048_588, { min: 524288, dynamic: true }),
   'group.coordinator.threads': int(4, { min: 1 }),
+  'group.streams.assignors': list('sticky'),
+  'group.streams.topology.description.plugin.class': javaClass(null),
   'kafka.metrics.polling.interval.secs': int(10, { min: 1 }),
   'kafka.metrics.reporters': list(''),
   'log.cleaner.io.buffer.load.factor': double(0.9, { dynamic: true }),

@@ -111,6 +111,9 @@ const SYNCS = 'log.flush.interval.messages'
 const devSettings: readonly RawSetting[] = [
   { name: SYNCS, raw: LONG_MAX, origin: DEVELOPMENT },
   { name: 'group.initial.rebalance.delay.ms', raw: '0', origin: DEVELOPMENT },
+  { name: 'group.consumer.heartbeat.interval.ms', raw: '100', origin: DEVELOPMENT },
+  { name: 'group.streams.heartbeat.interval.ms', raw: '100', origin: DEVELOPMENT },
+  { name: 'group.streams.initial.rebalance.delay.ms', raw: '5', origin: DEVELOPMENT },
 ]
 
 /**

@@ -58,6 +58,8 @@ export const FeatureLevel = {
   BALANCER: 10,
   /** The key-value store can be split into regions. */
   REGIONS: 11,
+  /** Consumer groups and streams groups. An older coordinator would take them for empty classic groups. */
+  GROUP_PROTOCOLS: 12,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -73,10 +75,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   9: 'services can reach the partitions and internal topics on other brokers',
   10: 'large clusters: few brokers vote on the metadata, new ones join by one address, all gossip, and the cluster can balance itself',
   11: 'the key-value store can be split into regions',
+  12: 'consumer groups (KIP-848) and streams groups (KIP-1071)',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 11
+export const NEWEST_LEVEL = 12
 
 /** The levels that a build supports. */
 export interface LevelRange {

@@ -74,6 +74,8 @@ export class Metadata {
   readonly onPartitionChange = new Subscribers<
     [topicId: string, index: number, before: PartitionImage | undefined, after: PartitionImage | undefined]
   >()
+  /** Called when a topic is added or removed, or when one of its partitions is added or changed. */
+  readonly onTopicChange = new Subscribers<[name: string]>()
   /** Settings by resource type, then by resource name. */
   readonly #configs = new Map<number, Map<string, ReadonlyMap<string, string>>>()
   readonly clientQuotas = new ClientQuotas()
@@ -345,6 +347,7 @@ export class Metadata {
       for (const [index, image] of before.partitions.entries()) this.#count(topicId, index, image, undefined)
       if (this.#byName.delete(before.name)) this.#names.splice(this.#rankOf(before.name), 1)
       this.#byMetricName.delete(metricNameOf(before.name))
+      this.onTopicChange.notify(before.name)
     }
     if (!value) {
       this.#byId.delete(topicId)
@@ -373,6 +376,7 @@ export class Metadata {
     this.#byId.set(topic.topicId, topic)
     this.#byName.set(topic.name, topic)
     this.#byMetricName.set(metricNameOf(topic.name), topic)
+    this.onTopicChange.notify(topic.name)
   }
 }
 

@@ -1,24 +1,22 @@
 /**
  * The groups of one partition of `__consumer_offsets`.
  *
- * Each request is passed to its group. The resulting record is appended to the log. When the record is
- * durable, the responses are sent.
+ * Each request is passed to its group (`classic-requests`, `consumer-requests`, `streams-requests`). The
+ * resulting records are appended to the log. When they are durable, the responses are sent.
  *
  * Groups are kept in memory, and committed offsets in the store. While an append is in progress, the groups
  * in memory are ahead of the log. If the append fails, the whole partition is dropped, waiting clients get an
  * error, and the runtime loads the partition again from the log.
  */
-import type { Random } from '../../base/random.ts'
+import { TurnBudget } from '../../base/clock.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
-import { randomUuid } from '../../protocol/uuid.ts'
 import type { Sleeper } from '../deadlines.ts'
 import type { RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import { ClassicGroup } from './classic/classic-group.ts'
-import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './classic/group-input.ts'
 import {
   type GroupOutput,
   type JoinResponse,
@@ -26,49 +24,78 @@ import {
   refusedSync,
   type SyncResponse,
 } from './classic/group-responses.ts'
+import { ConsumerGroup } from './consumer/consumer-group.ts'
+import { downgrade } from './consumer/conversion.ts'
+import type { Commit, Group, MemberClaim, Now } from './group.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
+import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
+import type { StoredRecord } from './heartbeat/record-format.ts'
 import { groupRecord } from './record-codec.ts'
+import { isClassicRecord, restoreGroups } from './restore.ts'
+
+export interface GroupPartitionOptions {
+  readonly context: PartitionContext
+  readonly store: GroupStore
+  readonly writer: RecordWriter
+  readonly world: GroupWorld
+  /** Returns the number of groups in all partitions that this broker coordinates. */
+  countGroups(): number
+}
 
 /** The coordinator of one partition. */
 export class GroupPartition implements PartitionCoordinator {
   readonly store: GroupStore
   readonly settings: GroupSettings
+  readonly world: GroupWorld
   readonly #writer: RecordWriter
   readonly #context: PartitionContext
-  readonly #random: Random
+  readonly #countGroups: () => number
   readonly #groups = new Map<string, GroupEntry>()
+  /** The records of groups whose type the cluster's feature level does not allow yet, by group id. */
+  readonly #dormant = new Map<string, readonly StoredRecord[]>()
   readonly #parked = new Map<number, Parked>()
   #lastRequestId = 0
   #isDropped = false
 
-  constructor(options: {
-    context: PartitionContext
-    store: GroupStore
-    writer: RecordWriter
-    settings: GroupSettings
-    random: Random
-  }) {
+  constructor(options: GroupPartitionOptions) {
     this.store = options.store
-    this.settings = options.settings
+    this.world = options.world
+    this.settings = options.world.settings
     this.#writer = options.writer
     this.#context = options.context
-    this.#random = options.random
+    this.#countGroups = options.countGroups
   }
 
   /**
    * Restores all groups from the store, including those that have committed offsets but never had members.
    */
   async load(): Promise<void> {
-    const now = this.now()
-    for await (const groups of this.store.groups()) {
-      for (const { groupId, record } of groups) {
-        const group = record
-          ? ClassicGroup.restore(groupId, record, this.settings, now)
-          : new ClassicGroup(groupId, this.settings, now)
-        this.#add(group)
-      }
+    const budget = new TurnBudget(this.#context.clock)
+    for (const [groupId, records] of await this.store.groups()) {
+      // An older broker would take over as the coordinator, and see only the classic records.
+      const isDormant = !this.settings.hasNewProtocols() && !records.every(isClassicRecord)
+      if (isDormant) this.#dormant.set(groupId, records)
+      this.#restore(restoreGroups(groupId, isDormant ? records.filter(isClassicRecord) : records, this.world))
+      if (records.length > 0) await budget.pause()
     }
+    this.onLevelRaised()
+  }
+
+  /** Restores the groups that had to wait for the feature level, unless their ids are in other use by now. */
+  onLevelRaised(): void {
+    if (!this.settings.hasNewProtocols()) return
+    for (const [groupId, records] of this.#dormant) {
+      const groups = restoreGroups(groupId, records, this.world)
+      const entry = this.#groups.get(groupId)
+      if (groups[0].type !== 'classic' && entry && !entry.group.isInUse) this.#restore(groups)
+      else
+        this.#save(
+          entry,
+          groups.flatMap(group => (group.type === 'classic' ? [] : group.tombstones())),
+        )
+    }
+    this.#dormant.clear()
   }
 
   get size(): number {
@@ -88,91 +115,70 @@ export class GroupPartition implements PartitionCoordinator {
     return { mono: clock.mono(), wall: clock.wall() }
   }
 
-  join(
-    groupId: string,
-    input: Omit<JoinInput, 'requestId' | 'newMemberId'>,
-    sizeElsewhere: number,
-  ): Promise<JoinResponse> {
-    this.#requireRoom()
-    const known = this.#groups.get(groupId)
-    if (known === undefined) {
-      // The client already has a member id, so its group was deleted. The error makes the client join again
-      // without an id.
-      if (input.memberId !== '') {
-        return Promise.resolve(refusedJoin(ErrorCode.UNKNOWN_MEMBER_ID, input.memberId))
-      }
-      if (!this.#hasRoomForGroup(sizeElsewhere)) {
-        return Promise.resolve(refusedJoin(ErrorCode.GROUP_MAX_SIZE_REACHED, ''))
-      }
-    }
-    const group = known?.group ?? new ClassicGroup(groupId, this.settings, this.now())
-    const before = group.toRecord()
-    const newMemberId = `${input.groupInstanceId ?? input.clientId}-${uuid(this.#random)}`
-    return this.#park('join', input.memberId, requestId => {
-      const output = group.join({ ...input, requestId, newMemberId }, this.now())
-      // If the join is refused, the new group is not kept.
-      if (known === undefined && !group.isInUse) return this.#send(output.answers)
-      const entry = known ?? this.#add(group)
-      if (known === undefined) this.#save(entry, [groupRecord(groupId, before)])
-      this.#carryOut(entry, output)
-    })
-  }
-
-  #hasRoomForGroup(sizeElsewhere: number): boolean {
+  /**
+   * Throws if too many records wait for the log. With `groupId`, also throws if that group does not exist,
+   * and the broker has no room for another.
+   */
+  requireRoom(groupId?: string): void {
+    if (!this.#writer.hasRoom)
+      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
     const { groupsMax, onLimit } = this.settings
-    if (this.size + sizeElsewhere < groupsMax) return true
+    if (groupId === undefined || this.#groups.has(groupId) || this.#countGroups() < groupsMax) return
     onLimit('loggerhead.groups.max')
-    return false
-  }
-
-  sync(groupId: string, input: Omit<SyncInput, 'requestId'>): Promise<SyncResponse> {
-    this.#requireRoom()
-    const entry = this.#groups.get(groupId)
-    if (entry === undefined) return Promise.resolve(refusedSync(ErrorCode.UNKNOWN_MEMBER_ID))
-    return this.#park('sync', input.memberId, requestId =>
-      this.#carryOut(entry, entry.group.sync({ ...input, requestId }, this.now())),
+    throw new KafkaError(
+      'GROUP_MAX_SIZE_REACHED',
+      `The broker is full: loggerhead.groups.max is ${groupsMax}.`,
     )
   }
 
-  async heartbeat(groupId: string, claim: MemberClaim): Promise<number> {
-    const entry = this.#groups.get(groupId)
-    if (entry === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-    const errorCode = entry.group.heartbeat(claim, this.now())
+  /**
+   * Lets a group in which the coordinator assigns take a step, and resolves with its result when the records
+   * are durable. If the group is new, and `run` does not throw, it takes the place of the group with its id.
+   */
+  async step<T>(group: HeartbeatGroup, run: () => T): Promise<T> {
+    let result: T
+    try {
+      result = run()
+    } catch (error) {
+      // A group refuses a request before it changes. After any other error, only the log can be trusted.
+      if (!(error instanceof KafkaError)) this.#context.fail(error)
+      throw error
+    }
+    const { records, notes } = group.takeOutput()
+    const entry = this.install(group, records)
+    for (const note of notes) this.#context.logger.info({ group: group.id }, note)
+    const record = group instanceof ConsumerGroup && downgrade(group, this.world)
+    if (record) {
+      this.#context.logger.info({ group: group.id }, 'only classic members are left, so the group is classic')
+      const classic = ClassicGroup.restore(group.id, record, this.settings, this.now())
+      this.carryOut(this.install(classic, classic.records()), classic.tick(this.now()))
+    }
     await entry.saved
-    return errorCode
+    return result
   }
 
-  /** Removes members, and returns an error code for each. */
-  async leave(groupId: string, leavers: readonly Leaver[]): Promise<number[]> {
-    this.#requireRoom()
-    const entry = this.#groups.get(groupId)
-    if (entry === undefined) return leavers.map(() => ErrorCode.UNKNOWN_MEMBER_ID)
-    const output = entry.group.leave(leavers, this.now())
-    this.#carryOut(entry, output)
-    await entry.saved
-    return output.errorCodes
+  /** Appends records of a group. If another group has its id, deletes that one in the same batch. */
+  install(group: Group, records: readonly KeyedRecord[]): GroupEntry {
+    const entry = this.#groups.get(group.id) ?? this.#add(group)
+    const old = entry.group
+    entry.group = group
+    if (old !== group && old instanceof ClassicGroup) this.send(old.abandon())
+    this.#save(entry, old === group ? records : [...old.tombstones(), ...records])
+    this.#context.deadlines.watch(entry)
+    return entry
   }
 
   /**
    * Checks whether a client may commit offsets for a group. Returns the group, or an error code. If the group
    * does not exist, a group without members is created.
    */
-  requireCommitter(
-    groupId: string,
-    claim: MemberClaim,
-    { knowsGroupIdNotFound = false, isTransactional = false },
-    sizeElsewhere: number,
-  ) {
-    this.#requireRoom()
+  requireCommitter(groupId: string, claim: MemberClaim, commit: Commit) {
     const entry = this.#groups.get(groupId)
-    if (entry === undefined) {
-      if (claim.generationId >= 0) {
-        throw new KafkaError(knowsGroupIdNotFound ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION')
-      }
-      if (!this.#hasRoomForGroup(sizeElsewhere)) throw new KafkaError('GROUP_MAX_SIZE_REACHED')
-      return new GroupEntry(new ClassicGroup(groupId, this.settings, this.now()), this)
-    }
-    const errorCode = entry.group.checkCommit(claim, this.now(), isTransactional)
+    if (entry === undefined && claim.generationId >= 0)
+      throw new KafkaError(commit.knowsEpochs ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION')
+    this.requireRoom(groupId)
+    if (entry === undefined) return new GroupEntry(new ClassicGroup(groupId, this.settings, this.now()), this)
+    const errorCode = entry.group.checkCommit(claim, this.now(), commit)
     return errorCode === ErrorCode.NONE ? entry : errorCode
   }
 
@@ -229,9 +235,9 @@ export class GroupPartition implements PartitionCoordinator {
     throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'the group commits too fast to be changed')
   }
 
-  /** Removes a group without members. The caller must append the group's tombstone to the log. */
+  /** Removes a group without members. The caller must append the group's tombstones to the log. */
   remove(entry: GroupEntry): void {
-    entry.group.end()
+    if (entry.group instanceof ClassicGroup) entry.group.abandon()
     this.#context.deadlines.forget(entry)
     this.#groups.delete(entry.group.id)
   }
@@ -265,22 +271,13 @@ export class GroupPartition implements PartitionCoordinator {
 
   /** Handles the deadline of a group. */
   wake(entry: GroupEntry): void {
-    this.#carryOut(entry, entry.group.tick(this.now()))
+    const { group } = entry
+    if (group instanceof ClassicGroup) this.carryOut(entry, group.tick(this.now()))
+    else if (group instanceof HeartbeatGroup) this.step(group, () => group.tick()).catch(ignore)
   }
 
-  #add(group: ClassicGroup): GroupEntry {
-    const entry = new GroupEntry(group, this)
-    this.#groups.set(group.id, entry)
-    this.#context.deadlines.watch(entry)
-    return entry
-  }
-
-  #requireRoom(): void {
-    if (!this.#writer.hasRoom)
-      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
-  }
-
-  #park<A extends JoinResponse | SyncResponse>(
+  /** Runs a request of a classic group, and resolves when the group has answered it. */
+  park<A extends JoinResponse | SyncResponse>(
     type: Parked['type'],
     memberId: string,
     run: (requestId: number) => void,
@@ -292,38 +289,57 @@ export class GroupPartition implements PartitionCoordinator {
     })
   }
 
-  #carryOut(entry: GroupEntry, { record, answers, notes }: GroupOutput): void {
+  /** Appends the record of a classic group, and sends its responses when that is durable. */
+  carryOut(entry: GroupEntry, { record, answers, notes }: GroupOutput): void {
     for (const note of notes) this.#context.logger.info({ group: entry.group.id }, note)
     if (record !== null) this.#save(entry, [groupRecord(entry.group.id, record)])
     this.#context.deadlines.watch(entry)
-    if (entry.saved === null) this.#send(answers)
-    else if (answers.length > 0) entry.saved.then(() => this.#send(answers), ignore)
+    if (entry.saved === null) this.send(answers)
+    else if (answers.length > 0) entry.saved.then(() => this.send(answers), ignore)
   }
 
-  /**
-   * Appends a record of a group. If this fails, the runtime drops this coordinator, and the waiting clients
-   * get an error.
-   */
-  #save(entry: GroupEntry, records: readonly KeyedRecord[]): void {
-    const saved = this.#writer.append(records)
-    entry.saved = saved
-    const done = () => {
-      if (entry.saved === saved) entry.saved = null
-    }
-    saved.then(done, error => this.#isDropped || this.#context.fail(error))
-  }
-
-  #send(answers: GroupOutput['answers']): void {
+  send(answers: GroupOutput['answers']): void {
     for (const { requestId, response } of answers) {
       this.#parked.get(requestId)?.resolve(response)
       this.#parked.delete(requestId)
     }
   }
+
+  #add(group: Group): GroupEntry {
+    const entry = new GroupEntry(group, this)
+    this.#groups.set(group.id, entry)
+    return entry
+  }
+
+  /** Keeps the first of the groups that one id has records for, and deletes the others. */
+  #restore([group, ...outdated]: [Group, ...Group[]]): void {
+    const entry = this.#groups.get(group.id) ?? this.#add(group)
+    entry.group = group
+    this.#context.deadlines.watch(entry)
+    // When Kafka loads a tombstone, it deletes the group with this id, whatever its type.
+    if (outdated.length > 0)
+      this.#save(entry, [...outdated.flatMap(one => one.tombstones()), ...group.records()])
+  }
+
+  /**
+   * Appends one decision of a group, as one batch. If this fails, the runtime drops this coordinator, and the
+   * waiting clients get an error.
+   */
+  #save(entry: GroupEntry | undefined, records: readonly KeyedRecord[]): void {
+    if (records.length === 0) return
+    const saved = this.#writer.appendUnlimited(records)
+    if (entry) entry.saved = saved
+    const done = () => {
+      if (entry?.saved === saved) entry.saved = null
+    }
+    saved.then(done, error => this.#isDropped || this.#context.fail(error))
+  }
 }
 
 /** A group, together with the state that its partition keeps for it. */
 export class GroupEntry implements Sleeper {
-  readonly group: ClassicGroup
+  /** Another group takes this place when the id changes its type. */
+  group: Group
   readonly #partition: GroupPartition
   /**
    * Promise of the group's record that is being stored, or null. The group's responses wait for this promise.
@@ -332,7 +348,7 @@ export class GroupEntry implements Sleeper {
   /** Number of appends that have changed the group's offsets. */
   changes = 0
 
-  constructor(group: ClassicGroup, partition: GroupPartition) {
+  constructor(group: Group, partition: GroupPartition) {
     this.group = group
     this.#partition = partition
   }
@@ -359,9 +375,3 @@ interface Parked {
 const SETTLE_ATTEMPTS_MAX = 32
 
 function ignore(): void {}
-
-/** Returns a random UUID (version 4). As in Kafka, each member id ends with such a UUID. */
-function uuid(random: Random): string {
-  const hex = randomUuid(random).toString('hex')
-  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
-}

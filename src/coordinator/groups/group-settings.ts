@@ -1,9 +1,11 @@
 /**
  * Settings of the group coordinator, with Kafka's names in camelCase and Kafka's defaults.
  *
- * There are two intended differences from Kafka: `groupMaxSize` is limited by default, and the settings from
- * `groupsMax` on do not exist in Kafka.
+ * The intended differences from Kafka: the size of a group is limited by default, heartbeats and assignments
+ * come sooner (decision 79), and the settings from `groupsMax` to `hasNewProtocols` do not exist in Kafka.
  */
+import type { GroupType } from './group.ts'
+
 export interface GroupSettings {
   groupMinSessionTimeoutMs: number
   groupMaxSessionTimeoutMs: number
@@ -25,7 +27,34 @@ export interface GroupSettings {
   /** Lowest number of a new generation. Lost records of the log may have had the numbers below it. */
   generationMin?: number
   /** Called each time a client is refused because of a limit. */
-  onLimit: (limit: 'group.max.size' | 'loggerhead.groups.max') => void
+  onLimit: (limit: GroupLimit) => void
+  /** Called when a group is stable again, with the time since it last was. */
+  onRebalanced: (type: GroupType, ms: number) => void
+  /** Returns whether the cluster's feature level allows groups that are not classic. */
+  hasNewProtocols: () => boolean
+  /** The assignors that members of consumer groups may ask for. The first one is the default. */
+  consumerAssignors: readonly string[]
+  /** In which directions a group with members may be converted between classic and consumer. */
+  migrationPolicy: 'bidirectional' | 'upgrade' | 'downgrade' | 'disabled'
+  /** These two return the present settings of one group. */
+  consumerSettingsOf: (groupId: string) => HeartbeatSettings
+  streamsSettingsOf: (groupId: string) => StreamsSettings
+}
+
+type GroupLimit = 'group.max.size' | `group.${'consumer' | 'streams'}.max.size` | 'loggerhead.groups.max'
+
+/** The settings of a group in which the coordinator assigns. */
+export interface HeartbeatSettings {
+  readonly sizeMax: number
+  readonly sessionTimeoutMs: number
+  readonly heartbeatIntervalMs: number
+  readonly assignmentIntervalMs: number
+}
+
+export interface StreamsSettings extends HeartbeatSettings {
+  readonly initialRebalanceDelayMs: number
+  readonly standbyReplicas: number
+  readonly rackAwareTags: readonly string[]
 }
 
 const GROUP_SIZE_MAX = 1_000
@@ -51,6 +80,20 @@ export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60 * 1_000
  */
 export const REJOIN_WAIT_MS_MIN = 1_000
 
+export const HEARTBEAT_SETTINGS: HeartbeatSettings = {
+  sizeMax: 5_000,
+  sessionTimeoutMs: 45_000,
+  heartbeatIntervalMs: 1_000,
+  assignmentIntervalMs: 0,
+}
+
+export const STREAMS_SETTINGS: StreamsSettings = {
+  ...HEARTBEAT_SETTINGS,
+  initialRebalanceDelayMs: 3_000,
+  standbyReplicas: 0,
+  rackAwareTags: [],
+}
+
 export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   groupMinSessionTimeoutMs: 6_000,
   groupMaxSessionTimeoutMs: 1_800_000,
@@ -63,4 +106,10 @@ export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   groupStragglerDelayMs: 0,
   batchBytesMax: 1_048_588,
   onLimit: () => {},
+  onRebalanced: () => {},
+  hasNewProtocols: () => true,
+  consumerAssignors: ['uniform', 'range'],
+  migrationPolicy: 'bidirectional',
+  consumerSettingsOf: () => HEARTBEAT_SETTINGS,
+  streamsSettingsOf: () => STREAMS_SETTINGS,
 }

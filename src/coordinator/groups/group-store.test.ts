@@ -4,8 +4,8 @@ import { openStateEngine } from '../../../test/support/state-engine.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
-import { GroupStore, type StoredGroup } from './group-store.ts'
-import { groupRecord, offsetRecord } from './record-codec.ts'
+import { GroupStore } from './group-store.ts'
+import { groupRecord, offsetRecord, readGroup } from './record-codec.ts'
 
 const GROUP = {
   protocolType: '',
@@ -37,12 +37,15 @@ async function openStores(engine: KeyValueEngine, partitions: readonly number[])
   )
 }
 
-async function storedGroups(store: GroupStore): Promise<StoredGroup[]> {
-  return (await Array.fromAsync(store.groups())).flat()
+async function storedGroups(store: GroupStore) {
+  return Array.from(await store.groups(), ([groupId, [stored]]) => ({
+    groupId,
+    record: stored && readGroup(stored.value),
+  }))
 }
 
 async function groupIds(store: GroupStore): Promise<string[]> {
-  return (await storedGroups(store)).map(({ groupId }) => groupId)
+  return [...(await store.groups()).keys()]
 }
 
 test('distinguishes groups, topics and partitions whose names begin alike', async () => {

@@ -1,18 +1,21 @@
 /**
  * Stores the groups and committed offsets of one partition of `__consumer_offsets` in a key-value engine.
  *
- * The store holds the last record of each group and of each committed offset. Keys of kind `g`, `n` and `p`
- * are in the front section, which is read at every start (see `partition-state`):
+ * The store holds the last record of each group and of each committed offset. Keys of kind `g`, `m`, `n`
+ * and `p` are in the front section, which is read at every start (see `partition-state`):
  *
  *     g  int16 length, group             → int64 offset of the record, then the record's value
+ *     m  int16 length, group,
+ *        int16 type of the record,
+ *        the rest of its key             → as for g; a record of a group that is not classic
  *     n  int16 length, group             → empty; marks a group without a record of its own
  *     o  int16 length, group,
  *        int16 length, topic,
  *        int32 partition                 → as for g
  *     p  int64 producer id, then as for o → as for g; an offset in a transaction that is still open
  *
- * After the letter, a key has the same bytes as the key of the record in the log, but without the record's
- * type. Records can therefore be stored without being decoded. With the keys of kind `n`, all groups can be
+ * After the letter, a key has the same bytes as the key of the record in the log, but the record's type
+ * is left out or moved. Records can therefore be stored without being decoded. With the keys of kind `n`, all groups can be
  * listed without reading their offsets.
  *
  * When a transaction ends, its offsets move from `p` to `o`, or they are dropped. The offset of each record
@@ -24,14 +27,9 @@ import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
 import { type PartitionState, REST_START } from '../partition-state.ts'
-import type { GroupRecord } from './classic/group-record.ts'
+import type { StoredRecord } from './heartbeat/record-format.ts'
 import { PendingOffsets } from './pending-offsets.ts'
-import { type CommittedOffset, kindOf, readGroup, readOffset } from './record-codec.ts'
-
-export interface StoredGroup {
-  groupId: string
-  record: GroupRecord | undefined
-}
+import { type CommittedOffset, GROUP_KEY, isLastOfGroup, kindOf, readOffset } from './record-codec.ts'
 
 export interface StoredOffset {
   topic: string
@@ -43,6 +41,7 @@ const RECORD_OFFSET_BYTES = 8
 /** Size of the type at the beginning of a record's key. */
 const TYPE_BYTES = 2
 const GROUP = 'g'.charCodeAt(0)
+const PART = 'm'.charCodeAt(0)
 const OFFSET = 'o'.charCodeAt(0)
 const NAME = 'n'.charCodeAt(0)
 const PENDING = 'p'.charCodeAt(0)
@@ -95,6 +94,7 @@ export class GroupStore {
       const kind = kindOf(entry.key)
       if (kind === 'unknown') unknown.push(entry.key.length < 2 ? -1 : entry.key.readInt16BE(0))
       else if (kind === 'group') this.#applyGroup(entry, operations)
+      else if (kind === 'part') this.#applyPart(entry, operations)
       else this.#applyOffset(entry, operations)
     }
     await this.state.apply(operations, nextOffset)
@@ -110,6 +110,17 @@ export class GroupStore {
     }
     operations.push({ type: 'put', key: stored, value: withOffset(offset, value) })
     this.#addName(key, operations)
+  }
+
+  #applyPart({ offset, key, value }: LoggedRecord, operations: Operation[]): void {
+    const end = endOfName(key)
+    const parts = [key.subarray(TYPE_BYTES, end), key.subarray(0, TYPE_BYTES), key.subarray(end)]
+    const stored = this.state.frontKey(PART, Buffer.concat(parts))
+    if (value !== null) operations.push({ type: 'put', key: stored, value: withOffset(offset, value) })
+    else {
+      operations.push({ type: 'delete', key: stored })
+      if (isLastOfGroup(key)) this.#removeName(key, operations)
+    }
   }
 
   #applyOffset({ offset, key, value, producerId }: LoggedRecord, operations: Operation[]): void {
@@ -181,26 +192,30 @@ export class GroupStore {
   }
 
   /**
-   * Yields all groups, many at a time. They include groups that have committed offsets but no group record.
-   * One scan finds both, because the keys with the names of groups directly follow the keys of group records.
+   * Returns the records of all groups, by group id. A group that only has committed offsets has no records.
+   * One scan finds all, because the keys of kind `g`, `m` and `n` follow each other.
    */
-  async *groups(): AsyncIterable<readonly StoredGroup[]> {
-    const withRecord = new Set<string>()
+  async groups(): Promise<Map<string, StoredRecord[]>> {
+    const groups = new Map<string, StoredRecord[]>()
     const range = { from: this.state.frontKey(GROUP), to: this.state.frontKey(NAME + 1) }
     for await (const entries of this.state.scan(range)) {
-      const groups: StoredGroup[] = []
       for (const { key, value } of entries) {
-        const name = key.toString('latin1', REST_START)
-        if (key[REST_START - 1] === GROUP) {
-          withRecord.add(name)
-          groups.push({ groupId: textOf(name), record: readGroup(value.subarray(RECORD_OFFSET_BYTES)) })
-        } else {
-          this.#names.add(name)
-          if (!withRecord.has(name)) groups.push({ groupId: textOf(name), record: undefined })
+        const { text: groupId, end } = readSized(key, REST_START)
+        const records = groups.get(groupId) ?? []
+        groups.set(groupId, records)
+        const kind = key[REST_START - 1]
+        if (kind === NAME) this.#names.add(key.toString('latin1', REST_START))
+        else {
+          records.push({
+            type: kind === GROUP ? GROUP_KEY : key.readInt16BE(end),
+            name: key.length > end + TYPE_BYTES ? readSized(key, end + TYPE_BYTES).text : '',
+            offset: readUnsigned(value, 0),
+            value: Buffer.from(value.subarray(RECORD_OFFSET_BYTES)),
+          })
         }
       }
-      yield groups
     }
+    return groups
   }
 
   #addName(key: Buffer, operations: Operation[]): void {
@@ -216,7 +231,8 @@ export class GroupStore {
 
   /**
    * Removes the name of a deleted group. In the log, the tombstones of the group's offsets come before the
-   * tombstone of the group, so the store has no offsets of this group any more.
+   * tombstone of the group, so the store has no offsets of this group any more. A group that changes its type
+   * keeps its offsets, but has other records at once.
    */
   #removeName(key: Buffer, operations: Operation[]): void {
     const name = key.subarray(TYPE_BYTES, endOfName(key))
@@ -259,12 +275,6 @@ export class GroupStore {
 /** Returns the position at which the group's name ends in a record's key. The name comes after the type. */
 function endOfName(key: Buffer): number {
   return TYPE_BYTES + 2 + key.readUInt16BE(TYPE_BYTES)
-}
-
-/** Decodes a stored name. For ASCII, which is most common, no conversion is needed. */
-function textOf(name: string): string {
-  const isAscii = !/[\x80-\xff]/.test(name)
-  return isAscii ? name.slice(2) : Buffer.from(name, 'latin1').toString('utf8', 2)
 }
 
 function readStored(value: Buffer | undefined): CommittedOffset | undefined {

@@ -3,16 +3,9 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { OffsetCommit, OffsetCommitPartition } from '../../protocol/messages/offset-commit.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
+import type { CommittedPartition } from './group.ts'
 import { type CommittedOffset, offsetRecord } from './record-codec.ts'
-
-/**
- * Looks up topics. Up to version 9 of OffsetCommit and OffsetFetch, clients use topic names. From version 10
- * on, they use topic ids.
- */
-export interface TopicDirectory {
-  findTopic(name: string): { topicId: string; partitions: number } | undefined
-  findTopicName(topicId: string): string | undefined
-}
+import type { TopicDirectory } from './topic-directory.ts'
 
 export function hasPartition(topics: TopicDirectory, topic: string, partitionIndex: number): boolean {
   return partitionIndex >= 0 && partitionIndex < (topics.findTopic(topic)?.partitions ?? 0)
@@ -30,6 +23,8 @@ export type CommitRequest = Pick<RequestOf<typeof OffsetCommit>, 'groupId' | 're
 
 export interface CommitPlan {
   records: KeyedRecord[]
+  /** The partition of each record. */
+  partitions: CommittedPartition[]
   /**
    * Error codes by the position of the topic and of the partition in the request. They contain only errors
    * that are known before the append.
@@ -40,14 +35,15 @@ export interface CommitPlan {
 /** Returns the records for valid offsets, and error codes for the others. */
 export function planCommit(
   request: CommitRequest,
-  version: number,
+  byId: boolean,
   topics: TopicDirectory,
   metadataLengthMax: number,
   wallMs: number,
 ): CommitPlan {
   const records: KeyedRecord[] = []
+  const partitions: CommittedPartition[] = []
   const errorCodes = request.topics.map(topic => {
-    const name = version >= 10 ? topics.findTopicName(topic.topicId) : topic.name
+    const name = byId ? topics.findTopicName(topic.topicId) : topic.name
     if (name === undefined) return topic.partitions.map(() => ErrorCode.UNKNOWN_TOPIC_ID)
     const found = topics.findTopic(name)
     return topic.partitions.map(partition => {
@@ -59,10 +55,11 @@ export function planCommit(
         return ErrorCode.OFFSET_METADATA_TOO_LARGE
       const committed = toCommitted(partition, request.retentionTimeMs, found.topicId, wallMs)
       records.push(offsetRecord(request.groupId, name, partitionIndex, committed))
+      partitions.push({ topic: name, topicId: found.topicId, partitionIndex })
       return ErrorCode.NONE
     })
   })
-  return { records, errorCodes }
+  return { records, partitions, errorCodes }
 }
 
 function toCommitted(

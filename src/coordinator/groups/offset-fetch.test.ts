@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { TestTopics } from '../../../test/support/test-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupStore, StoredOffset } from './group-store.ts'
 import { fetchOffsets } from './offset-fetch.ts'
@@ -15,7 +16,7 @@ test('an offset is not stable if its transaction ends while all offsets are read
     },
   } as unknown as GroupStore
   const request = { groupId: 'g', memberId: null, memberEpoch: -1, topics: null }
-  const directory = { findTopic: () => undefined, findTopicName: () => undefined }
+  const directory = new TestTopics()
   const answer = await fetchOffsets(request, { byId: false, needsStable: true }, store, directory)
   const { UNSTABLE_OFFSET_COMMIT, NONE } = ErrorCode
   expect(answer.topics[0]!.partitions.map(({ errorCode }) => errorCode)).toEqual([

@@ -7,8 +7,9 @@ import type {
 } from '../../protocol/messages/offset-fetch.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { GroupStore } from './group-store.ts'
-import { isOfTopic, type TopicDirectory } from './offset-commit.ts'
+import { isOfTopic } from './offset-commit.ts'
 import type { CommittedOffset } from './record-codec.ts'
+import type { TopicDirectory } from './topic-directory.ts'
 
 /**
  * Returns the offsets of the requested topics, or of all topics if `topics` is null. A partition without a

@@ -11,11 +11,12 @@ import type { AgeOf, RetentionClock } from '../../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import type { ClassicGroup } from './classic/classic-group.ts'
+import type { Group } from './group.ts'
 import type { GroupEntry, GroupPartition } from './group-partition.ts'
 import type { StoredOffset } from './group-store.ts'
-import { isOfTopic, type TopicDirectory } from './offset-commit.ts'
-import { type CommittedOffset, groupRecord, offsetRecord } from './record-codec.ts'
+import { isOfTopic } from './offset-commit.ts'
+import { offsetRecord } from './record-codec.ts'
+import type { TopicDirectory } from './topic-directory.ts'
 
 /** Deletes a group and its offsets. Returns NONE or an error code. */
 export async function deleteGroup(partition: GroupPartition, groupId: string): Promise<number> {
@@ -28,7 +29,7 @@ export async function deleteGroup(partition: GroupPartition, groupId: string): P
     if (entry.group.state !== 'Empty') throw new KafkaError('NON_EMPTY_GROUP')
     partition.remove(entry)
     const all = [...offsets, ...partition.store.unstableOffsets(groupId)]
-    return [...all.map(offset => tombstone(groupId, offset)), groupRecord(groupId, null)]
+    return [...all.map(offset => tombstone(groupId, offset)), ...entry.group.tombstones()]
   })
   return ErrorCode.NONE
 }
@@ -53,7 +54,8 @@ export async function deleteOffsets(
   let errorCodes: number[] = []
   await partition.settle(entry, read, found => {
     const { group } = entry
-    if (group.state !== 'Empty' && group.protocolType !== 'consumer') throw new KafkaError('NON_EMPTY_GROUP')
+    const knowsTopics = group.type !== 'classic' || group.protocolType === 'consumer'
+    if (group.state !== 'Empty' && !knowsTopics) throw new KafkaError('NON_EMPTY_GROUP')
     errorCodes = wanted.map(({ topic }) =>
       group.isSubscribedTo(topic) ? ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC : ErrorCode.NONE,
     )
@@ -125,14 +127,14 @@ async function expireGroup(
   ageOf: AgeOf,
   pauseAfter: (count: number) => Promise<void>,
 ): Promise<void> {
-  const { group } = entry
+  const { id } = entry.group
   const retentionMs = partition.settings.offsetsRetentionMinutes * 60_000
   const isGoing = (offset: StoredOffset) =>
-    isLeftover(offset, topics) || isExpired(group, offset, ageOf, retentionMs)
+    isLeftover(offset, topics) || isExpired(entry.group, offset, ageOf, retentionMs)
   const read = async () => {
     const expired: StoredOffset[] = []
     let kept = 0
-    for await (const offset of partition.store.offsets(group.id)) {
+    for await (const offset of partition.store.offsets(id)) {
       if (isGoing(offset)) expired.push(offset)
       else kept++
       await pauseAfter(1)
@@ -140,7 +142,8 @@ async function expireGroup(
     return { expired, kept }
   }
   await partition.settle(entry, read, ({ expired, kept }) => {
-    if (partition.find(group.id) !== entry) return []
+    const { group } = entry
+    if (partition.find(id) !== entry) return []
     // Members may have joined while the offsets were read. Offsets of the topics that they subscribe to do
     // not expire, so each offset is checked again.
     const going = expired.filter(isGoing)
@@ -153,7 +156,7 @@ async function expireGroup(
       partition.store.unstableOffsets(group.id).length > 0
     if (isLeft) return tombstones
     partition.remove(entry)
-    return [...tombstones, groupRecord(group.id, null)]
+    return [...tombstones, ...group.tombstones()]
   })
 }
 
@@ -163,25 +166,14 @@ function isLeftover({ topic, committed: { topicId } }: StoredOffset, topics: Top
   return topics.findTopicName(topicId) === undefined
 }
 
-function isExpired(group: ClassicGroup, offset: StoredOffset, ageOf: AgeOf, retentionMs: number): boolean {
+function isExpired(group: Group, offset: StoredOffset, ageOf: AgeOf, retentionMs: number): boolean {
   if (group.isSubscribedTo(offset.topic)) return false
   const { committed } = offset
-  const since = retentionStart(group, committed)
+  const since = group.retentionStart(committed.commitTimestamp)
   if (since === undefined) return false
   const { commitTimestamp, expireTimestamp } = committed
   if (expireTimestamp >= 0) return ageOf(commitTimestamp) >= expireTimestamp - commitTimestamp
   return ageOf(since) >= retentionMs
-}
-
-/**
- * Returns the time from which the retention time of an offset is counted. Returns undefined if the offset
- * must not expire.
- */
-function retentionStart(group: ClassicGroup, committed: CommittedOffset): number | undefined {
-  if (group.protocolType === null) return committed.commitTimestamp
-  if (group.state === 'Empty')
-    return group.stateTimestamp < 0 ? committed.commitTimestamp : group.stateTimestamp
-  return group.state === 'Stable' && group.knowsTopics ? committed.commitTimestamp : undefined
 }
 
 function tombstone(

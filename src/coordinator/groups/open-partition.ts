@@ -1,6 +1,5 @@
 /** Opens the coordinator of one partition of `__consumer_offsets`. */
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
-import type { Random } from '../../base/random.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { applyLog } from '../apply-log.ts'
 import { RecordWriter } from '../record-writer.ts'
@@ -8,14 +7,16 @@ import type { PartitionContext } from '../runtime.ts'
 import { GroupPartition } from './group-partition.ts'
 import type { GroupSettings } from './group-settings.ts'
 import { GroupStore } from './group-store.ts'
+import type { GroupWorld } from './heartbeat/heartbeat-group.ts'
 
 /** Applies the new records of the log to the store, and then restores the groups from the store. */
 export async function openGroupPartition(
   context: PartitionContext,
-  given: GroupSettings,
-  random: Random,
+  shared: Omit<GroupWorld, 'appendMs'>,
+  countGroups: () => number,
 ): Promise<GroupPartition> {
   const { log, engine, clock, partitionIndex } = context
+  const given = shared.settings
   const settings: GroupSettings = {
     ...given,
     // A term that has jumped is the time of the jump, so it is above all generations from before.
@@ -39,7 +40,8 @@ export async function openGroupPartition(
       apply: (entries, nextOffset) => store.apply(entries, nextOffset),
       fail: context.fail,
     })
-    partition = new GroupPartition({ context, store, writer, settings, random })
+    const world = { ...shared, settings, appendMs: () => writer.appendMs }
+    partition = new GroupPartition({ context, store, writer, world, countGroups })
     await log.jumpIfDue?.(async () => {}) // `generationMin` needs no record
     await partition.load()
     return partition

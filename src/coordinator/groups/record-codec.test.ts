@@ -30,7 +30,7 @@ describe('records of __consumer_offsets', () => {
     (_, [keyHex, valueHex]) => {
       const key = readKey(Buffer.from(keyHex, 'hex'))
       const value = valueHex === null ? null : Buffer.from(valueHex, 'hex')
-      if (key.type === 'unknown') throw new Error('a type that is known')
+      if (key.type === 'unknown' || key.type === 'part') throw new Error('a type that is known')
       const record =
         key.type === 'group'
           ? groupRecord(key.groupId, value && readGroup(value))
@@ -52,7 +52,7 @@ describe('records of __consumer_offsets', () => {
   })
 
   test('recognises keys of unknown types, even short ones', () => {
-    expect(readKey(Buffer.from('000300016700', 'hex'))).toEqual({ type: 'unknown' })
+    expect(readKey(Buffer.from('006300016700', 'hex'))).toEqual({ type: 'unknown' })
     expect(readKey(Buffer.alloc(1))).toEqual({ type: 'unknown' })
   })
 })

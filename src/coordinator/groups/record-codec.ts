@@ -8,6 +8,7 @@
  */
 import { decode, encoderOf } from '../../protocol/codec.ts'
 import { GroupMetadataKey, GroupMetadataValue } from '../../protocol/internal/classic-group-records.ts'
+import { groupRecords } from '../../protocol/internal/coordinator-records.ts'
 import { OffsetCommitKey, OffsetCommitValue } from '../../protocol/internal/offset-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Encodable, Fields, Message } from '../../protocol/schema.ts'
@@ -17,7 +18,7 @@ import type { GroupRecord } from './classic/group-record.ts'
 const OFFSET_KEY = 1
 /** Type of an offset's key in Kafka before 0.9. */
 const OLD_OFFSET_KEY = 0
-const GROUP_KEY = 2
+export const GROUP_KEY = 2
 const GROUP_VERSION = 3
 const OFFSET_VERSION = 4
 const EXPIRING_OFFSET_VERSION = 1
@@ -36,7 +37,9 @@ export interface CommittedOffset {
 export type RecordKey =
   | { type: 'group'; groupId: string }
   | { type: 'offset'; groupId: string; topic: string; partitionIndex: number }
-  /** A record of the newer group protocols, or of a later Kafka version. */
+  /** One of the many records of a group that is not classic. */
+  | { type: 'part' }
+  /** A record of a later Kafka version. */
   | { type: 'unknown' }
 
 export function groupRecord(groupId: string, group: GroupRecord | null): KeyedRecord {
@@ -61,12 +64,21 @@ export function offsetRecord(
 export function kindOf(key: Buffer): RecordKey['type'] {
   const apiKey = key.length < 2 ? -1 : key.readInt16BE(0)
   if (apiKey === GROUP_KEY) return 'group'
-  return apiKey === OFFSET_KEY || apiKey === OLD_OFFSET_KEY ? 'offset' : 'unknown'
+  if (apiKey === OFFSET_KEY || apiKey === OLD_OFFSET_KEY) return 'offset'
+  return KNOWN_TYPES.has(apiKey) ? 'part' : 'unknown'
+}
+
+const KNOWN_TYPES = new Set(Object.values(groupRecords).map(({ number }) => number))
+const LAST_TYPES = [groupRecords.consumerGroupMetadata.number, groupRecords.streamsGroupMetadata.number]
+
+/** Returns whether the tombstone of this key is the last one of a group that is not classic. */
+export function isLastOfGroup(key: Buffer): boolean {
+  return LAST_TYPES.includes(key.readInt16BE(0))
 }
 
 export function readKey(key: Buffer): RecordKey {
   const type = kindOf(key)
-  if (type === 'unknown') return { type }
+  if (type === 'unknown' || type === 'part') return { type }
   if (type === 'group') return { type, groupId: decode(GroupMetadataKey, 0, key.subarray(2)).group }
   const { group, topic, partition } = decode(OffsetCommitKey, 0, key.subarray(2))
   return { type, groupId: group, topic, partitionIndex: partition }

@@ -23,14 +23,17 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
+import type { Commit, Group, MemberClaim, Now } from '../group.ts'
 import {
   type GroupSettings,
   NEW_MEMBER_JOIN_TIMEOUT_MS,
   PENDING_MEMBERS_PER_MEMBER,
   REJOIN_WAIT_MS_MIN,
 } from '../group-settings.ts'
+import { groupRecord } from '../record-codec.ts'
 import { admit } from './admission.ts'
-import type { JoinInput, Leaver, MemberClaim, Now, SyncInput } from './group-input.ts'
+import type { JoinInput, Leaver, SyncInput } from './group-input.ts'
 import { type GroupMember, metadataOf, NO_BYTES, newMember, offersSame } from './group-member.ts'
 import {
   describeMember,
@@ -52,8 +55,9 @@ import { Membership } from './membership.ts'
 import { subscribedTopics } from './subscription.ts'
 
 /** One classic group. `group-state` has a diagram of its states. */
-export class ClassicGroup {
+export class ClassicGroup implements Group {
   readonly id: string
+  readonly type = 'classic'
   readonly #settings: GroupSettings
   /**
    * The members. This object is created only when the first member joins. This saves memory, because a
@@ -62,6 +66,7 @@ export class ClassicGroup {
   #membership: Membership | undefined
   #state: GroupState = 'Empty'
   #stateTimestamp: number
+  #rebalancingSince: number | undefined
   #generation = 0
   #protocolType: string | null = null
   #protocolName: string | null = null
@@ -114,14 +119,6 @@ export class ClassicGroup {
   }
 
   /**
-   * Wall clock time at which the group entered its current state. −1 if an old record did not contain this
-   * time.
-   */
-  get stateTimestamp(): number {
-    return this.#stateTimestamp
-  }
-
-  /**
    * Returns whether a member is subscribed to the topic. If the metadata of a consumer cannot be read, the
    * group counts as subscribed to every topic.
    */
@@ -129,8 +126,15 @@ export class ClassicGroup {
     return this.#topics?.has(topic) ?? this.#protocolType === 'consumer'
   }
 
-  get knowsTopics(): boolean {
-    return this.#topics !== null
+  retentionStart(commitTimestamp: number): number | undefined {
+    if (this.#protocolType === null) return commitTimestamp
+    // An old record has no time at which the group entered its state.
+    if (this.#state === 'Empty') return this.#stateTimestamp < 0 ? commitTimestamp : this.#stateTimestamp
+    return this.#state === 'Stable' && this.#topics !== null ? commitTimestamp : undefined
+  }
+
+  members(): Iterable<Readonly<GroupMember>> {
+    return this.#members.all()
   }
 
   join(input: JoinInput, now: Now): GroupOutput {
@@ -173,7 +177,8 @@ export class ClassicGroup {
    * A commit in a transaction may have generation −1 at all times, because old clients send no generation
    * (KIP-447). It also counts during a rebalance: the transaction may contain what the member did before.
    */
-  checkCommit(claim: MemberClaim, now: Now, isTransactional = false): number {
+  checkCommit(claim: MemberClaim, now: Now, commit?: Pick<Commit, 'isTransactional'>): number {
+    const isTransactional = commit?.isTransactional
     if (claim.generationId < 0 && this.#state === 'Empty') return ErrorCode.NONE
     if (claim.generationId < 0 && claim.memberId === '' && claim.groupInstanceId === null) {
       return isTransactional ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
@@ -204,11 +209,21 @@ export class ClassicGroup {
     })
   }
 
-  /** Marks the group as deleted. After that, the group must not be used. */
-  end(): void {
-    assert(this.#state === 'Empty', 'only a group without members is deleted')
+  /**
+   * Ends the group, because it is deleted or changes its type. Returns the responses that make waiting members
+   * join again. After that, the group must not be used.
+   */
+  abandon(): GroupOutput['answers'] {
+    const { answers } = this.#step(this.#now, () => {
+      for (const member of this.#membership?.all() ?? []) {
+        const parked = this.#members.unpark(member)
+        if (parked !== null) this.#answerJoin(parked, refusedJoin(ErrorCode.REBALANCE_IN_PROGRESS, member.id))
+        this.#answerSync(member, ErrorCode.REBALANCE_IN_PROGRESS)
+      }
+    })
     this.#state = 'Dead'
     this.wakeAt = Number.POSITIVE_INFINITY
+    return answers
   }
 
   describe() {
@@ -219,6 +234,14 @@ export class ClassicGroup {
       protocolData: stable ? (this.#protocolName ?? '') : '',
       members: Array.from(this.#members.all(), member => describeMember(member, this.#protocolName, stable)),
     }
+  }
+
+  records(): KeyedRecord[] {
+    return [groupRecord(this.id, this.toRecord())]
+  }
+
+  tombstones(): KeyedRecord[] {
+    return [groupRecord(this.id, null)]
   }
 
   /** Returns the group in its stored form. */
@@ -628,6 +651,9 @@ export class ClassicGroup {
   #transition(state: GroupState): void {
     this.#state = state
     this.#stateTimestamp = this.#now.wall
+    if (state === 'PreparingRebalance') this.#rebalancingSince ??= this.#now.mono
+    if (state === 'Stable') this.#settings.onRebalanced('classic', this.#now.mono - this.#rebalancingSince!)
+    if (state === 'Stable' || state === 'Empty') this.#rebalancingSince = undefined
   }
 
   #learnTopics(): void {

@@ -1,17 +1,5 @@
-/** The input of a classic group: requests and the time. */
-export interface Now {
-  /** Time on the monotonic clock, for deadlines. */
-  mono: number
-  /** Time on the wall clock, for stored timestamps. */
-  wall: number
-}
-
-/** The identity that a member claims in its requests. */
-export interface MemberClaim {
-  memberId: string
-  groupInstanceId: string | null
-  generationId: number
-}
+/** The requests that a classic group handles. */
+import type { MemberClaim } from '../group.ts'
 
 export interface MemberProtocol {
   readonly name: string

@@ -1,0 +1,26 @@
+/**
+ * ConsumerGroupHeartbeat: lets a member join a consumer group, stay in it and leave it, and returns its
+ * partitions (KIP-848). The broker assigns them (`coordinator/groups/consumer/consumer-group`).
+ */
+import { ConsumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
+import { offersProtocol, requireHeartbeatRights, viewerOf } from '../groups/group-access.ts'
+import { groupContextOf } from '../groups/group-context.ts'
+import { handler } from '../requests/handler.ts'
+import { wireErrorOf } from '../requests/wire-error.ts'
+
+export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
+  versions: [0, 1],
+  isAdvertised: broker => offersProtocol(broker, 'consumer'),
+  notes: 'The heartbeat interval is 100 ms while the group changes.',
+  async handle(request, context) {
+    const { broker } = context
+    try {
+      requireHeartbeatRights(context, 'consumer', request.subscribedTopicNames ?? [])
+      if (request.memberEpoch === 0) broker.consumerObserver?.onJoin(context, request.groupId)
+      const client = { ...groupContextOf(context), viewer: () => viewerOf(context) }
+      return await broker.groups.consumerHeartbeat(request, client)
+    } catch (error) {
+      return { memberEpoch: 0, heartbeatIntervalMs: 0, ...wireErrorOf(error, broker) }
+    }
+  },
+})

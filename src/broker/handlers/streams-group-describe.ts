@@ -1,0 +1,20 @@
+/** StreamsGroupDescribe: returns the state and the topology of streams groups, and each member's tasks. */
+import { BLANK_DESCRIPTION } from '../../coordinator/group-coordinator.ts'
+import { topicsOf } from '../../coordinator/groups/streams/topology.ts'
+import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
+import { describedFor, offersProtocol } from '../groups/group-access.ts'
+import { handler } from '../requests/handler.ts'
+
+export const streamsGroupDescribe = handler(StreamsGroupDescribe, {
+  versions: [0, 1],
+  isAdvertised: broker => offersProtocol(broker, 'streams'),
+  async handle(request, context) {
+    const { groupIds, includeTopologyDescription } = request
+    const described = await context.broker.groups.describeStreamsGroups(groupIds, includeTopologyDescription)
+    const groups = described.map(group => {
+      const topics = group.topology ? [...topicsOf(group.topology)] : []
+      return describedFor(context, request, group, { topics, blank: BLANK_DESCRIPTION })
+    })
+    return { groups }
+  },
+})

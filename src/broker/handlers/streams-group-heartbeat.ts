@@ -1,0 +1,31 @@
+/**
+ * StreamsGroupHeartbeat: lets a thread of Kafka Streams join its group, stay in it and leave it, and returns
+ * its tasks (KIP-1071). The broker creates the internal topics of the topology, with the member's rights.
+ */
+import { BLANK_STREAMS_RESPONSE } from '../../coordinator/groups/streams/streams-requests.ts'
+import { type InternalTopic, topicsOf } from '../../coordinator/groups/streams/topology.ts'
+import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
+import { createInternalTopics, offersProtocol, requireHeartbeatRights } from '../groups/group-access.ts'
+import { groupContextOf } from '../groups/group-context.ts'
+import { handler } from '../requests/handler.ts'
+import { wireErrorOf } from '../requests/wire-error.ts'
+
+export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
+  versions: [0, 1],
+  isAdvertised: broker => offersProtocol(broker, 'streams'),
+  notes: 'An empty group accepts a new topology. As in Kafka, there are no warm-up tasks.',
+  async handle(request, context) {
+    const { broker } = context
+    try {
+      requireHeartbeatRights(context, 'streams', request.topology ? topicsOf(request.topology) : [])
+      if (request.memberEpoch === 0) broker.consumerObserver?.onJoin(context, request.groupId)
+      return await broker.groups.streamsHeartbeat(request, {
+        ...groupContextOf(context),
+        createTopics: (topics: readonly InternalTopic[]) => createInternalTopics(context, topics),
+        isReserved: (topic: string) => broker.internalTopics.find(topic) !== undefined,
+      })
+    } catch (error) {
+      return { ...BLANK_STREAMS_RESPONSE, ...wireErrorOf(error, broker) }
+    }
+  },
+})

@@ -1,0 +1,20 @@
+/** StreamsGroupTopologyDescriptionUpdate: keeps the readable form of a group's topology (KIP-1331). */
+import { ErrorCode } from '../../protocol/errors.ts'
+import { StreamsGroupTopologyDescriptionUpdate } from '../../protocol/messages/streams-group-topology-description-update.ts'
+import { offersProtocol } from '../groups/group-access.ts'
+import { handler } from '../requests/handler.ts'
+import { wireErrorOf } from '../requests/wire-error.ts'
+
+export const streamsGroupTopologyDescriptionUpdate = handler(StreamsGroupTopologyDescriptionUpdate, {
+  versions: [0, 0],
+  isAdvertised: broker => offersProtocol(broker, 'streams'),
+  notes: 'Needs no plugin. The description is kept in memory, and a new coordinator asks for it again.',
+  handle(request, { broker }) {
+    try {
+      broker.groups.describeTopology(request)
+      return { errorCode: ErrorCode.NONE }
+    } catch (error) {
+      return wireErrorOf(error, broker)
+    }
+  },
+})

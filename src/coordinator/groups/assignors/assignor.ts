@@ -1,0 +1,22 @@
+/**
+ * The input of the assignors of consumer groups. An assignor is a pure function: the same input always has
+ * the same result, and each partition of a subscribed topic is in exactly one target.
+ */
+import type { Target } from '../heartbeat/assignment.ts'
+import type { TopicLayout } from '../topic-directory.ts'
+
+export interface Assignee {
+  readonly id: string
+  readonly instanceId: string | null
+  readonly rackId: string | null
+  /**
+   * The subscribed topics that exist. Members with the same subscription share one array, and each topic is
+   * one object. So the work does not grow with members × topics.
+   */
+  readonly topics: readonly TopicLayout[]
+  /** The member's last target. It may have partitions that are gone, or that the member no longer wants. */
+  readonly target: Target
+}
+
+/** Returns the new target of each member, in the order of `members`. */
+export type Assignor = (members: readonly Assignee[]) => Target[]

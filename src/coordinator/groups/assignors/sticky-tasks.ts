@@ -1,0 +1,187 @@
+/**
+ * The assignor `sticky` of streams groups (KIP-1071). Pure. A member is a thread, and the threads of a
+ * process share their state on disk.
+ *
+ * Active tasks are balanced first: two members differ by one at most, and so they do for stateful tasks where
+ * no task has to move for it. Then a task stays with its member. If it must move, it goes to a process that
+ * has its state: as an active task, as a standby task, or on disk.
+ *
+ * A standby task goes to a process without a copy of the task. Among those, the assignor prefers one that
+ * differs from the other copies in most tags, then one that has the state, then the one with the least load.
+ */
+import { Heap } from '../../../base/heap.ts'
+import { addItem, type Target } from '../heartbeat/assignment.ts'
+
+export interface Subtopology {
+  readonly id: string
+  readonly tasks: number
+  readonly isStateful: boolean
+}
+
+/** Tasks are sets of partitions by subtopology id. */
+export interface Thread {
+  readonly processId: string
+  /** The values of the tags over which the copies of a task shall be spread, such as a zone. */
+  readonly tags: readonly (string | undefined)[]
+  readonly active: Target
+  readonly standby: Target
+  /** The tasks for which the process has reported state on its disk. */
+  readonly stored: Target
+}
+
+export interface ThreadTasks {
+  readonly active: Map<string, Set<number>>
+  readonly standby: Map<string, Set<number>>
+}
+
+interface Slot extends ThreadTasks {
+  readonly thread: Thread
+  readonly process: Process
+  readonly order: number
+  actives: number
+  /** Number of active and standby tasks. */
+  load: number
+}
+
+interface Process {
+  readonly slots: Slot[]
+  load: number
+}
+
+interface Task {
+  readonly subtopology: Subtopology
+  readonly partition: number
+  /** The members whose process has state of the task, best first. */
+  readonly warm: Slot[]
+  /** The member that has had the active task. */
+  previous?: Slot
+  /** The members that get the task. The first one gets the active task. */
+  readonly copies: Slot[]
+}
+
+/** Returns the new tasks of each member, in the order of `threads`. */
+export function assignTasks(
+  threads: readonly Thread[],
+  subtopologies: readonly Subtopology[],
+  standbyReplicas: number,
+): ThreadTasks[] {
+  const processes = new Map<string, Process>()
+  const slots = threads.map((thread, order) => {
+    const process = processes.get(thread.processId) ?? { slots: [], load: 0 }
+    const slot: Slot = { thread, process, order, active: new Map(), standby: new Map(), actives: 0, load: 0 }
+    processes.set(thread.processId, process)
+    process.slots.push(slot)
+    return slot
+  })
+  const tasks = tasksOf(subtopologies, slots)
+  assignActives(tasks, slots)
+  const stateful = tasks.filter(({ subtopology }) => subtopology.isStateful)
+  const replicas = Math.min(standbyReplicas, processes.size - 1)
+  const loadMax = Math.ceil((tasks.length + replicas * stateful.length) / slots.length)
+  for (let replica = 0; replica < replicas; replica++)
+    assignStandbys(stateful, [...processes.values()], loadMax)
+  return slots.map(({ active, standby }) => ({ active, standby }))
+}
+
+/** Returns all tasks, the stateful ones first, with what the members had of them. */
+function tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[]): Task[] {
+  const byId = new Map(
+    subtopologies.map(subtopology => [
+      subtopology.id,
+      Array.from({ length: subtopology.tasks }, (_, partition): Task => {
+        return { subtopology, partition, warm: [], copies: [] }
+      }),
+    ]),
+  )
+  for (const role of ['active', 'standby', 'stored'] as const) {
+    for (const slot of slots) {
+      for (const [id, partitions] of slot.thread[role]) {
+        for (const partition of partitions) {
+          const task = byId.get(id)?.[partition]
+          if (task && role === 'active') task.previous ??= slot
+          if (task && !task.warm.some(({ process }) => process === slot.process)) task.warm.push(slot)
+        }
+      }
+    }
+  }
+  const rank = ({ subtopology }: Task) => (subtopology.isStateful ? 0 : 1)
+  return [...byId.values()].flat().sort((a, b) => rank(a) - rank(b) || a.partition - b.partition)
+}
+
+function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
+  const quota = Math.floor(tasks.length / slots.length)
+  let extras = tasks.length % slots.length
+  const hasRoom = ({ actives }: Slot) => actives < quota || (actives === quota && extras > 0)
+  const give = (task: Task, slot: Slot | undefined) => {
+    if (task.copies.length > 0 || !slot || !hasRoom(slot)) return
+    if (slot.actives++ === quota) extras--
+    place(task, slot, slot.active)
+  }
+  // A member that must lose tasks keeps its part of the stateful ones, and loses some of each kind.
+  const statefulQuota = Math.ceil(tasks.filter(task => task.subtopology.isStateful).length / slots.length)
+  for (const task of tasks)
+    if (!task.subtopology.isStateful || (task.previous?.actives ?? 0) < statefulQuota)
+      give(task, task.previous)
+  for (const task of tasks) give(task, task.previous)
+  for (const task of tasks) {
+    for (const slot of task.copies.length > 0 ? [] : task.warm)
+      give(task, hasRoom(slot) ? slot : leastLoaded(slot.process))
+  }
+  // Processes take turns, so that a process does not get all tasks when there are more threads than tasks.
+  const turns = new Map(slots.map(slot => [slot, slot.process.slots.indexOf(slot)]))
+  const byLoad = (a: Slot, b: Slot) =>
+    a.actives - b.actives || turns.get(a)! - turns.get(b)! || a.order - b.order
+  const heap = new Heap(byLoad, slots.toSorted(byLoad))
+  for (const task of tasks) {
+    if (task.copies.length > 0) continue
+    const slot = heap.pop()!
+    give(task, slot)
+    heap.push(slot)
+  }
+}
+
+/** Adds one standby task for each task. Those that can stay where they are come first. */
+function assignStandbys(tasks: readonly Task[], processes: readonly Process[], loadMax: number): void {
+  const hasTags = processes[0]!.slots[0]!.thread.tags.length > 0
+  const homeless = tasks.filter(task => {
+    const spreadMax = hasTags ? Math.max(...processes.map(process => spreadOf(task, process))) : 0
+    for (const warm of task.warm) {
+      const slot = warm.load < loadMax ? warm : leastLoaded(warm.process)
+      if (slot.load >= loadMax || spreadOf(task, slot.process) < spreadMax) continue
+      place(task, slot, slot.standby)
+      return false
+    }
+    return true
+  })
+  for (const task of homeless) {
+    let best = { process: processes[0]!, spread: -1, load: 0 }
+    for (const process of processes) {
+      const [spread, load] = [spreadOf(task, process), process.load / process.slots.length]
+      if (spread > best.spread || (spread === best.spread && load < best.load))
+        best = { process, spread, load }
+    }
+    const slot = leastLoaded(best.process)
+    place(task, slot, slot.standby)
+  }
+}
+
+/** Returns in how many tags a process differs from all copies of a task, or −1 if it has a copy. */
+function spreadOf({ copies }: Task, process: Process): number {
+  for (const copy of copies) if (copy.process === process) return -1
+  let spread = 0
+  const { tags } = process.slots[0]!.thread
+  for (let i = 0; i < tags.length; i++)
+    if (tags[i] !== undefined && copies.every(({ thread }) => thread.tags[i] !== tags[i])) spread++
+  return spread
+}
+
+function leastLoaded({ slots }: Process): Slot {
+  return slots.reduce((least, slot) => (slot.load < least.load ? slot : least))
+}
+
+function place(task: Task, slot: Slot, tasks: Map<string, Set<number>>): void {
+  task.copies.push(slot)
+  slot.load++
+  slot.process.load++
+  addItem(tasks, task.subtopology.id, task.partition)
+}

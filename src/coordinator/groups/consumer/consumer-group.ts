@@ -1,0 +1,308 @@
+/**
+ * A group of the consumer protocol (KIP-848): the coordinator assigns partitions of the topics that the
+ * members name, or that their regular expressions match. `heartbeat/heartbeat-group` has the loop.
+ *
+ * While a running classic group is upgraded, it also has classic members. They use JoinGroup, SyncGroup and
+ * Heartbeat, and nobody waits for them: a join is answered at once, with the member's epoch as the generation,
+ * and the sync returns the coordinator's assignment. REBALANCE_IN_PROGRESS tells a member to take its next
+ * step. `conversion` makes a consumer group of a classic one, and back.
+ */
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import {
+  encodeRecordValue,
+  groupRecords,
+  readRecordValue,
+} from '../../../protocol/internal/coordinator-records.ts'
+import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
+import type { ConsumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { Assignor } from '../assignors/assignor.ts'
+import { assignRanges } from '../assignors/range.ts'
+import { assignUniformly } from '../assignors/uniform.ts'
+import type { JoinInput, SyncInput } from '../classic/group-input.ts'
+import { type JoinResponse, refusedJoin, type SyncResponse } from '../classic/group-responses.ts'
+import type { ClassicDescription, CommittedPartition, MemberClaim } from '../group.ts'
+import { type Items, someItem, type Target } from '../heartbeat/assignment.ts'
+import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
+import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
+import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
+import { type Client, commonMetadataOf } from '../heartbeat/request-checks.ts'
+import { hashOf, TopicWatch } from '../topic-directory.ts'
+import {
+  BLANK_CONSUMER,
+  type ConsumerMetadata,
+  consumerFormat,
+  itemsOf,
+  topicPartitionsOf,
+} from './consumer-records.ts'
+import { classicDescriptionOf } from './description.ts'
+import { idsOf, namesOf, readSubscription, writeAssignment } from './embedded-protocol.ts'
+import { compileRegex, type Viewer } from './regex-subscription.ts'
+import { Subscriptions } from './subscriptions.ts'
+
+export type Consumer = Member<ConsumerMetadata>
+export type ConsumerHeartbeat = RequestOf<typeof ConsumerGroupHeartbeat>
+
+/** The assignors that `group.consumer.assignors` can name. */
+const ASSIGNORS: Readonly<Record<string, Assignor>> = { uniform: assignUniformly, range: assignRanges }
+const { consumerGroupMetadata: groupRecord, consumerGroupRegularExpression: regexRecord } = groupRecords
+
+export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
+  readonly type = 'consumer'
+  readonly #subscriptions = new Subscriptions()
+  readonly #watch: TopicWatch
+  #topicsHash = 0
+  #classicMembers = 0
+  /** The expressions that have a record, or had one when the group was restored. */
+  readonly #storedRegexes = new Set<string>()
+
+  constructor(id: string, world: GroupWorld) {
+    super(id, world, consumerFormat)
+    this.#watch = new TopicWatch(world.topics)
+  }
+
+  /** Restores a group from the last record of each key. */
+  static restore(id: string, world: GroupWorld, records: readonly StoredRecord[]): ConsumerGroup {
+    const group = new ConsumerGroup(id, world)
+    const stored = records.find(({ type }) => type === groupRecord.number)
+    const { epoch = 1, metadataHash = 0 } = stored ? readRecordValue(groupRecord, stored.value) : {}
+    group.#topicsHash = metadataHash
+    group.restore(epoch, readMembers(consumerFormat, records, BLANK_CONSUMER), records)
+    for (const { type, name, value } of records) {
+      if (type !== regexRecord.number) continue
+      group.#storedRegexes.add(name)
+      const topics = group.#subscriptions.regexes.get(name)?.topics
+      for (const topic of readRecordValue(regexRecord, value).topics) topics?.add(topic)
+    }
+    return group
+  }
+
+  /** Creates a group with the members of a classic one, and writes all its records. */
+  static of(id: string, world: GroupWorld, epoch: number, members: readonly Consumer[]): ConsumerGroup {
+    const group = new ConsumerGroup(id, world)
+    group.restore(epoch, members)
+    for (const record of group.records()) group.write(record)
+    return group
+  }
+
+  get hasOnlyClassicMembers(): boolean {
+    return this.size > 0 && this.#classicMembers === this.size
+  }
+
+  /** The assignor that most members ask for, or else the broker's first. */
+  get assignorName(): string {
+    const votes = Map.groupBy(this.members.all(), ({ metadata }) => metadata.serverAssignor)
+    const votesFor = (name: string) => votes.get(name)?.length ?? 0
+    return this.world.settings.consumerAssignors.reduce((best, name) =>
+      votesFor(name) > votesFor(best) ? name : best,
+    )
+  }
+
+  isSubscribedTo(topic: string): boolean {
+    return this.#subscriptions.has(topic)
+  }
+
+  /** Handles a ConsumerGroupHeartbeat request whose epoch is not negative. */
+  heartbeat(request: ConsumerHeartbeat, client: Client, viewer: () => Viewer) {
+    const { memberId, instanceId, memberEpoch, subscribedTopicNames, topicPartitions } = request
+    const source = request.subscribedTopicRegex || null
+    const heartbeat: Heartbeat<ConsumerMetadata> = {
+      memberId,
+      instanceId,
+      memberEpoch,
+      owned: topicPartitions && itemsOf(topicPartitions),
+      metadataOf: (before = BLANK_CONSUMER) => ({
+        ...commonMetadataOf(request, client, before),
+        subscribedTopicNames: subscribedTopicNames?.toSorted() ?? before.subscribedTopicNames,
+        subscribedTopicRegex: request.subscribedTopicRegex ?? before.subscribedTopicRegex,
+        serverAssignor: request.serverAssignor ?? before.serverAssignor,
+        classicMemberMetadata: null,
+      }),
+    }
+    const known = this.admit(heartbeat)
+    const { regexes } = this.#subscriptions
+    const pattern = source === null || regexes.has(source) ? undefined : compileRegex(source)
+    if (source !== null) requireStorable('regular expression', [this.id, source])
+    const member = this.register(heartbeat, known)
+    const regex = regexes.get(member.metadata.subscribedTopicRegex ?? '')
+    // A new coordinator has the topics of an expression, but needs the rights of a member to follow them.
+    if (regex && (source !== null || !regex.hasViewer)) regex.matchFor(viewer(), pattern)
+    const hasChanged = this.progress(member, heartbeat)
+    const hasSubscription = subscribedTopicNames !== null || request.subscribedTopicRegex !== null
+    const isComplete = request.rebalanceTimeoutMs !== -1 && hasSubscription && topicPartitions !== null
+    const { epoch, assigned } = member.current
+    return {
+      errorCode: ErrorCode.NONE,
+      memberId,
+      memberEpoch: epoch,
+      heartbeatIntervalMs: this.intervalFor(member),
+      assignment: hasChanged || isComplete ? { topicPartitions: topicPartitionsOf(assigned) } : null,
+    }
+  }
+
+  /** Handles the JoinGroup request of a classic member. */
+  join(input: Omit<JoinInput, 'requestId'>): JoinResponse {
+    const { groupInstanceId: instanceId, protocols, sessionTimeoutMs } = input
+    const subscription = protocols[0] && readSubscription(protocols[0].metadata)
+    const isEnabled = this.world.settings.migrationPolicy !== 'disabled'
+    if (!subscription || !isEnabled || input.protocolType !== 'consumer' || !this.commonProtocolOf(protocols))
+      throw new KafkaError('INCONSISTENT_GROUP_PROTOCOL')
+    const memberId = input.memberId || input.newMemberId
+    const heartbeat: Heartbeat<ConsumerMetadata> = {
+      memberId,
+      instanceId,
+      memberEpoch: JOIN_EPOCH,
+      owned: idsOf(subscription.ownedPartitions, this.world.topics),
+      metadataOf: () => ({
+        ...BLANK_CONSUMER,
+        instanceId,
+        rackId: subscription.rackId || null,
+        clientId: input.clientId,
+        clientHost: input.clientHost,
+        subscribedTopicNames: subscription.topics.toSorted(),
+        rebalanceTimeoutMs: input.rebalanceTimeoutMs,
+        classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: [...protocols] },
+      }),
+    }
+    if (input.memberId !== '' && instanceId !== null) this.members.require(heartbeat)
+    const known = this.admit(heartbeat, true)
+    if (input.memberId === '' && instanceId === null && input.requiresMemberId)
+      return refusedJoin(ErrorCode.MEMBER_ID_REQUIRED, memberId)
+    const member = this.register(heartbeat, known)
+    this.progress(member, heartbeat)
+    this.startRebalanceTimeout(member)
+    const generation = { generationId: member.current.epoch, protocolName: protocols[0]!.name }
+    return { ...refusedJoin(ErrorCode.NONE, memberId), ...generation, protocolType: 'consumer' }
+  }
+
+  /** Handles the SyncGroup request of a classic member. */
+  sync(input: Omit<SyncInput, 'requestId'>): SyncResponse {
+    const member = this.#requireClassic(input)
+    const { name, metadata } = member.metadata.classicMemberMetadata!.supportedProtocols[0]!
+    if ((input.protocolType ?? 'consumer') !== 'consumer' || (input.protocolName ?? name) !== name)
+      throw new KafkaError('INCONSISTENT_GROUP_PROTOCOL')
+    member.rebalanceDeadline = Number.POSITIVE_INFINITY
+    this.extendSession(member)
+    const assignment = writeAssignment(namesOf(member.current.assigned, this.world.topics), metadata)
+    return { errorCode: ErrorCode.NONE, protocolType: 'consumer', protocolName: name, assignment }
+  }
+
+  /** Handles the Heartbeat request of a classic member, and returns the error code. */
+  classicHeartbeat(claim: MemberClaim): number {
+    const member = this.#requireClassic(claim)
+    this.extendSession(member)
+    this.advance()
+    const { epoch, state } = member.current
+    // A classic member stops its work to rejoin. So it is called only when all that it waits for is free.
+    const isWaiting = () => someItem(member.target, (key, number) => !this.isFree(member, key, number))
+    const isUpToDate =
+      epoch === this.targetEpoch && (state === 'stable' || (state === 'unreleased' && isWaiting()))
+    if (isUpToDate) return ErrorCode.NONE
+    if (member.rebalanceDeadline === Number.POSITIVE_INFINITY) this.startRebalanceTimeout(member)
+    return ErrorCode.REBALANCE_IN_PROGRESS
+  }
+
+  /** Returns the name of the first of some protocols that all classic members support. */
+  commonProtocolOf(protocols: readonly { name: string }[]): string | undefined {
+    const supports = (name: string) => (member: Consumer) =>
+      member.metadata.classicMemberMetadata?.supportedProtocols.some(own => own.name === name) ?? true
+    return protocols.find(({ name }) => this.members.all().every(supports(name)))?.name
+  }
+
+  describe(): ClassicDescription {
+    return classicDescriptionOf(this, this.assignorName, ({ metadata, current }) => ({
+      topics: [...this.#subscriptions.topicsOf(this.#subscriptions.of(metadata))],
+      partitions: namesOf(current.assigned, this.world.topics),
+    }))
+  }
+
+  override records(): KeyedRecord[] {
+    return [...super.records(), ...this.#storedRegexes.values().map(source => this.#regexRecord(source))]
+  }
+
+  protected get settings() {
+    return this.world.settings.consumerSettingsOf(this.id)
+  }
+
+  protected refresh(): void {
+    for (const [source, regex] of this.#subscriptions.regexes) {
+      if (regex.advance(this.world)) {
+        this.#storedRegexes.add(source)
+        this.write(this.#regexRecord(source))
+        this.#watch.reset()
+        this.invalidate('a regular expression matches other topics')
+      }
+      if (regex.isScanning) this.wake(this.world.regexTime.readyAt)
+    }
+    if (!this.#watch.hasChanged(this.#subscriptions)) return
+    const hash = hashOf(this.world.topics, this.#subscriptions.topicsOf())
+    if (hash !== this.#topicsHash) this.invalidate('the subscribed topics have changed')
+    this.#topicsHash = hash
+  }
+
+  protected assign(members: readonly Consumer[]): Target[] {
+    const layouts = this.#subscriptions.layouts(this.world.topics)
+    return ASSIGNORS[this.assignorName]!(
+      members.map(({ id, metadata, target }) => {
+        const topics = layouts.get(this.#subscriptions.of(metadata))!
+        return { id, instanceId: metadata.instanceId, rackId: metadata.rackId, topics, target }
+      }),
+    )
+  }
+
+  protected onMetadata(memberId: string, before?: ConsumerMetadata, after?: ConsumerMetadata): void {
+    this.#classicMembers += Number(!!after?.classicMemberMetadata) - Number(!!before?.classicMemberMetadata)
+    const added = after && this.#subscriptions.add(after)
+    const removed = before && this.#subscriptions.remove(before)
+    if (before?.rackId !== after?.rackId || before?.serverAssignor !== after?.serverAssignor)
+      this.invalidate(`${memberId} has another rack or assignor`)
+    if (added === removed) return
+    this.invalidate(`${memberId} has another subscription`)
+    if (added?.members === 1 || removed?.members === 0) this.#watch.reset()
+    const source = removed?.regex
+    if (source && !this.#subscriptions.regexes.has(source) && this.#storedRegexes.delete(source))
+      this.write(recordOf(regexRecord.number, [this.id, source], null))
+  }
+
+  protected keyOf({ topicId }: CommittedPartition): string {
+    return topicId
+  }
+
+  protected encodeGroup(): Buffer {
+    return encodeRecordValue(groupRecord, { epoch: this.generation, metadataHash: this.#topicsHash })
+  }
+
+  protected ownTombstones(): KeyedRecord[] {
+    const regexes = this.#storedRegexes
+      .values()
+      .map(one => recordOf(regexRecord.number, [this.id, one], null))
+    // Only Kafka 4.0 wrote this record, but a group may be that old.
+    return [...regexes, recordOf(groupRecords.consumerGroupPartitionMetadata.number, [this.id], null)]
+  }
+
+  protected override isClassic({ metadata }: Consumer): boolean {
+    return metadata.classicMemberMetadata !== null
+  }
+
+  protected override sessionTimeoutMsOf({ metadata }: Consumer): number {
+    return metadata.classicMemberMetadata?.sessionTimeoutMs ?? this.settings.sessionTimeoutMs
+  }
+
+  protected override wantedOf({ metadata, target }: Consumer): Items {
+    const names = this.#subscriptions.topicsOf(this.#subscriptions.of(metadata))
+    return new Map(target.entries().filter(([id]) => names.has(this.world.topics.findTopicName(id) ?? '')))
+  }
+
+  #requireClassic({ memberId, groupInstanceId, generationId }: MemberClaim): Consumer {
+    const member = this.members.require({ memberId, instanceId: groupInstanceId })
+    if (!this.isClassic(member)) throw new KafkaError('UNKNOWN_MEMBER_ID')
+    if (generationId !== member.current.epoch) throw new KafkaError('ILLEGAL_GENERATION')
+    return member
+  }
+
+  #regexRecord(source: string): KeyedRecord {
+    const topics = [...(this.#subscriptions.regexes.get(source)?.topics ?? [])]
+    const value = encodeRecordValue(regexRecord, { topics, version: 0, timestamp: this.world.clock.wall() })
+    return recordOf(regexRecord.number, [this.id, source], value)
+  }
+}

@@ -1,0 +1,65 @@
+/** Serves the requests of consumer groups in a partition: checks them, and finds, creates or converts the group. */
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { ClassicGroup } from '../classic/classic-group.ts'
+import { notFoundText } from '../group.ts'
+import type { GroupPartition } from '../group-partition.ts'
+import { JOIN_EPOCH } from '../heartbeat/members.ts'
+import { type Client, requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
+import { ConsumerGroup, type ConsumerHeartbeat } from './consumer-group.ts'
+import { upgrade } from './conversion.ts'
+import { describeConsumers } from './description.ts'
+import type { Viewer } from './regex-subscription.ts'
+
+export interface ConsumerClient extends Client {
+  /** Returns the client's rights, for a regular expression. */
+  viewer(): Viewer
+}
+
+export function requireValidConsumerHeartbeat(
+  request: ConsumerHeartbeat,
+  assignors: readonly string[],
+): void {
+  requireValidHeartbeat(request)
+  const { memberEpoch, topicPartitions, subscribedTopicNames, subscribedTopicRegex, serverAssignor } = request
+  if (memberEpoch === JOIN_EPOCH) {
+    requireValid(topicPartitions?.length === 0, 'A join needs an empty list of topicPartitions.')
+    const subscribes = subscribedTopicNames !== null || subscribedTopicRegex !== null
+    requireValid(subscribes, 'A join needs subscribedTopicNames or a subscribedTopicRegex.')
+  }
+  if (serverAssignor === null || assignors.includes(serverAssignor)) return
+  const text = `The assignor ${serverAssignor} is not supported. Use one of: ${assignors.join(', ')}.`
+  throw new KafkaError('UNSUPPORTED_ASSIGNOR', text)
+}
+
+export async function serveConsumerHeartbeat(
+  partition: GroupPartition,
+  request: ConsumerHeartbeat,
+  client: ConsumerClient,
+) {
+  const { groupId, memberId, memberEpoch } = request
+  if (request.subscribedTopicNames || request.subscribedTopicRegex) partition.requireRoom()
+  const group =
+    memberEpoch === JOIN_EPOCH ? groupToJoin(partition, groupId) : requireConsumerGroup(partition, groupId)
+  if (memberEpoch >= 0)
+    return await partition.step(group, () => group.heartbeat(request, client, client.viewer))
+  await partition.step(group, () => group.leave(request, memberEpoch))
+  return { errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
+}
+
+export function describeConsumerGroup(partition: GroupPartition, groupId: string) {
+  return describeConsumers(requireConsumerGroup(partition, groupId), partition.world.topics)
+}
+
+/** A new group takes the place of the present one only if the join succeeds. */
+function groupToJoin(partition: GroupPartition, groupId: string): ConsumerGroup {
+  partition.requireRoom(groupId)
+  const present = partition.find(groupId)?.group
+  if (present && !(present instanceof ClassicGroup)) return requireConsumerGroup(partition, groupId)
+  return present?.size ? upgrade(present, partition.world) : new ConsumerGroup(groupId, partition.world)
+}
+
+function requireConsumerGroup(partition: GroupPartition, groupId: string): ConsumerGroup {
+  const group = partition.find(groupId)?.group
+  if (group instanceof ConsumerGroup) return group
+  throw new KafkaError('GROUP_ID_NOT_FOUND', notFoundText(groupId, 'consumer', group))
+}

@@ -1,0 +1,137 @@
+/**
+ * Converts a running classic group to a consumer group, and back (KIP-848). So the members of a group can
+ * change their protocol one by one, while the others go on reading.
+ *
+ * Invariant: a member keeps its partitions through a conversion, and its generation is its epoch.
+ */
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { ClassicGroup } from '../classic/classic-group.ts'
+import { type GroupMember, NO_BYTES } from '../classic/group-member.ts'
+import type { GroupRecord, MemberRecord } from '../classic/group-record.ts'
+import { addItem, assignedAt, hasItem, type Target } from '../heartbeat/assignment.ts'
+import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
+import { newMember, requireStorable } from '../heartbeat/record-format.ts'
+import { type Consumer, ConsumerGroup } from './consumer-group.ts'
+import { BLANK_CONSUMER } from './consumer-records.ts'
+import {
+  idsOf,
+  namesOf,
+  readAssignment,
+  readSubscription,
+  writeAssignment,
+  writeSubscription,
+} from './embedded-protocol.ts'
+
+/** Returns a consumer group with the members of a classic one. Throws GROUP_ID_NOT_FOUND if it cannot be. */
+export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup {
+  const refuse = (why: string): never => {
+    throw new KafkaError('GROUP_ID_NOT_FOUND', `The classic group ${classic.id} cannot be upgraded: ${why}.`)
+  }
+  const policy = world.settings.migrationPolicy
+  if (policy !== 'bidirectional' && policy !== 'upgrade')
+    refuse(`group.consumer.migration.policy is ${policy}`)
+  if (classic.protocolType !== 'consumer') refuse(`its protocol type is ${classic.protocolType}`)
+  // A member that has never got a response owns nothing, and may not know its id. It joins again.
+  const read = Array.from(classic.members())
+    .filter(({ isNew }) => !isNew)
+    .map(member => {
+      const subscription = readSubscription(member.protocols[0]!.metadata)
+      const assignment = readAssignment(member.assignment)
+      if (!subscription || !assignment) return refuse(`the metadata of member ${member.id} cannot be read`)
+      if (assignment.userData?.length) refuse('its assignor sends data of its own, which would be lost')
+      requireStorable('member', [classic.id, member.id])
+      return { member, subscription, assigned: idsOf(assignment.assignedPartitions, world.topics) }
+    })
+  const taken = new Map<string, Set<number>>()
+  const epoch = classic.generation
+  const targets = read.map(({ assigned }) => take(assigned, taken))
+  const members = read.map(({ member, subscription }, i): Consumer => {
+    // In the middle of a cooperative rebalance, a member owns partitions that its assignment does not have.
+    const revoking = assignedAt(take(idsOf(subscription.ownedPartitions, world.topics), taken), epoch)
+    const state = revoking.size > 0 ? 'unrevoked' : 'stable'
+    return {
+      ...newMember(member.id, metadataOf(member, subscription)),
+      target: targets[i]!,
+      current: { epoch, previousEpoch: epoch, state, assigned: assignedAt(targets[i]!, epoch), revoking },
+    }
+  })
+  return ConsumerGroup.of(classic.id, world, Math.max(epoch, 1), members)
+}
+
+function metadataOf(member: GroupMember, subscription: { topics: readonly string[]; rackId: string | null }) {
+  const { groupInstanceId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols } = member
+  return {
+    ...BLANK_CONSUMER,
+    instanceId: groupInstanceId,
+    rackId: subscription.rackId || null,
+    clientId,
+    clientHost,
+    subscribedTopicNames: subscription.topics.toSorted(),
+    rebalanceTimeoutMs,
+    classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: [...protocols] },
+  }
+}
+
+/** Returns the items that are not in `taken`, and adds them. A client's assignor may have used one twice. */
+function take(items: Target, taken: Map<string, Set<number>>): Target {
+  const own = new Map<string, Set<number>>()
+  for (const [key, numbers] of items) {
+    for (const number of numbers) {
+      if (hasItem(taken, key, number)) continue
+      addItem(taken, key, number)
+      addItem(own, key, number)
+    }
+  }
+  return own
+}
+
+/**
+ * A member of the record that `downgrade` returns. It stands for those that have left, and its session is over
+ * at once. So whoever restores the group from this record starts the rebalance that deals their partitions out.
+ */
+const DEPARTED: MemberRecord = {
+  memberId: 'departed',
+  groupInstanceId: null,
+  clientId: '',
+  clientHost: '',
+  rebalanceTimeout: 0,
+  sessionTimeout: 0,
+  subscription: writeSubscription([]),
+  assignment: NO_BYTES,
+}
+
+/** Returns the record of a classic group with the same members. Undefined if the group shall stay as it is. */
+export function downgrade(
+  group: ConsumerGroup,
+  { settings, topics, clock }: GroupWorld,
+): GroupRecord | undefined {
+  const policy = settings.migrationPolicy
+  if (!group.hasOnlyClassicMembers || (policy !== 'bidirectional' && policy !== 'downgrade')) return undefined
+  const consumers = [...group.members.all()]
+  const protocol = group.commonProtocolOf(consumers[0]!.metadata.classicMemberMetadata!.supportedProtocols)
+  if (protocol === undefined || group.size > settings.groupMaxSize) return undefined
+  const members = consumers.map(({ id, metadata, current }) => {
+    const { sessionTimeoutMs, supportedProtocols } = metadata.classicMemberMetadata!
+    const subscription = supportedProtocols.find(({ name }) => name === protocol)!.metadata
+    return {
+      memberId: id,
+      groupInstanceId: metadata.instanceId,
+      clientId: metadata.clientId,
+      clientHost: metadata.clientHost,
+      rebalanceTimeout: metadata.rebalanceTimeoutMs,
+      sessionTimeout: sessionTimeoutMs,
+      subscription,
+      assignment: writeAssignment(namesOf(current.assigned, topics), subscription),
+    }
+  })
+  const bytes = members.reduce((sum, one) => sum + one.subscription.length + one.assignment.length, 0)
+  if (bytes > settings.batchBytesMax) return undefined
+  return {
+    protocolType: 'consumer',
+    generation: Math.max(...consumers.map(({ current }) => current.epoch)),
+    protocol,
+    leader: members[0]!.memberId,
+    currentStateTimestamp: clock.wall(),
+    members: [...members, DEPARTED],
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * What the members of a consumer group are subscribed to. Equal subscriptions are kept once, because most
+ * members of a group have the same one.
+ */
+import type { TopicDirectory, TopicLayout } from '../topic-directory.ts'
+import type { ConsumerMetadata } from './consumer-records.ts'
+import { RegexSubscription } from './regex-subscription.ts'
+
+export interface Subscription {
+  readonly key: string
+  readonly names: readonly string[]
+  readonly regex: string | null
+  members: number
+}
+
+export class Subscriptions {
+  readonly #byKey = new Map<string, Subscription>()
+  readonly #byMember = new WeakMap<ConsumerMetadata, Subscription>()
+  /** For each topic and each expression, the number of subscriptions that name it. */
+  readonly #names = new Map<string, number>()
+  readonly #sources = new Map<string, number>()
+  readonly regexes = new Map<string, RegexSubscription>()
+
+  /** Returns the subscription of a member. Members with equal subscriptions get the same object. */
+  of(metadata: ConsumerMetadata): Subscription {
+    return this.#byMember.get(metadata)!
+  }
+
+  add(metadata: ConsumerMetadata): Subscription {
+    const names = [...new Set(metadata.subscribedTopicNames)].sort()
+    const regex = metadata.subscribedTopicRegex || null
+    const key = JSON.stringify([regex, names])
+    const subscription = this.#byKey.get(key) ?? { key, names, regex, members: 0 }
+    this.#byMember.set(metadata, subscription)
+    if (subscription.members++ > 0) return subscription
+    this.#byKey.set(key, subscription)
+    for (const name of names) count(this.#names, name, 1)
+    if (regex !== null && count(this.#sources, regex, 1) === 1)
+      this.regexes.set(regex, new RegexSubscription(regex))
+    return subscription
+  }
+
+  remove(metadata: ConsumerMetadata): Subscription {
+    const subscription = this.of(metadata)
+    const { key, names, regex } = subscription
+    if (--subscription.members > 0) return subscription
+    this.#byKey.delete(key)
+    for (const name of names) count(this.#names, name, -1)
+    if (regex !== null && count(this.#sources, regex, -1) === 0) this.regexes.delete(regex)
+    return subscription
+  }
+
+  has(topic: string): boolean {
+    return this.#names.has(topic) || this.regexes.values().some(({ topics }) => topics.has(topic))
+  }
+
+  /** Returns the topics of one subscription, or of all. */
+  topicsOf(subscription?: Subscription): Set<string> {
+    const topics = new Set(subscription?.names ?? this.#names.keys())
+    const sources = subscription ? [subscription.regex ?? ''] : this.regexes.keys()
+    for (const source of sources) for (const name of this.regexes.get(source)?.topics ?? []) topics.add(name)
+    return topics
+  }
+
+  /** Returns the topics that exist of each subscription. Subscriptions with the same ones share an array. */
+  layouts(topics: TopicDirectory): Map<Subscription, readonly TopicLayout[]> {
+    const layouts = new Map(Array.from(this.topicsOf(), name => [name, topics.findLayout(name)]))
+    const lists = new Map<string, TopicLayout[]>()
+    return new Map(
+      this.#byKey.values().map(subscription => {
+        const names = [...this.topicsOf(subscription)].filter(name => layouts.get(name)).sort()
+        const key = names.join()
+        if (!lists.has(key))
+          lists.set(
+            key,
+            names.map(name => layouts.get(name)!),
+          )
+        return [subscription, lists.get(key)!]
+      }),
+    )
+  }
+}
+
+function count(counts: Map<string, number>, key: string, change: number): number {
+  const sum = (counts.get(key) ?? 0) + change
+  if (sum > 0) counts.set(key, sum)
+  else counts.delete(key)
+  return sum
+}

@@ -1,0 +1,98 @@
+/**
+ * Sets of the items that a group assigns. An item has a key and a number. In a consumer group, these are a
+ * topic id and a partition. In a streams group, they are a role with a subtopology, and a partition.
+ *
+ * Invariant: a set has no key without numbers, so it is empty exactly if its size is 0.
+ */
+
+/** Any set of items. */
+export type Items = ReadonlyMap<
+  string,
+  { readonly size: number; has(n: number): boolean; keys(): Iterable<number> }
+>
+
+/** The items that a member shall have. */
+export type Target = ReadonlyMap<string, ReadonlySet<number>>
+
+/** The items that a member has, each with the epoch at which it got the item (KIP-1251). */
+export type Assignment = ReadonlyMap<string, ReadonlyMap<number, number>>
+
+export const NO_ITEMS: ReadonlyMap<string, never> = new Map<string, never>()
+
+export function addItem(target: Map<string, Set<number>>, key: string, number: number): void {
+  const numbers = target.get(key)
+  if (numbers) numbers.add(number)
+  else target.set(key, new Set([number]))
+}
+
+export function assignItem(
+  assignment: Map<string, Map<number, number>>,
+  key: string,
+  number: number,
+  epoch: number,
+): void {
+  const epochs = assignment.get(key)
+  if (epochs) epochs.set(number, epoch)
+  else assignment.set(key, new Map([[number, epoch]]))
+}
+
+export function someItem(items: Items, test: (key: string, number: number) => boolean): boolean {
+  for (const [key, numbers] of items) for (const number of numbers.keys()) if (test(key, number)) return true
+  return false
+}
+
+export function hasItem(items: Items, key: string, number: number): boolean {
+  return items.get(key)?.has(number) === true
+}
+
+export function isSubset(items: Items, of: Items): boolean {
+  return !someItem(items, (key, number) => !hasItem(of, key, number))
+}
+
+export function areSame(one: Items, other: Items): boolean {
+  return one === other || (one.size === other.size && isSubset(one, other) && isSubset(other, one))
+}
+
+/** Returns an assignment with the same items, all from one epoch. */
+export function assignedAt(items: Items, epoch: number): Assignment {
+  return new Map(Array.from(items, ([key, numbers]) => [key, new Map(sorted(numbers).map(n => [n, epoch]))]))
+}
+
+/** The items of one key, as messages and records have them. */
+export interface ItemList {
+  readonly key: string
+  readonly partitions: readonly number[]
+  readonly assignmentEpochs?: readonly number[] | null
+}
+
+export function targetFrom(lists: readonly ItemList[]): Target {
+  const target = new Map<string, Set<number>>()
+  for (const { key, partitions } of lists) for (const number of partitions) addItem(target, key, number)
+  return target
+}
+
+/** Records of Kafka before 4.3 have no assignment epochs. Their items get `epoch`. */
+export function assignmentFrom(lists: readonly ItemList[], epoch: number): Assignment {
+  const assignment = new Map<string, Map<number, number>>()
+  for (const { key, partitions, assignmentEpochs } of lists) {
+    for (const [i, number] of partitions.entries())
+      assignItem(assignment, key, number, assignmentEpochs?.[i] ?? Math.max(epoch, 0))
+  }
+  return assignment
+}
+
+export function listsOf(items: Items): { key: string; partitions: number[] }[] {
+  return Array.from(items, ([key, numbers]) => ({ key, partitions: sorted(numbers) }))
+}
+
+export function listsWithEpochsOf(assignment: Assignment): Required<ItemList>[] {
+  return Array.from(assignment, ([key, epochs]) => ({
+    key,
+    partitions: [...epochs.keys()],
+    assignmentEpochs: [...epochs.values()],
+  }))
+}
+
+function sorted(numbers: { keys(): Iterable<number> }): number[] {
+  return [...numbers.keys()].sort((a, b) => a - b)
+}

@@ -1,0 +1,493 @@
+/**
+ * The state machine of all groups in which the coordinator assigns (KIP-848). They run the same loop:
+ *
+ *     something changes ─► the group epoch grows ─► an assignor computes the target ─► each member moves
+ *                                                                                      with its heartbeats
+ *
+ * A subclass says what is assigned, which changes matter, and what its records look like.
+ *
+ * Each method is synchronous. It throws the client's error before it has changed anything. The records of all
+ * changes are collected, and the caller must append them as one batch before it sends the response. If the
+ * append fails, the group is dropped, and restored from the log.
+ *
+ * Invariants:
+ * - The current assignments alone say who owns an item. The target is only a plan.
+ * - The target's epoch is at most the group epoch, and a member's epoch at most the target's.
+ * - A heartbeat that changes nothing writes nothing, and its cost does not grow with the group.
+ *
+ * This file is long because each change of a member must reach its records, the epoch and the deadlines. The
+ * parts that stand alone are `members`, `reconcile`, `pace` and `record-format`.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '../../../base/clock.ts'
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
+import type { ClassicDescription, Commit, CommittedPartition, Group, MemberClaim, Now } from '../group.ts'
+import type { GroupSettings, HeartbeatSettings } from '../group-settings.ts'
+import type { TopicDirectory } from '../topic-directory.ts'
+import { areSame, assignedAt, type Items, NO_ITEMS, type Target } from './assignment.ts'
+import {
+  JOIN_EPOCH,
+  LEAVE_EPOCH,
+  type Member,
+  type MemberMetadata,
+  Members,
+  requireEpoch,
+  type Sender,
+  STATIC_LEAVE_EPOCH,
+} from './members.ts'
+import { DutyCycle, heartbeatIntervalOf } from './pace.ts'
+import { type CurrentAssignment, reconcile } from './reconcile.ts'
+import {
+  decodeTargetEpoch,
+  encodeTargetEpoch,
+  newMember,
+  type RecordFormat,
+  recordOf,
+  requireStorable,
+  type StoredRecord,
+} from './record-format.ts'
+
+/** All that a group sees of the broker. */
+export interface GroupWorld {
+  readonly clock: Pick<Clock, 'mono' | 'wall'>
+  readonly topics: TopicDirectory
+  readonly settings: GroupSettings
+  /** The time that all groups of the broker together may spend on regular expressions. */
+  readonly regexTime: DutyCycle
+  /** Returns how long appends to the log take at the moment. */
+  appendMs(): number
+}
+
+export interface Heartbeat<M> extends Sender {
+  readonly memberEpoch: number
+  /** The items that the member owns. Null means "as before". */
+  readonly owned: Items | null
+  /** Returns the member's metadata after this request. `before` is undefined for a new member. */
+  metadataOf(before: M | undefined): M
+}
+
+export type HeartbeatGroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable'
+
+const NEVER = Number.POSITIVE_INFINITY
+/** Part of the time that a group may spend on computing targets. */
+const ASSIGNOR_SHARE = 0.1
+
+export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> implements Group {
+  readonly id: string
+  abstract readonly type: 'consumer' | 'streams'
+  readonly members = new Members<M>()
+  wakeAt = NEVER
+  protected readonly world: GroupWorld
+  readonly #format: RecordFormat<M>
+  readonly #assignorTime = new DutyCycle(ASSIGNOR_SHARE)
+  #epoch = 1
+  #targetEpoch = 1
+  /** Wall clock time of the last target. An empty group has been empty since then. */
+  #targetTimestamp = 0
+  #targetAt = Number.NEGATIVE_INFINITY
+  #changedAt = Number.NEGATIVE_INFINITY
+  #rebalancingSince: number | undefined
+  /** Why the group epoch must grow at the end of this step. */
+  #reason: string | undefined
+  #records: KeyedRecord[] = []
+  #notes: string[] = []
+
+  constructor(id: string, world: GroupWorld, format: RecordFormat<M>) {
+    this.id = id
+    this.world = world
+    this.#format = format
+  }
+
+  abstract isSubscribedTo(topic: string): boolean
+  abstract describe(): ClassicDescription
+  /** The present settings of this group. */
+  protected abstract get settings(): HeartbeatSettings
+  /** Looks for changes of topics and settings, and calls `invalidate` if the target depends on one. */
+  protected abstract refresh(): void
+  /** Returns the target of each member, in the order of `members`. */
+  protected abstract assign(members: readonly Member<M>[]): readonly Target[]
+  /** Called when a member joins, changes its metadata or is removed. Calls `invalidate` if that matters. */
+  protected abstract onMetadata(memberId: string, before: M | undefined, after: M | undefined): void
+  /** Returns the key of the item that entitles a member to commit offsets for a partition. */
+  protected abstract keyOf(partition: CommittedPartition): string | undefined
+  protected abstract encodeGroup(): Buffer
+
+  get protocolType(): string {
+    return this.type
+  }
+
+  get generation(): number {
+    return this.#epoch
+  }
+
+  get targetEpoch(): number {
+    return this.#targetEpoch
+  }
+
+  get size(): number {
+    return this.members.size
+  }
+
+  get isInUse(): boolean {
+    return this.size > 0
+  }
+
+  get state(): HeartbeatGroupState {
+    if (this.size === 0) return 'Empty'
+    if (this.#targetEpoch < this.#epoch) return 'Assigning'
+    return this.members.all().every(member => this.#isReconciled(member)) ? 'Stable' : 'Reconciling'
+  }
+
+  /** Returns the records and the messages for the logger that the steps since the last call have made. */
+  takeOutput(): { records: KeyedRecord[]; notes: string[] } {
+    const output = { records: this.#records, notes: this.#notes }
+    this.#records = []
+    this.#notes = []
+    return output
+  }
+
+  /** Handles all expired deadlines. Must be called at `wakeAt` or later. */
+  tick(): void {
+    const now = this.world.clock.mono()
+    this.wakeAt = NEVER
+    for (const member of [...this.members.all()]) {
+      if (member.sessionDeadline <= now) this.#remove(member, 'exceeded its session timeout')
+      else if (member.rebalanceDeadline <= now) this.#remove(member, 'exceeded its rebalance timeout')
+      else this.wake(Math.min(member.sessionDeadline, member.rebalanceDeadline))
+    }
+    this.advance()
+  }
+
+  /** Removes members for LeaveGroup, and returns an error code for each. An instance id alone suffices. */
+  remove(leavers: readonly Sender[], why: string): number[] {
+    const errorCodes = leavers.map(({ memberId, instanceId }) => {
+      const member = instanceId === null ? this.members.find(memberId) : this.members.findStatic(instanceId)
+      if (!member) return ErrorCode.UNKNOWN_MEMBER_ID
+      if (memberId !== '' && memberId !== member.id) return ErrorCode.FENCED_INSTANCE_ID
+      this.#remove(member, why)
+      return ErrorCode.NONE
+    })
+    this.advance()
+    return errorCodes
+  }
+
+  /** Handles a heartbeat with a negative epoch. */
+  leave(sender: Sender, memberEpoch: number): void {
+    const member = this.members.require(sender)
+    if (memberEpoch === LEAVE_EPOCH) this.#remove(member, 'left')
+    else {
+      // The member that takes over starts at epoch 0, and must be able to commit for these items.
+      const assigned = assignedAt(member.current.assigned, JOIN_EPOCH)
+      const current = { ...member.current, epoch: STATIC_LEAVE_EPOCH, assigned, revoking: NO_ITEMS }
+      this.#setCurrent(member, current)
+      this.#notes.push(`static member ${sender.instanceId} left, and keeps its assignment for a session`)
+    }
+    this.advance()
+  }
+
+  /**
+   * A member may commit for any partition with its present epoch. With an older one, it may commit for the
+   * partitions that it has had since then (KIP-1251): its epoch can grow while the commit is under way.
+   */
+  checkCommit({ memberId, groupInstanceId, generationId }: MemberClaim, _: Now, commit: Commit): number {
+    const isAnonymous = memberId === '' && groupInstanceId === null
+    if (generationId < 0 && (this.size === 0 || (commit.isTransactional && isAnonymous)))
+      return ErrorCode.NONE
+    const member = this.members.find(memberId)
+    if (!member) return ErrorCode.UNKNOWN_MEMBER_ID
+    const isClassic = this.isClassic(member)
+    if (!isClassic && !commit.knowsEpochs && !commit.isTransactional) return ErrorCode.UNSUPPORTED_VERSION
+    const { epoch, assigned, revoking } = member.current
+    if (generationId === epoch) return ErrorCode.NONE
+    const stale =
+      commit.knowsEpochs && !isClassic ? ErrorCode.STALE_MEMBER_EPOCH : ErrorCode.ILLEGAL_GENERATION
+    if (generationId > epoch) return stale
+    for (const partition of commit.partitions) {
+      const [key, index] = [this.keyOf(partition) ?? '', partition.partitionIndex]
+      if (generationId < (assigned.get(key)?.get(index) ?? revoking.get(key)?.get(index) ?? NEVER))
+        return stale
+    }
+    return ErrorCode.NONE
+  }
+
+  /** Throws if an OffsetFetch request names a member, and does not have its present epoch. */
+  requireFetcher(memberId: string | null, memberEpoch: number): void {
+    if (memberId === null && memberEpoch < 0) return
+    const member = this.members.require({ memberId: memberId ?? '', instanceId: null })
+    if (member.current.epoch !== memberEpoch)
+      throw new KafkaError(this.isClassic(member) ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH')
+  }
+
+  /** Kafka counts from the commit alone. Then a restart can cost a group the offsets of a quiet topic. */
+  retentionStart(commitTimestamp: number): number {
+    return this.size === 0 ? Math.max(commitTimestamp, this.#targetTimestamp) : commitTimestamp
+  }
+
+  records(): KeyedRecord[] {
+    const members = this.members.all().flatMap(member => this.#recordsOf(member))
+    return [this.#groupRecord(), this.#targetEpochRecord(), ...members]
+  }
+
+  tombstones(): KeyedRecord[] {
+    const { current, target, member, targetEpochType, groupType } = this.#format
+    const ofMembers = ({ type }: { type: number }) =>
+      this.members.all().map(({ id }) => recordOf(type, [this.id, id], null))
+    return [
+      ...ofMembers(current),
+      ...ofMembers(target),
+      recordOf(targetEpochType, [this.id], null),
+      ...ofMembers(member),
+      ...this.ownTombstones(),
+      recordOf(groupType, [this.id], null),
+    ]
+  }
+
+  /** Returns tombstones for the records that only this type of group has. */
+  protected abstract ownTombstones(): KeyedRecord[]
+
+  /** Returns whether a member speaks the classic protocol. */
+  protected isClassic(_: Member<M>): boolean {
+    return false
+  }
+
+  protected sessionTimeoutMsOf(_: Member<M>): number {
+    return this.settings.sessionTimeoutMs
+  }
+
+  /** Returns whether no other member stands in the way of an item that `member` shall get. */
+  protected isFree(member: Member<M>, key: string, number: number): boolean {
+    return this.members.ownersOf(key, number).every(owner => owner === member)
+  }
+
+  /** Returns the part of a member's target that it still wants, while the next target has to wait. */
+  protected wantedOf(member: Member<M>): Items {
+    return member.target
+  }
+
+  /** Time on the monotonic clock before which the group computes no target. */
+  protected get targetDueAt(): number {
+    return Math.max(this.#assignorTime.readyAt, this.#targetAt + this.settings.assignmentIntervalMs)
+  }
+
+  /** Makes the group epoch grow at the end of this step. */
+  protected invalidate(reason: string): void {
+    this.#reason ??= reason
+  }
+
+  protected write(record: KeyedRecord): void {
+    this.#records.push(record)
+  }
+
+  protected wake(deadline: number): void {
+    if (deadline < this.wakeAt) this.wakeAt = deadline
+  }
+
+  /** Fills a new group. Each member gets a full session. Without `records`, the target is that of `epoch`. */
+  protected restore(epoch: number, members: readonly Member<M>[], records?: readonly StoredRecord[]): void {
+    const stored = records?.find(({ type }) => type === this.#format.targetEpochType)
+    const target = stored && decodeTargetEpoch(stored.value)
+    this.#targetEpoch = target?.assignmentEpoch ?? (records ? 1 : epoch)
+    this.#targetTimestamp = target?.assignmentTimestamp ?? 0
+    this.#epoch = Math.max(epoch, this.#targetEpoch)
+    for (const member of members) {
+      this.members.add(member)
+      this.onMetadata(member.id, undefined, member.metadata)
+      this.extendSession(member)
+      this.#awaitRevocation(member)
+    }
+    this.#reason = undefined
+    if (this.size === 0) this.#targetEpoch = this.#epoch // Kafka before 4.3 left it behind (KAFKA-20442)
+  }
+
+  /** Returns the member that a heartbeat is from, or whose place it takes. Undefined for a new member. */
+  protected admit(heartbeat: Heartbeat<M>, replacesAtOnce = false): Member<M> | undefined {
+    const { memberId, instanceId, memberEpoch } = heartbeat
+    if (memberEpoch !== JOIN_EPOCH) {
+      const member = this.members.require(heartbeat)
+      requireEpoch(member, memberEpoch, heartbeat.owned)
+      return member
+    }
+    const known = this.members.findStatic(instanceId) ?? this.members.find(memberId)
+    if (!known && this.size >= this.settings.sizeMax) {
+      const limit = `group.${this.type}.max.size` as const
+      this.world.settings.onLimit(limit)
+      throw new KafkaError(
+        'GROUP_MAX_SIZE_REACHED',
+        `The group is full: ${limit} is ${this.settings.sizeMax}.`,
+      )
+    }
+    if (!known || known.id === memberId || known.current.epoch === STATIC_LEAVE_EPOCH) return known
+    // A classic static member does not leave when it stops, so a restart looks like a second instance.
+    if (replacesAtOnce || this.isClassic(known)) return known
+    throw new KafkaError(
+      'UNRELEASED_INSTANCE_ID',
+      `Member ${known.id} still has the instance id ${instanceId}.`,
+    )
+  }
+
+  /** Stores what a heartbeat says about its member. `known` is the result of `admit`. */
+  protected register(heartbeat: Heartbeat<M>, known: Member<M> | undefined): Member<M> {
+    const { memberId } = heartbeat
+    const before = known?.metadata
+    const metadata = heartbeat.metadataOf(before)
+    const isSameMember = known?.id === memberId
+    if (isSameMember && isDeepStrictEqual(metadata, before)) return known
+    const value = this.#format.member.encode(metadata)
+    requireStorable('member', [this.id, memberId], value.length, this.world.settings.batchBytesMax)
+    const member = isSameMember ? known : newMember(memberId, metadata)
+    if (isSameMember) this.members.update(member, { metadata })
+    else {
+      if (known) this.#handOver(known, member)
+      else this.invalidate(`${memberId} joins`)
+      this.members.add(member)
+    }
+    const record = recordOf(this.#format.member.type, [this.id, memberId], value)
+    this.#records.push(...(known && !isSameMember ? this.#recordsOf(member) : [record]))
+    this.onMetadata(memberId, before, metadata)
+    return member
+  }
+
+  /** Moves the group and then the member as far as they can go. Returns whether its items have changed. */
+  protected progress(member: Member<M>, { memberEpoch, owned }: Heartbeat<M>): boolean {
+    this.extendSession(member)
+    this.advance()
+    const { current } = member
+    const isPlanned = this.#targetEpoch === this.#epoch
+    if (isPlanned && this.#isReconciled(member)) return false
+    const next = reconcile(current, {
+      target: isPlanned ? member.target : this.wantedOf(member),
+      targetEpoch: this.#targetEpoch,
+      owned,
+      isFree: (key, number) => this.isFree(member, key, number),
+    })
+    if (next === current) return false
+    // The epoch of the request stays valid, so that a member may miss several responses in a row.
+    this.#setCurrent(member, memberEpoch > 0 ? { ...next, previousEpoch: memberEpoch } : next)
+    if (this.#rebalancingSince !== undefined && this.state === 'Stable') {
+      this.world.settings.onRebalanced(this.type, this.world.clock.mono() - this.#rebalancingSince)
+      this.#rebalancingSince = undefined
+      this.#notes.push(`epoch ${this.#epoch} is stable, members: ${this.size}`)
+    }
+    return !areSame(current.assigned, next.assigned)
+  }
+
+  /** Raises the group epoch if something has changed, and computes the target when it is due. */
+  protected advance(): void {
+    const now = this.world.clock.mono()
+    if (this.size > 0) this.refresh()
+    if (this.#reason !== undefined) {
+      this.#epoch = Math.max(this.#epoch + 1, this.world.settings.generationMin ?? 0)
+      this.write(this.#groupRecord())
+      this.#notes.push(`epoch ${this.#epoch}: ${this.#reason}`)
+      this.#reason = undefined
+      this.#rebalancingSince = this.size === 0 ? undefined : (this.#rebalancingSince ?? now)
+    }
+    if (this.#targetEpoch === this.#epoch) return
+    if (this.size === 0 || this.targetDueAt <= now) this.#computeTarget()
+    else this.wake(this.targetDueAt)
+  }
+
+  protected extendSession(member: Member<M>): void {
+    member.sessionDeadline = this.world.clock.mono() + this.sessionTimeoutMsOf(member)
+    this.wake(member.sessionDeadline)
+  }
+
+  protected startRebalanceTimeout(member: Member<M>): void {
+    member.rebalanceDeadline = this.world.clock.mono() + member.metadata.rebalanceTimeoutMs
+    this.wake(member.rebalanceDeadline)
+  }
+
+  protected intervalFor({ current }: Member<M>): number {
+    const { heartbeatIntervalMs, sessionTimeoutMs } = this.settings
+    const isWaiting = current.state === 'unreleased' || this.#targetEpoch < this.#epoch
+    const quietMs = isWaiting ? 0 : this.world.clock.mono() - this.#changedAt
+    const appendMs = this.world.appendMs()
+    return heartbeatIntervalOf({
+      heartbeatIntervalMs,
+      sessionTimeoutMs,
+      members: this.size,
+      quietMs,
+      appendMs,
+    })
+  }
+
+  #isReconciled({ current }: Member<M>): boolean {
+    return current.state === 'stable' && current.epoch === this.#targetEpoch
+  }
+
+  /** Lets a new member take the place of a static one. The other members notice nothing. */
+  #handOver(old: Member<M>, successor: Member<M>): void {
+    const namesake = this.members.find(successor.id)
+    if (namesake) this.#remove(namesake, 'joined with another instance id')
+    this.#drop(old)
+    const assigned = assignedAt(old.current.assigned, JOIN_EPOCH)
+    successor.current = { ...old.current, epoch: JOIN_EPOCH, previousEpoch: JOIN_EPOCH, assigned }
+    successor.target = old.target
+    this.#notes.push(`static member ${old.metadata.instanceId} joins as ${successor.id}`)
+  }
+
+  #remove(member: Member<M>, why: string): void {
+    this.#drop(member)
+    this.invalidate(`${member.id} ${why}`)
+    this.onMetadata(member.id, member.metadata, undefined)
+  }
+
+  #drop(member: Member<M>): void {
+    this.members.remove(member)
+    const { current, target, member: metadata } = this.#format
+    for (const { type } of [current, target, metadata]) this.write(recordOf(type, [this.id, member.id], null))
+  }
+
+  #setCurrent(member: Member<M>, current: CurrentAssignment): void {
+    this.members.update(member, { current })
+    this.write(this.#currentRecord(member))
+    this.#changedAt = this.world.clock.mono()
+    this.#awaitRevocation(member)
+  }
+
+  #awaitRevocation(member: Member<M>): void {
+    if (member.current.revoking.size > 0 && !this.isClassic(member)) this.startRebalanceTimeout(member)
+    else member.rebalanceDeadline = NEVER
+  }
+
+  #computeTarget(): void {
+    const { clock } = this.world
+    const begun = clock.mono()
+    const members = [...this.members.all()]
+    const targets = members.length === 0 ? [] : this.assign(members)
+    for (const [i, member] of members.entries()) {
+      if (areSame(member.target, targets[i]!)) continue
+      member.target = targets[i]!
+      this.write(this.#targetRecord(member))
+    }
+    this.#targetEpoch = this.#epoch
+    this.#targetTimestamp = clock.wall()
+    this.write(this.#targetEpochRecord())
+    this.#changedAt = this.#targetAt = clock.mono()
+    this.#assignorTime.charge(begun, this.#targetAt)
+  }
+
+  #groupRecord(): KeyedRecord {
+    return recordOf(this.#format.groupType, [this.id], this.encodeGroup())
+  }
+
+  #targetEpochRecord(): KeyedRecord {
+    const value = encodeTargetEpoch(this.#targetEpoch, this.#targetTimestamp)
+    return recordOf(this.#format.targetEpochType, [this.id], value)
+  }
+
+  #recordsOf(member: Member<M>): KeyedRecord[] {
+    const { type, encode } = this.#format.member
+    const metadata = recordOf(type, [this.id, member.id], encode(member.metadata))
+    return [metadata, this.#targetRecord(member), this.#currentRecord(member)]
+  }
+
+  #targetRecord({ id, target }: Member<M>): KeyedRecord {
+    return recordOf(this.#format.target.type, [this.id, id], this.#format.target.encode(target))
+  }
+
+  #currentRecord({ id, current }: Member<M>): KeyedRecord {
+    return recordOf(this.#format.current.type, [this.id, id], this.#format.current.encode(current))
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Decides how fast a group rebalances: when it computes a target assignment, and which heartbeat interval its
+ * members get. Pure. Decision 79 has the reasons.
+ *
+ * A member learns of a change only from its next heartbeat. So the interval is short while the group changes,
+ * and the configured one otherwise.
+ */
+
+/** The Java client waits this long after each response anyway. */
+const FAST_INTERVAL_MS = 100
+/** The interval stays short for this long after a change, because changes seldom come alone. */
+const FAST_PERIOD_MS = 3_000
+/** A large group that changes gets a longer interval, so that it sends at most this many heartbeats a second. */
+const HEARTBEATS_PER_SECOND_MAX = 2_000
+/** Kafka's interval, for which clients are made. */
+export const KAFKA_INTERVAL_MS = 5_000
+/** librdkafka uses the interval as the timeout of its next heartbeat. So it must cover this many appends. */
+const APPENDS_PER_INTERVAL = 4
+
+/**
+ * Limits work that can wait to a share of the time. It is a token bucket: after a pause, a burst of
+ * `BURST_MS` is allowed.
+ */
+export class DutyCycle {
+  readonly #factor: number
+  /** Time on the monotonic clock from which more work is allowed. */
+  readyAt = Number.NEGATIVE_INFINITY
+
+  /** `share` is the part of the time that the work may take, between 0 and 1. */
+  constructor(share: number) {
+    this.#factor = 1 / share
+  }
+
+  charge(begun: number, ended: number): void {
+    const from = Math.max(this.readyAt, begun - BURST_MS * this.#factor)
+    this.readyAt = from + (ended - begun) * this.#factor
+  }
+}
+
+const BURST_MS = 5
+
+export interface Tempo {
+  readonly heartbeatIntervalMs: number
+  readonly sessionTimeoutMs: number
+  readonly members: number
+  /** Time since the group last changed. 0 for a member that waits for others. */
+  readonly quietMs: number
+  /** How long appends to the coordinator's log take at the moment. */
+  readonly appendMs: number
+}
+
+/** Returns the time after which a member shall send its next heartbeat, in whole milliseconds. */
+export function heartbeatIntervalOf(tempo: Tempo): number {
+  const { heartbeatIntervalMs, sessionTimeoutMs, members, quietMs, appendMs } = tempo
+  const fastMs = Math.max(FAST_INTERVAL_MS, (1_000 * members) / HEARTBEATS_PER_SECOND_MAX)
+  const wantedMs = quietMs < FAST_PERIOD_MS ? Math.min(fastMs, heartbeatIntervalMs) : heartbeatIntervalMs
+  const safeMs = Math.min(APPENDS_PER_INTERVAL * appendMs, KAFKA_INTERVAL_MS)
+  return Math.ceil(Math.min(Math.max(wantedMs, safeMs), sessionTimeoutMs / 2))
+}

@@ -1,0 +1,147 @@
+/**
+ * The topology of a streams group, with all that follows from it. Its plan follows the topics of the cluster.
+ * Only `sent` is stored: a new coordinator derives the rest, or asks a member for it.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { NamedPartitions } from '../consumer/embedded-protocol.ts'
+import type { Member } from '../heartbeat/members.ts'
+import { hashOf, type TopicDirectory, TopicWatch } from '../topic-directory.ts'
+import { type StreamsMetadata, type TaskLists, taskListsOf } from './streams-records.ts'
+import {
+  type GroupStatus,
+  type InternalTopic,
+  inputsOf,
+  planTopology,
+  type Topology,
+  type TopologyPlan,
+  topicsOf,
+} from './topology.ts'
+
+type Description = RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>['topologyDescription']
+
+/** Creates topics with the rights of a member. Resolves with the reason if that fails, and never rejects. */
+export type CreateTopics = (topics: readonly InternalTopic[]) => Promise<string | undefined>
+
+const CREATION_RETRY_MS = 1_000
+const DESCRIPTION_RETRY_MS = 30_000
+
+export class PlannedTopology {
+  readonly sent: Topology
+  /** All topics that the topology names. */
+  readonly topics: ReadonlySet<string>
+  /** The topology for people to read (KIP-1331). */
+  description: Description | undefined
+  readonly #directory: TopicDirectory
+  readonly #watch: TopicWatch
+  /** The input topics by subtopology id, and the other way round. */
+  readonly #inputs: ReadonlyMap<string, readonly string[]>
+  readonly #readers = new Map<string, string>()
+  #planned!: { readonly plan: TopologyPlan; readonly hash: number }
+  #creationFailure: string | undefined
+  #createAt = Number.NEGATIVE_INFINITY
+  #askAt = Number.NEGATIVE_INFINITY
+
+  constructor(sent: Topology, directory: TopicDirectory) {
+    this.sent = sent
+    this.topics = topicsOf(sent)
+    this.#directory = directory
+    this.#watch = new TopicWatch(directory)
+    this.#inputs = new Map(sent.subtopologies.map(one => [one.subtopologyId, inputsOf(one)]))
+    for (const [id, names] of this.#inputs) for (const name of names) this.#readers.set(name, id)
+  }
+
+  get epoch(): number {
+    return this.sent.epoch
+  }
+
+  get plan(): TopologyPlan {
+    return this.#current().plan
+  }
+
+  get hash(): number {
+    return this.#current().hash
+  }
+
+  /** The problem of the plan, with the reason why the last creation of topics has failed. */
+  get problem(): GroupStatus | undefined {
+    const { problem, missing } = this.plan
+    if (!problem || missing.length === 0 || !this.#creationFailure) return problem
+    return { ...problem, statusDetail: `${problem.statusDetail} ${this.#creationFailure}` }
+  }
+
+  get inputs(): string[] {
+    return [...this.#readers.keys()]
+  }
+
+  /** The input of the assignor. Empty while the plan has a problem. */
+  get subtopologies() {
+    const { tasks } = this.plan
+    return this.sent.subtopologies
+      .filter(({ subtopologyId }) => tasks.has(subtopologyId))
+      .map(({ subtopologyId: id, stateChangelogTopics: { length } }) => {
+        return { id, tasks: tasks.get(id)!, isStateful: length > 0 }
+      })
+  }
+
+  /** Returns the id of the subtopology that reads a topic. */
+  readerOf(topic: string): string | undefined {
+    return this.#readers.get(topic)
+  }
+
+  equals(other: Topology): boolean {
+    const byId = ({ subtopologies }: Topology) => new Map(subtopologies.map(one => [one.subtopologyId, one]))
+    return other.epoch === this.epoch && isDeepStrictEqual(byId(other), byId(this.sent))
+  }
+
+  /** Starts to create the missing internal topics, unless an attempt is under way or has just failed. */
+  createMissing(create: CreateTopics, now: () => number): void {
+    const { missing } = this.plan
+    if (missing.length === 0 || now() < this.#createAt) return
+    this.#createAt = Number.POSITIVE_INFINITY
+    void create(missing).then(failure => {
+      this.#creationFailure = failure
+      this.#createAt = failure ? now() + CREATION_RETRY_MS : now()
+    })
+  }
+
+  /** Returns whether this response shall ask for the description. One member at a time is enough. */
+  asksForDescription(now: number): boolean {
+    if (this.description || now < this.#askAt) return false
+    this.#askAt = now + DESCRIPTION_RETRY_MS
+    return true
+  }
+
+  /** Returns the partitions that some tasks read. A task's smaller inputs may lack its partition. */
+  partitionsOf(tasks: TaskLists['activeTasks']): NamedPartitions[] {
+    const { partitions: counts } = this.plan
+    return tasks.flatMap(({ subtopologyId, partitions }) =>
+      (this.#inputs.get(subtopologyId) ?? []).flatMap(topic => {
+        const own = partitions.filter(number => number < (counts.get(topic) ?? 0))
+        return own.length > 0 ? { topic, partitions: own } : []
+      }),
+    )
+  }
+
+  /** Returns where the state of each partition is, for interactive queries. */
+  endpointsOf(members: Iterable<Member<StreamsMetadata>>) {
+    return [...members].flatMap(({ metadata: { userEndpoint }, current }) => {
+      if (!userEndpoint) return []
+      const { activeTasks, standbyTasks } = taskListsOf(current.assigned)
+      const [activePartitions, standbyPartitions] = [
+        this.partitionsOf(activeTasks),
+        this.partitionsOf(standbyTasks),
+      ]
+      return { userEndpoint, activePartitions, standbyPartitions }
+    })
+  }
+
+  #current() {
+    if (this.#watch.hasChanged(this.topics)) {
+      const plan = planTopology(this.sent, name => this.#directory.findTopic(name)?.partitions)
+      this.#planned = { plan, hash: hashOf(this.#directory, this.topics) }
+    }
+    return this.#planned
+  }
+}

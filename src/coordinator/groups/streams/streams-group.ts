@@ -1,0 +1,355 @@
+/**
+ * A group of Kafka Streams (KIP-1071): the coordinator assigns the tasks of a topology, as active tasks and as
+ * standby tasks. A member is a thread of a process. `heartbeat/heartbeat-group` has the loop.
+ *
+ * A problem that can pass, such as a missing topic, is a status in a successful response. The members have no
+ * tasks while it lasts.
+ *
+ * Invariants:
+ * - An active task has one owner.
+ * - A process has a task at most once, in any role, because its threads share one folder of state.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { ErrorCode, KafkaError, shortened } from '../../../protocol/errors.ts'
+import {
+  encodeRecordValue,
+  groupRecords,
+  readRecordValue,
+} from '../../../protocol/internal/coordinator-records.ts'
+import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
+import type { StreamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
+import type { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { assignTasks } from '../assignors/sticky-tasks.ts'
+import { classicDescriptionOf } from '../consumer/description.ts'
+import type { ClassicDescription, CommittedPartition } from '../group.ts'
+import { addItem, areSame, type Items, NO_ITEMS, someItem, type Target } from '../heartbeat/assignment.ts'
+import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
+import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
+import { KAFKA_INTERVAL_MS } from '../heartbeat/pace.ts'
+import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
+import { type Client, commonMetadataOf, requireValid } from '../heartbeat/request-checks.ts'
+import { PlannedTopology } from './planned-topology.ts'
+import {
+  BLANK_THREAD,
+  Role,
+  type StreamsMetadata,
+  streamsFormat,
+  taskListsOf,
+  tasksOf,
+} from './streams-records.ts'
+import { type GroupStatus, Status, type Topology } from './topology.ts'
+
+export type Thread = Member<StreamsMetadata>
+export type StreamsHeartbeat = RequestOf<typeof StreamsGroupHeartbeat>
+
+/** What a member has reported. It is not stored. */
+interface Report {
+  taskOffsets: NonNullable<StreamsHeartbeat['taskOffsets']>
+  taskEndOffsets: NonNullable<StreamsHeartbeat['taskEndOffsets']>
+}
+
+const { streamsGroupMetadata: groupRecord, streamsGroupTopology: topologyRecord } = groupRecords
+/** Kafka's defaults. They matter only for warm-up tasks, which Kafka 4.4 does not assign either. */
+const WARMUP_SETTINGS = {
+  acceptableRecoveryLagLegacy: 0,
+  acceptableRecoveryLag: 10_000,
+  taskOffsetIntervalMs: 60_000,
+}
+const NO_TOPOLOGY: Topology = { epoch: -1, subtopologies: [] }
+
+export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
+  readonly type = 'streams'
+  readonly #reports = new WeakMap<Thread, Report>()
+  #topology: PlannedTopology
+  #topicsHash = 0
+  /** The settings with which the target was computed, in the form in which Kafka stores them. */
+  #assignmentConfigs: readonly { key: string; value: string }[] | null = null
+  #firstTargetAt = Number.NEGATIVE_INFINITY
+  /** The member that has asked all others to stop. */
+  #shutdownBy: string | undefined
+  #endpointsEpoch = 0
+  #endpoints: ReturnType<PlannedTopology['endpointsOf']> | undefined
+
+  constructor(id: string, world: GroupWorld) {
+    super(id, world, streamsFormat)
+    this.#topology = new PlannedTopology(NO_TOPOLOGY, world.topics)
+  }
+
+  /** Restores a group from the last record of each key. */
+  static restore(id: string, world: GroupWorld, records: readonly StoredRecord[]): StreamsGroup {
+    const group = new StreamsGroup(id, world)
+    const bytesOf = ({ number }: { number: number }) => records.find(({ type }) => type === number)?.value
+    const [stored, topology] = [bytesOf(groupRecord), bytesOf(topologyRecord)]
+    const value = stored && readRecordValue(groupRecord, stored)
+    group.#topicsHash = value?.metadataHash ?? 0
+    group.#assignmentConfigs = value?.lastAssignmentConfigs ?? null
+    if (topology)
+      group.#topology = new PlannedTopology(readRecordValue(topologyRecord, topology), world.topics)
+    // This epoch is not stored. It must differ from the one that the members have from the last coordinator.
+    group.#endpointsEpoch = Math.floor(world.clock.wall()) % 2 ** 30
+    group.restore(value?.epoch ?? 1, readMembers(streamsFormat, records, BLANK_THREAD), records)
+    return group
+  }
+
+  override get state() {
+    return this.size > 0 && this.#topology.plan.problem ? 'NotReady' : super.state
+  }
+
+  get topology(): PlannedTopology {
+    return this.#topology
+  }
+
+  isSubscribedTo(topic: string): boolean {
+    return this.size > 0 && this.#topology.readerOf(topic) !== undefined
+  }
+
+  reportOf(member: Thread): Report {
+    const report = this.#reports.get(member) ?? { taskOffsets: [], taskEndOffsets: [] }
+    this.#reports.set(member, report)
+    return report
+  }
+
+  /** Handles a StreamsGroupHeartbeat request whose epoch is not negative. */
+  heartbeat(request: StreamsHeartbeat, client: Client & { readonly version: number }) {
+    const heartbeat = this.#heartbeatOf(request, client)
+    const known = this.admit(heartbeat)
+    const topology = request.topology && this.#newTopologyOf(request.topology)
+    if (heartbeat.owned && known) this.#requireKnownTasks(known, heartbeat.owned)
+    const wasEmpty = this.size === 0
+    const member = this.register(heartbeat, known)
+    if (wasEmpty) this.#firstTargetAt = this.world.clock.mono() + this.settings.initialRebalanceDelayMs
+    if (topology) {
+      this.#topology = topology
+      this.write(this.#topologyRecord())
+    }
+    if (request.shutdownApplication) this.#shutdownBy ??= member.id
+    const report = this.reportOf(member)
+    report.taskOffsets = request.taskOffsets ?? report.taskOffsets
+    report.taskEndOffsets = request.taskEndOffsets ?? report.taskEndOffsets
+    const hasChanged = this.progress(member, heartbeat)
+    if (hasChanged && member.metadata.userEndpoint) this.#forgetEndpoints()
+    const { epoch, assigned } = member.current
+    // A member that owns other tasks than it should may have missed the response that had them.
+    const isBehind = heartbeat.owned !== null && !areSame(heartbeat.owned, assigned)
+    const status = this.#statusFor(member, client.version)
+    // Kafka Streams stops if a source topic is missing for two intervals.
+    const lacksSource = status.some(({ statusCode }) => statusCode === Status.MISSING_SOURCE_TOPICS)
+    const intervalMinMs = lacksSource ? Math.min(KAFKA_INTERVAL_MS, this.settings.sessionTimeoutMs >> 1) : 0
+    const isCurrent = member.metadata.topologyEpoch === this.#topology.epoch
+    return {
+      errorCode: ErrorCode.NONE,
+      memberId: member.id,
+      memberEpoch: epoch,
+      heartbeatIntervalMs: Math.max(this.intervalFor(member), intervalMinMs),
+      ...WARMUP_SETTINGS,
+      status,
+      ...((hasChanged || isBehind || request.memberEpoch === JOIN_EPOCH) && taskListsOf(assigned)),
+      endpointInformationEpoch: this.#endpointsEpoch,
+      partitionsByUserEndpoint: this.#endpointsFor(request),
+      topologyDescriptionRequired:
+        client.version >= 1 && isCurrent && this.#topology.asksForDescription(this.world.clock.mono()),
+    }
+  }
+
+  /** Handles a StreamsGroupHeartbeat request whose epoch is negative. */
+  leaveWith(request: StreamsHeartbeat): void {
+    this.leave(request, request.memberEpoch)
+    if (request.shutdownApplication && this.size > 0) this.#shutdownBy ??= request.memberId
+  }
+
+  /** Keeps the readable topology that a member sends (KIP-1331). */
+  describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): void {
+    this.members.require({ memberId: request.memberId, instanceId: null })
+    const { epoch } = this.#topology
+    requireValid(
+      request.topologyEpoch === epoch,
+      `The topology has epoch ${epoch}, not ${request.topologyEpoch}.`,
+    )
+    this.#topology.description = request.topologyDescription
+  }
+
+  describe(): ClassicDescription {
+    return classicDescriptionOf(this, 'stream', ({ current }) => ({
+      topics: this.#topology.inputs,
+      partitions: this.#topology.partitionsOf(taskListsOf(current.assigned).activeTasks),
+    }))
+  }
+
+  override records(): KeyedRecord[] {
+    return [...super.records(), this.#topologyRecord()]
+  }
+
+  protected get settings() {
+    return this.world.settings.streamsSettingsOf(this.id)
+  }
+
+  protected override get targetDueAt(): number {
+    return Math.max(super.targetDueAt, this.#firstTargetAt)
+  }
+
+  protected refresh(): void {
+    const { hash } = this.#topology
+    if (hash !== this.#topicsHash) {
+      this.invalidate('the topics of the topology have changed')
+      this.#forgetEndpoints()
+    }
+    this.#topicsHash = hash
+    const { standbyReplicas, rackAwareTags } = this.settings
+    const configs = [{ key: 'num.standby.replicas', value: String(standbyReplicas) }]
+    if (rackAwareTags.length > 0)
+      configs.push({ key: 'rack.aware.assignment.tags', value: rackAwareTags.join() })
+    if (!isDeepStrictEqual(configs, this.#assignmentConfigs)) this.invalidate('the settings have changed')
+    this.#assignmentConfigs = configs
+  }
+
+  protected assign(members: readonly Thread[]): Target[] {
+    const { standbyReplicas, rackAwareTags } = this.settings
+    const { subtopologies } = this.#topology
+    if (subtopologies.length === 0) return members.map(() => NO_ITEMS)
+    const threads = members.map(member => {
+      const { processId, clientTags } = member.metadata
+      const stored = new Map<string, Set<number>>()
+      for (const one of this.reportOf(member).taskOffsets) addItem(stored, one.subtopologyId, one.partition)
+      const tags = rackAwareTags.map(name => clientTags.find(({ key }) => key === name)?.value)
+      const { target } = member
+      return {
+        processId,
+        tags,
+        active: inRole(target, Role.ACTIVE),
+        standby: inRole(target, Role.STANDBY),
+        stored,
+      }
+    })
+    return assignTasks(threads, subtopologies, standbyReplicas).map(
+      ({ active, standby }) =>
+        new Map([...withRole(active, Role.ACTIVE), ...withRole(standby, Role.STANDBY)]),
+    )
+  }
+
+  protected onMetadata(memberId: string, before?: StreamsMetadata, after?: StreamsMetadata): void {
+    const matters = (one?: StreamsMetadata) =>
+      one && [one.processId, one.rackId, one.clientTags, one.topologyEpoch]
+    if (!isDeepStrictEqual(matters(before), matters(after))) this.invalidate(`${memberId} has other metadata`)
+    if (before?.userEndpoint || after?.userEndpoint) this.#forgetEndpoints()
+    if (this.size === 0) this.#shutdownBy = undefined
+  }
+
+  protected keyOf({ topic }: CommittedPartition): string | undefined {
+    const id = this.#topology.readerOf(topic)
+    return id === undefined ? undefined : Role.ACTIVE + id
+  }
+
+  protected override isFree(member: Thread, key: string, number: number): boolean {
+    return Object.values(Role).every(role => {
+      const isExclusive = role === Role.ACTIVE && key[0] === Role.ACTIVE
+      const isInTheWay = ({ metadata }: Thread) =>
+        isExclusive || metadata.processId === member.metadata.processId
+      return this.members
+        .ownersOf(role + key.slice(1), number)
+        .every(one => one === member || !isInTheWay(one))
+    })
+  }
+
+  protected encodeGroup(): Buffer {
+    return encodeRecordValue(groupRecord, {
+      epoch: this.generation,
+      metadataHash: this.#topicsHash,
+      validatedTopologyEpoch: this.#topology.plan.problem ? -1 : this.#topology.epoch,
+      lastAssignmentConfigs: this.#assignmentConfigs,
+    })
+  }
+
+  protected ownTombstones(): KeyedRecord[] {
+    return [recordOf(topologyRecord.number, [this.id], null)]
+  }
+
+  #heartbeatOf(request: StreamsHeartbeat, client: Client): Heartbeat<StreamsMetadata> {
+    const { memberId, instanceId, memberEpoch, activeTasks, standbyTasks, warmupTasks } = request
+    const hasTasks = activeTasks && standbyTasks && warmupTasks
+    return {
+      memberId,
+      instanceId,
+      memberEpoch,
+      owned: hasTasks && tasksOf({ activeTasks, standbyTasks, warmupTasks }),
+      metadataOf: (before = BLANK_THREAD) => ({
+        ...commonMetadataOf(request, client, before),
+        topologyEpoch: request.topology?.epoch ?? before.topologyEpoch,
+        processId: request.processId ?? (before.processId || memberId),
+        userEndpoint: request.userEndpoint ?? (memberEpoch === JOIN_EPOCH ? null : before.userEndpoint),
+        clientTags: request.clientTags ?? before.clientTags,
+      }),
+    }
+  }
+
+  /** Returns the topology that the group gets through a join. Undefined if it keeps the one that it has. */
+  #newTopologyOf(sent: Topology): PlannedTopology | undefined {
+    if (this.#topology.equals(sent) || (this.size > 0 && sent.epoch < this.#topology.epoch)) return undefined
+    if (this.size > 0) {
+      const text = `The group runs another topology. Stop all its members, and wait until it is empty.`
+      throw new KafkaError('INVALID_REQUEST', text)
+    }
+    const { length } = encodeRecordValue(topologyRecord, sent)
+    requireStorable('topology', [this.id], length, this.world.settings.batchBytesMax)
+    return new PlannedTopology(sent, this.world.topics)
+  }
+
+  #requireKnownTasks(member: Thread, owned: Items): void {
+    const { problem, tasks } = this.#topology.plan
+    const isUnknown = (key: string, number: number) =>
+      (number < 0 || number >= (tasks.get(key.slice(1)) ?? 0)) &&
+      !this.members.ownersOf(key, number).includes(member)
+    requireValid(!!problem || !someItem(owned, isUnknown), 'The member owns a task that the topology lacks.')
+  }
+
+  #statusFor({ metadata }: Thread, version: number): GroupStatus[] {
+    const status: GroupStatus[] = []
+    const add = (statusCode: number, text: string) =>
+      status.push({ statusCode, statusDetail: shortened(text) })
+    const { epoch, problem } = this.#topology
+    if (metadata.topologyEpoch < epoch)
+      add(
+        Status.STALE_TOPOLOGY,
+        `The member's topology has epoch ${metadata.topologyEpoch}, the group's ${epoch}.`,
+      )
+    if (this.world.clock.mono() < this.#firstTargetAt)
+      add(
+        Status.ASSIGNMENT_DELAYED,
+        'The group waits for more members: see streams.initial.rebalance.delay.ms.',
+      )
+    if (problem) add(problem.statusCode, problem.statusDetail)
+    if (this.#shutdownBy !== undefined)
+      add(Status.SHUTDOWN_APPLICATION, `Member ${this.#shutdownBy} has asked the whole application to stop.`)
+    const lacking = this.settings.rackAwareTags.filter(
+      name => !metadata.clientTags.some(({ key }) => key === name),
+    )
+    if (version >= 1 && lacking.length > 0)
+      add(Status.MISSING_CLIENT_TAGS, `Set client.tag.${lacking[0]}, so that standby tasks can be spread.`)
+    return status
+  }
+
+  #endpointsFor({ memberEpoch, endpointInformationEpoch }: StreamsHeartbeat) {
+    if (endpointInformationEpoch === this.#endpointsEpoch && memberEpoch !== JOIN_EPOCH) return null
+    this.#endpoints ??= this.#topology.endpointsOf(this.members.all())
+    return this.#endpoints
+  }
+
+  #forgetEndpoints(): void {
+    if (this.#endpoints) this.#endpointsEpoch++
+    this.#endpoints = undefined
+  }
+
+  #topologyRecord(): KeyedRecord {
+    return recordOf(topologyRecord.number, [this.id], encodeRecordValue(topologyRecord, this.#topology.sent))
+  }
+}
+
+function inRole(tasks: Target, role: string): Target {
+  return new Map(
+    tasks.entries().flatMap(([key, numbers]) => (key[0] === role ? [[key.slice(1), numbers]] : [])),
+  )
+}
+
+function withRole(tasks: Target, role: string) {
+  return tasks.entries().map(([id, numbers]) => [role + id, numbers] as const)
+}

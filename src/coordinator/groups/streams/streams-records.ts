@@ -1,0 +1,129 @@
+/**
+ * The records of a streams group, which are Kafka's types 17 to 23.
+ *
+ * A member has tasks in three roles. They are one set of items, whose key is a letter for the role, followed
+ * by the id of the subtopology: `a0` has the active tasks of subtopology 0.
+ */
+import {
+  encodeRecordValue,
+  groupRecords,
+  readRecordValue,
+} from '../../../protocol/internal/coordinator-records.ts'
+import type { StreamsGroupMemberMetadataValue } from '../../../protocol/internal/streams-group-records.ts'
+import type { Decoded } from '../../../protocol/schema.ts'
+import {
+  assignmentFrom,
+  type ItemList,
+  type Items,
+  listsOf,
+  listsWithEpochsOf,
+  type Target,
+  targetFrom,
+} from '../heartbeat/assignment.ts'
+import { MEMBER_STATES } from '../heartbeat/reconcile.ts'
+import type { RecordFormat } from '../heartbeat/record-format.ts'
+
+export type StreamsMetadata = Decoded<typeof StreamsGroupMemberMetadataValue.fields>
+
+export const BLANK_THREAD: StreamsMetadata = {
+  instanceId: null,
+  rackId: null,
+  clientId: '',
+  clientHost: '',
+  rebalanceTimeoutMs: -1,
+  topologyEpoch: -1,
+  processId: '',
+  userEndpoint: null,
+  clientTags: [],
+}
+
+export const Role = { ACTIVE: 'a', STANDBY: 's', WARMUP: 'w' } as const
+
+interface TaskIds {
+  readonly subtopologyId: string
+  readonly partitions: readonly number[]
+}
+
+/** Tasks as messages and records have them. */
+export interface TaskLists {
+  readonly activeTasks: readonly TaskIds[]
+  readonly standbyTasks: readonly TaskIds[]
+  readonly warmupTasks: readonly TaskIds[]
+}
+
+export function taskListsOf(items: Items): TaskLists {
+  return byRole(listsOf(items))
+}
+
+export function tasksOf(lists: TaskLists): Target {
+  return targetFrom(keyed(lists.activeTasks, lists.standbyTasks, lists.warmupTasks))
+}
+
+function byRole<L extends ItemList>(lists: readonly L[]) {
+  const of = (role: string) =>
+    lists
+      .filter(({ key }) => key[0] === role)
+      .map(({ key, ...list }) => ({ subtopologyId: key.slice(1), ...list }))
+  return { activeTasks: of(Role.ACTIVE), standbyTasks: of(Role.STANDBY), warmupTasks: of(Role.WARMUP) }
+}
+
+/** Joins the lists of the three roles, in the order of `Role`. */
+function keyed(...byRole: (readonly TaskIds[])[]): ItemList[] {
+  return Object.values(Role).flatMap((role, i) =>
+    byRole[i]!.map(list => ({ ...list, key: role + list.subtopologyId })),
+  )
+}
+
+const {
+  streamsGroupMemberMetadata: member,
+  streamsGroupTargetAssignmentMember: target,
+  streamsGroupCurrentMemberAssignment: current,
+} = groupRecords
+/** Unlike those of consumers, the states of these members are numbered from 1. */
+const FIRST_STATE = 1
+
+export const streamsFormat: RecordFormat<StreamsMetadata> = {
+  groupType: groupRecords.streamsGroupMetadata.number,
+  targetEpochType: groupRecords.streamsGroupTargetAssignmentMetadata.number,
+  member: {
+    type: member.number,
+    encode: metadata => encodeRecordValue(member, metadata),
+    decode: bytes => readRecordValue(member, bytes),
+  },
+  target: {
+    type: target.number,
+    encode: items => encodeRecordValue(target, taskListsOf(items)),
+    decode: bytes => tasksOf(readRecordValue(target, bytes)),
+  },
+  current: {
+    type: current.number,
+    encode({ epoch, previousEpoch, state, assigned, revoking }) {
+      const pending = byRole(listsWithEpochsOf(revoking))
+      return encodeRecordValue(current, {
+        memberEpoch: epoch,
+        previousMemberEpoch: previousEpoch,
+        state: FIRST_STATE + MEMBER_STATES.indexOf(state),
+        ...byRole(listsWithEpochsOf(assigned)),
+        activeTasksPendingRevocation: pending.activeTasks,
+        standbyTasksPendingRevocation: pending.standbyTasks,
+        warmupTasksPendingRevocation: pending.warmupTasks,
+      })
+    },
+    decode(bytes) {
+      const value = readRecordValue(current, bytes)
+      const epoch = value.memberEpoch
+      const pending = keyed(
+        value.activeTasksPendingRevocation,
+        value.standbyTasksPendingRevocation,
+        value.warmupTasksPendingRevocation,
+      )
+      return {
+        epoch,
+        previousEpoch: value.previousMemberEpoch,
+        state: MEMBER_STATES[value.state - FIRST_STATE] ?? 'unreleased',
+        assigned: assignmentFrom(keyed(value.activeTasks, value.standbyTasks, value.warmupTasks), epoch),
+        revoking: assignmentFrom(pending, epoch),
+      }
+    },
+  },
+}

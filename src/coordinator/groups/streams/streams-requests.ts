@@ -1,0 +1,132 @@
+/** Serves the requests of streams groups in a partition: checks them, and finds or creates their group. */
+import { encode } from '../../../protocol/codec.ts'
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { notFoundText } from '../group.ts'
+import type { GroupPartition } from '../group-partition.ts'
+import { JOIN_EPOCH } from '../heartbeat/members.ts'
+import { requireStorable } from '../heartbeat/record-format.ts'
+import { type Client, requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
+import type { CreateTopics } from './planned-topology.ts'
+import { StreamsGroup, type StreamsHeartbeat } from './streams-group.ts'
+import { taskListsOf } from './streams-records.ts'
+import { type InternalTopic, requireValidTopology } from './topology.ts'
+
+export interface StreamsClient extends Client {
+  readonly version: number
+  readonly createTopics: CreateTopics
+  /** Returns whether a topic is one of the broker's own. */
+  isReserved(topic: string): boolean
+}
+
+/** The fields that a response needs if it has nothing to say. */
+export const BLANK_STREAMS_RESPONSE = {
+  memberId: '',
+  memberEpoch: 0,
+  heartbeatIntervalMs: 0,
+  acceptableRecoveryLagLegacy: 0,
+  taskOffsetIntervalMs: 0,
+  status: [],
+  endpointInformationEpoch: 0,
+}
+
+export function requireValidStreamsHeartbeat(request: StreamsHeartbeat, client: StreamsClient): void {
+  requireValidHeartbeat(request)
+  const { topology, memberEpoch } = request
+  const lists = [request.activeTasks, request.standbyTasks, request.warmupTasks]
+  const isJoin = memberEpoch === JOIN_EPOCH
+  requireValid(!isJoin || lists.every(list => list?.length === 0), 'A join needs three empty lists of tasks.')
+  requireValid(lists.every(Boolean) || !lists.some(Boolean), 'The lists of tasks must all be null, or none.')
+  requireValid(isJoin === (topology !== null), 'A join needs a topology, and no other request may have one.')
+  if (topology) requireValidTopology(topology, client.isReserved)
+}
+
+export async function serveStreamsHeartbeat(
+  partition: GroupPartition,
+  request: StreamsHeartbeat,
+  client: StreamsClient,
+) {
+  const { groupId, memberId, memberEpoch } = request
+  const present = partition.find(groupId)?.group
+  const isFree = !present || (present.type === 'classic' && present.state === 'Empty')
+  if (memberEpoch === JOIN_EPOCH) partition.requireRoom(groupId)
+  const isNew = memberEpoch === JOIN_EPOCH && isFree
+  const group = isNew ? new StreamsGroup(groupId, partition.world) : requireStreamsGroup(partition, groupId)
+  if (memberEpoch < 0) {
+    await partition.step(group, () => group.leaveWith(request))
+    return { ...BLANK_STREAMS_RESPONSE, errorCode: ErrorCode.NONE, memberId, memberEpoch }
+  }
+  const response = await partition.step(group, () => group.heartbeat(request, client))
+  group.topology.createMissing(client.createTopics, () => partition.world.clock.mono())
+  return response
+}
+
+/** The types of the nodes in a description: source, processor and sink. */
+const NODE_TYPES = [1, 2, 3]
+
+export function serveTopologyDescription(
+  partition: GroupPartition,
+  request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>,
+): void {
+  const { subtopologies, globalStores } = request.topologyDescription
+  const nodes = [...subtopologies.flatMap(one => one.nodes), ...globalStores.flatMap(Object.values)]
+  requireValid(
+    nodes.every(({ nodeType }) => NODE_TYPES.includes(nodeType)),
+    'A node has an unknown type.',
+  )
+  const { length } = encode(StreamsGroupTopologyDescriptionUpdate.request, 0, request)
+  requireStorable('description', [], length, partition.settings.batchBytesMax)
+  requireStreamsGroup(partition, request.groupId).describeTopology(request)
+}
+
+const DescriptionStatus = { NOT_REQUESTED: 0, NOT_STORED: 1, AVAILABLE: 3 }
+
+export function describeStreamsGroup(partition: GroupPartition, groupId: string, withDescription: boolean) {
+  const group = requireStreamsGroup(partition, groupId)
+  const { sent, plan, description } = group.topology
+  const counted = (topic: InternalTopic) => ({
+    ...topic,
+    partitions: plan.partitions.get(topic.name) ?? topic.partitions,
+  })
+  const found = description ? DescriptionStatus.AVAILABLE : DescriptionStatus.NOT_STORED
+  return {
+    errorCode: ErrorCode.NONE,
+    groupId,
+    groupState: group.state as string,
+    groupEpoch: group.generation,
+    assignmentEpoch: group.targetEpoch,
+    assignorName: 'sticky',
+    topology: {
+      epoch: sent.epoch,
+      subtopologies: sent.subtopologies.map(one => ({
+        subtopologyId: one.subtopologyId,
+        sourceTopics: one.sourceTopics,
+        repartitionSinkTopics: one.repartitionSinkTopics,
+        stateChangelogTopics: one.stateChangelogTopics.map(counted),
+        repartitionSourceTopics: one.repartitionSourceTopics.map(counted),
+      })),
+    },
+    topologyDescription: (withDescription && description) || null,
+    topologyDescriptionStatus: withDescription ? found : DescriptionStatus.NOT_REQUESTED,
+    members: Array.from(group.members.all(), member => {
+      const { taskOffsets, taskEndOffsets } = group.reportOf(member)
+      return {
+        ...member.metadata,
+        memberId: member.id,
+        memberEpoch: member.current.epoch,
+        taskOffsets,
+        taskEndOffsets,
+        assignment: taskListsOf(member.current.assigned),
+        targetAssignment: taskListsOf(member.target),
+        isClassic: false,
+      }
+    }),
+  }
+}
+
+function requireStreamsGroup(partition: GroupPartition, groupId: string): StreamsGroup {
+  const group = partition.find(groupId)?.group
+  if (group instanceof StreamsGroup) return group
+  throw new KafkaError('GROUP_ID_NOT_FOUND', notFoundText(groupId, 'streams', group))
+}
