@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { canonicalIp, networkOf } from './ip-address.ts'
+import { canonicalIp, ipPrefixOf, networkOf } from './ip-address.ts'
 
 test.each([
   ['1.2.3.4', '1.2.3.4'],
@@ -48,4 +48,22 @@ test.each([
   ['localhost', 'localhost'],
 ])('%s is in the network %s', (address, network) => {
   expect(networkOf(address)).toBe(network)
+})
+
+test.each([
+  ['10.0.0.0/8', '10.255.255.255', '11.0.0.0'],
+  ['10.1.2.77/26', '10.1.2.64', '10.1.2.128'],
+  ['10.0.0.1/32', '::ffff:10.0.0.1', '10.0.0.0'],
+  ['0.0.0.0/0', '200.1.2.3', '::1'],
+  ['::/0', 'fe80::1', '10.0.0.1'],
+  ['2001:DB8::/33', '2001:db8:7fff::1', '2001:db8:8000::'],
+  ['::ffff:10.0.0.0/104', '10.9.9.9', '11.0.0.0'],
+])('the range %s has %s, but not %s', (range, inside, outside) => {
+  const has = (address: string) => ipPrefixOf(address)!.startsWith(ipPrefixOf(range)!)
+  expect([has(inside), has(outside)]).toEqual([true, false])
+})
+
+test('a range needs an address and a length that fits it', () => {
+  const texts = ['10.0.0.0/33', '::/129', '10.0.0.0/', '10.0.0.0/-1', '10.0/8', '/8', 'pc/8', '10.0.0.0/8/8']
+  expect(texts.filter(ipPrefixOf)).toEqual([])
 })

@@ -39,9 +39,40 @@ function canonicalIpv6(text: string): string | undefined {
 export function networkOf(text: string): string {
   const address = canonicalIp(text) ?? text
   if (!address.includes(':')) return address
+  return groupsOf(address)
+    .slice(0, GROUPS / 2)
+    .join(':')
+}
+
+/** Returns all groups of a canonical IPv6 address. */
+function groupsOf(address: string): string[] {
   const [start = [], end] = address.split('::').map(part => (part === '' ? [] : part.split(':')))
   const zeros = end ? Array(GROUPS - start.length - end.length).fill('0') : []
-  return [...start, ...zeros, ...(end ?? [])].slice(0, GROUPS / 2).join(':')
+  return [...start, ...zeros, ...(end ?? [])]
+}
+
+/**
+ * Returns the prefix of an address, or of a range in CIDR notation such as `10.0.0.0/8`: the version of IP,
+ * followed by the bits that count. So an address is in a range if its prefix begins with that of the range.
+ * Returns undefined if the text is neither.
+ */
+export function ipPrefixOf(text: string): string | undefined {
+  const [, given = '', length] = /^([^/]*)(?:\/(\d{1,3}))?$/.exec(text) ?? []
+  const address = canonicalIp(given)
+  if (address === undefined) return undefined
+  const isIpv6 = address.includes(':')
+  const bits = isIpv6
+    ? groupsOf(address)
+        .map(group => Number.parseInt(group, 16).toString(2).padStart(16, '0'))
+        .join('')
+    : address
+        .split('.')
+        .map(part => Number(part).toString(2).padStart(8, '0'))
+        .join('')
+  // The length of an IPv4 range that is embedded in IPv6 includes the 96 bits in front of it.
+  const count =
+    length === undefined ? bits.length : Number(length) - (!isIpv6 && given.includes(':') ? 96 : 0)
+  return count >= 0 && count <= bits.length ? `${isIpv6 ? 6 : 4}${bits.slice(0, count)}` : undefined
 }
 
 /** Number of groups in an IPv6 address. */

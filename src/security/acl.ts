@@ -7,7 +7,7 @@ export interface Acl {
   readonly patternType: number
   /** The user, as `User:NAME`. `User:*` means everyone. */
   readonly principal: string
-  /** The address of the client. `*` means any. */
+  /** The address of the client, or a range such as `10.0.0.0/8`. `*` means any. */
   readonly host: string
   readonly operation: number
   readonly permission: number

@@ -5,13 +5,13 @@
  * have to correct, so removing a rule never affects another one. Apache Kafka had this defect
  * (CVE-2024-27309).
  */
-import { canonicalIp } from '../base/ip-address.ts'
+import { ipPrefixOf } from '../base/ip-address.ts'
 import { type Acl, PatternType } from './acl.ts'
 
 /** The text that means all names, or all addresses, in a rule. */
 export const WILDCARD = '*'
 
-/** A rule with the address of the client in its canonical spelling, or a wildcard. */
+/** A rule with the clients to which it applies: all whose `addressOf` begins with `address`. */
 export interface Rule {
   readonly acl: Acl
   readonly address: string
@@ -25,7 +25,7 @@ export class Acls {
   readonly #byPrincipal = new Map<string, PatternIndex>()
   /** The rules of all principals, by type of resource. */
   readonly #byType = new Map<string, PatternIndex>()
-  /** The addresses that rules name, with the number of these rules. */
+  /** The addresses and ranges that rules name, with the number of these rules. */
   readonly #addresses = new Map<string, number>()
   #changes = 0
   #bytes = 0
@@ -53,9 +53,14 @@ export class Acls {
     return this.#rules.has(key)
   }
 
-  /** Returns whether there is a rule for this address, or for all addresses with `*`. */
-  hasAddress(address: string): boolean {
-    return this.#addresses.has(address)
+  /**
+   * Returns the narrowest range that a rule names and that contains a host, in the form of `Rule.address`. The
+   * same rules apply to all hosts with the same result.
+   */
+  placeOf(host: string): string {
+    let place = addressOf(host)
+    while (place !== '' && !this.#addresses.has(place)) place = place.slice(0, -1)
+    return place
   }
 
   /** Returns the rules of a principal for a type of resource. */
@@ -72,7 +77,7 @@ export class Acls {
     const key = aclKey(acl)
     const present = this.#rules.get(key)
     if ((present === undefined) === isRemoved) return
-    const rule = present ?? { acl, address: canonicalIp(acl.host) ?? acl.host }
+    const rule = present ?? { acl, address: acl.host === WILDCARD ? '' : addressOf(acl.host) }
     if (isRemoved) this.#rules.delete(key)
     else this.#rules.set(key, rule)
     this.#changes++
@@ -128,6 +133,11 @@ export class PatternIndex {
     else byName.delete(resourceName)
     if (isPrefix) count(this.#lengths, resourceName.length, isRemoved)
   }
+}
+
+/** Returns the prefix of an address or a range. Any other text is quoted, so that it only matches itself. */
+function addressOf(host: string): string {
+  return ipPrefixOf(host) ?? JSON.stringify(host)
 }
 
 /** Returns the size of the texts in a rule. */

@@ -60,6 +60,18 @@ test('knows an IPv6 address in every spelling', () => {
   expect(['/::1', '::1', 'fe80::1%eth0', '/::2'].map(reads)).toEqual([true, true, true, false])
 })
 
+test('a rule can apply to a range of addresses, also if another rule names a part of it', () => {
+  const authorizer = authorizerWith([
+    rule({ host: '10.0.0.0/8' }),
+    deny({ host: '10.1.0.0/16' }),
+    rule({ host: '10.1.0.1' }),
+    rule({ host: '10.2.0.1', operation: WRITE }),
+  ])
+  const reads = (host: string) => authorizer.allows({ user: 'ann', host }, READ, TOPIC, 'orders')
+  const hosts = ['/10.0.0.1', '/10.1.0.1', '/10.1.0.2', '/10.2.0.1', '/11.0.0.1', '/a00::1']
+  expect(hosts.filter(reads)).toEqual(['/10.0.0.1', '/10.2.0.1'])
+})
+
 test('a rule that denies beats all that allow, and denies only its own operation', () => {
   const authorizer = authorizerWith([rule(), rule({ operation: ALL }), deny({ principal: 'User:*' })])
   expect(authorizer.allows(ann, READ, TOPIC, 'orders')).toBe(false)

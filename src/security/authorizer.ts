@@ -4,7 +4,6 @@
  * A rule that denies beats all rules that allow. What no rule allows is refused. Decisions are remembered
  * until the rules change, because a producer needs one for each partition of each request.
  */
-import { canonicalIp } from '../base/ip-address.ts'
 import type { Logger } from '../base/logger.ts'
 import { shortened } from '../protocol/errors.ts'
 import { nameOf, Operation, Permission, ResourceType } from './acl.ts'
@@ -58,7 +57,7 @@ export class Authorizer {
   readonly #decisions = new Map<string, Map<string, Map<number, Decisions>>>()
   /** The operations that a client may carry out on some resource, by user, address and type of resource. */
   readonly #anywhere = new Map<string, number>()
-  /** The canonical spelling of addresses that rules name. The others have a wildcard, and equal rights. */
+  /** The result of `Acls.placeOf` for the addresses of clients. */
   readonly #places = new Map<string, string>()
   #rememberedCount = 0
   /** The state of the rules from which everything remembered follows. */
@@ -147,7 +146,7 @@ export class Authorizer {
       const rules = this.#acls.of(resourceType, subject)
       if (rules === undefined) continue
       for (const { acl, address } of find(rules)) {
-        if (address !== WILDCARD && address !== place) continue
+        if (!place.startsWith(address)) continue
         if (acl.permission === Permission.ALLOW) allowed |= bitsOf(acl.operation, INCLUDED.get(acl.operation))
         else denied |= bitsOf(acl.operation)
       }
@@ -160,9 +159,7 @@ export class Authorizer {
     if (this.#changes !== this.#acls.changes) this.#forget()
     let place = this.#places.get(host)
     if (place === undefined) {
-      const plain = host.startsWith('/') ? host.slice(1) : host
-      const address = canonicalIp(plain) ?? plain
-      place = this.#acls.hasAddress(address) ? address : WILDCARD
+      place = this.#acls.placeOf(host.startsWith('/') ? host.slice(1) : host)
       this.#remember()
       this.#places.set(host, place)
     }

@@ -54,8 +54,8 @@ function withSelection(command: Command): Command {
   const repeated: [flags: string, description: string][] = [
     ['--allow-principal <user>', 'a user who may do something; * means everyone'],
     ['--deny-principal <user>', 'a user who may not do something'],
-    ['--allow-host <address>', 'only clients with this address (default: all)'],
-    ['--deny-host <address>', 'only clients with this address (default: all)'],
+    ['--allow-host <address>', 'only clients with this address, or in this range (default: all)'],
+    ['--deny-host <address>', 'only clients with this address, or in this range (default: all)'],
     ['--operation <name>', 'an operation, or several separated by commas'],
     ['--topic <name>', 'a topic; * means all'],
     ['--group <name>', 'a group'],

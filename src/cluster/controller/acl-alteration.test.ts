@@ -47,6 +47,8 @@ test.each<[differences: Partial<Acl>, text: string]>([
   [{ patternType: PatternType.MATCH }, 'Invalid patternType MATCH'],
   [{ operation: 99 }, 'Invalid operation UNKNOWN'],
   [{ permission: Permission.ANY }, 'Invalid permissionType ANY'],
+  [{ host: '' }, 'Host pattern cannot be null or empty'],
+  [{ host: '10.0.0.0/33' }, "Invalid CIDR notation '10.0.0.0/33'"],
   [{ resourceName: 'x'.repeat(2_000) }, 'an access rule can have at most 2000 bytes'],
 ])('refuses a rule with %j', (differences, text) => {
   expect(createAcls(aclsWith(), [rule(differences)])).toMatchObject({

@@ -3,6 +3,7 @@
  *
  * Error codes and texts are Kafka's.
  */
+import { ipPrefixOf } from '../../base/ip-address.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   type Acl,
@@ -108,7 +109,7 @@ export function deleteAcls(
 
 /** Returns the error for a rule that cannot be added. */
 function findProblem(acl: Acl): KafkaError | undefined {
-  const { resourceType, resourceName, patternType, principal, operation, permission } = acl
+  const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
   if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME)
     return refusal(`The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`)
   if (resourceName === '') return refusal('Invalid empty resource name')
@@ -125,6 +126,8 @@ function findProblem(acl: Acl): KafkaError | undefined {
       `Could not parse principal from \`${principal}\` (no colon is present separating the principal type from the principal name)`,
     )
   if (aclBytes(acl) > ACL_BYTES_MAX) return refusal(`an access rule can have at most ${ACL_BYTES_MAX} bytes`)
+  if (host === '') return refusal('Host pattern cannot be null or empty')
+  if (host.includes('/') && ipPrefixOf(host) === undefined) return refusal(`Invalid CIDR notation '${host}'`)
   return undefined
 }
 

@@ -1,5 +1,5 @@
 /** Converts the options of `loggerhead acl` to rules, or to filters that select rules. */
-import { canonicalIp } from '../../../base/ip-address.ts'
+import { ipPrefixOf } from '../../../base/ip-address.ts'
 import {
   type Acl,
   CLUSTER_NAME,
@@ -138,8 +138,10 @@ function requireUser(principal: string | null): string {
 /** Returns the address of a new rule, which is any address if none is given. */
 function requireAddress(host: string | null): string {
   if (host === null || host === '*') return '*'
-  if (canonicalIp(host) !== undefined) return host
-  throw new UsageError(`${host}: must be an IP address, because rules do not know the names of hosts`)
+  if (ipPrefixOf(host) !== undefined) return host
+  throw new UsageError(
+    `${host}: must be an IP address or a range such as 10.0.0.0/8, because rules do not know the names of hosts`,
+  )
 }
 
 function operationsFrom({ operation }: AclOptions): number[] {
