@@ -1,27 +1,8 @@
-/**
- * Runs a worker of Kafka Connect with the file connectors, standalone or distributed. The program of the
- * worker is part of Apache Kafka's jars. The connectors are not part of these jars, so Maven downloads them
- * once to the user's cache folder.
- */
-import { mkdir, writeFile } from 'node:fs/promises'
+/** Runs a worker of Kafka Connect with the file connectors, standalone or distributed. */
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
-import { ensureKafkaJars, javaArguments, kafkaVersion } from '../support/kafka-jars.ts'
-import { freePort, type Launched, lastLines, launch, runOrThrow, until } from '../support/process.ts'
-
-const connectors = join(cacheFolder, `connect-file-${kafkaVersion}`)
-
-async function ensureConnectors(): Promise<void> {
-  await ensureKafkaJars()
-  await ensureCached(connectors, async partial => {
-    await mkdir(partial, { recursive: true })
-    const options = [
-      `-Dartifact=org.apache.kafka:connect-file:${kafkaVersion}`,
-      `-DoutputDirectory=${partial}`,
-    ]
-    await runOrThrow('mvn', ['-q', '-B', 'dependency:copy', ...options], { cwd: partial, timeoutMs: 300_000 })
-  })
-}
+import { connectArguments, ensureConnectJars } from '../support/connect-jars.ts'
+import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
 
 export type Properties = Readonly<Record<string, string>>
 
@@ -44,7 +25,7 @@ export async function createWorker(
   settings: Properties,
   alone?: readonly Properties[],
 ): Promise<Worker> {
-  await ensureConnectors()
+  await ensureConnectJars()
   const address = `http://127.0.0.1:${await freePort()}`
   const log = join(folder, 'worker.log')
   const files = await Promise.all(
@@ -78,7 +59,7 @@ export async function createWorker(
 
   return {
     async start() {
-      const started = launch('java', javaArguments(mainClass, files, join(connectors, '*')), log)
+      const started = launch('java', connectArguments(mainClass, files), log)
       running = started
       const answers = async () => {
         if (!started.isRunning) throw new Error(`the worker ended\n${lastLines(log)}`)

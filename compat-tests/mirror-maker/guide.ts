@@ -7,14 +7,8 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { root } from '../../test/support/source-files.ts'
-import { ensureKafkaJars, javaArguments, kafkaVersion } from '../support/kafka-jars.ts'
-import { ensureJars, jarPath } from '../support/maven-jars.ts'
+import { connectArguments, ensureConnectJars } from '../support/connect-jars.ts'
 import { lastLines, launch, runOrThrow } from '../support/process.ts'
-
-const mirrorJars = {
-  name: `connect-mirror-${kafkaVersion}`,
-  artifacts: [`org.apache.kafka:connect-mirror:${kafkaVersion}`],
-}
 
 export interface Guide {
   /** Runs the block of commands that contains `words`, and returns its output. */
@@ -54,12 +48,12 @@ export async function openGuide(from: string, to: string): Promise<Guide> {
 
 /** Returns a folder whose `bin` has MirrorMaker's script, as a download of Kafka does, and `loggerhead`. */
 async function createDownload(): Promise<string> {
-  await Promise.all([ensureKafkaJars(), ensureJars(mirrorJars)])
+  await ensureConnectJars()
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-compat-mirror-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
   await mkdir(join(folder, 'bin'))
   await symlink(join(root, 'bin/loggerhead.js'), join(folder, 'bin/loggerhead'))
-  const args = javaArguments('org.apache.kafka.connect.mirror.MirrorMaker', [], jarPath(mirrorJars))
+  const args = connectArguments('org.apache.kafka.connect.mirror.MirrorMaker', [])
   const script = `#!/bin/sh\nexec java ${args.map(arg => `'${arg}'`).join(' ')} "$@"\n`
   await writeFile(join(folder, 'bin/connect-mirror-maker.sh'), script, { mode: 0o755 })
   return folder
