@@ -1,5 +1,5 @@
 /**
- * Lists the responses that differ from Apache Kafka 4.3 on purpose.
+ * Lists the responses that differ from Apache Kafka 4.4 on purpose.
  *
  * Each entry is checked against both brokers: Apache Kafka must still respond with the value in `kafka`, and
  * Loggerhead with the value in `loggerhead`. `undefined` means that the broker's result has no value at this

@@ -115,7 +115,7 @@ suite('kafka-tools for admins', scenario => {
         tooHigh: await change('upgrade', '--feature', 'metadata.version=99'),
         tooLow: await change('downgrade', '--feature', 'metadata.version=7'),
         unknown: await change('upgrade', '--feature', 'no.such.feature=1'),
-        same: await change('upgrade', '--dry-run', '--feature', 'metadata.version=30'),
+        same: await change('upgrade', '--dry-run', '--feature', 'metadata.version=33'),
       }
     },
     { timeoutMs },

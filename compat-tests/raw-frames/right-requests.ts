@@ -155,7 +155,7 @@ export const rightRequests: Readonly<Record<string, MakeBody>> = {
   TxnOffsetCommit: async stage => {
     const { producer, groupId } = await withOffsets(stage)
     const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }]
-    return { ...producer, groupId, topics: [{ name: stage.topic, partitions }] }
+    return { ...producer, groupId, topics: [{ name: stage.topic, topicId: stage.topicId, partitions }] }
   },
   WriteTxnMarkers: async stage => ({
     markers: [
@@ -242,8 +242,9 @@ export const rightRequests: Readonly<Record<string, MakeBody>> = {
   }),
   UpdateFeatures: () => ({
     timeoutMs: 10_000,
-    featureUpdates: [{ feature: 'metadata.version', maxVersionLevel: 30 }],
+    featureUpdates: [{ feature: 'metadata.version', maxVersionLevel: 33 }],
   }),
+  UnregisterController: () => ({ controllerId: 9 }),
   DescribeCluster: () => ({ includeClusterAuthorizedOperations: false }),
   DescribeProducers: ({ topic }) => ({ topics: [{ name: topic, partitionIndexes: [0] }] }),
   ListConfigResources: () => ({ resourceTypes: [TOPIC] }),

@@ -2,7 +2,7 @@
  * Reads and writes the recorded answers of Apache Kafka and etcd. The suite `kcat/kcat.test.ts` has the file
  * `recordings/kcat/kcat.json`:
  *
- *     { "hash": "…", "versions": { "Apache Kafka": "4.3.0", "kcat": "1.7.1" }, "answers": { TITLE: ANSWER } }
+ *     { "hash": "…", "versions": { "Apache Kafka": "4.4.0", "kcat": "1.7.1" }, "answers": { TITLE: ANSWER } }
  *
  * Invariant: a recording is used only if its hash and its versions are those of the suite
  * (`suite-identity.ts`). Otherwise it is stale, and the suite runs live.

@@ -12,6 +12,7 @@ import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
+import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { TxnOffsetCommit } from '../../src/protocol/messages/txn-offset-commit.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
@@ -58,6 +59,7 @@ const nameOf = (code: number): string => errorName(code) ?? String(code)
 const READ_UNCOMMITTED = 0
 const READ_COMMITTED = 1
 const TRANSACTIONAL = 0x10
+const UNKNOWN_TOPIC_ID = 'dW5rbm93bi10b3BpYy1pZA'
 
 export interface ProducerOptions {
   versions?: Versions
@@ -169,13 +171,20 @@ export class RawProducer implements ProducerIdentity {
     return lasting(ask, name => name)
   }
 
+  /** Returns the id of a topic. For an unknown topic, it returns an id that no topic has. */
+  async #idOf(name: string): Promise<string> {
+    const body = { topics: [{ name }], allowAutoTopicCreation: false }
+    const { errorCode, topicId } = (await this.client.request(Metadata, 12, body)).topics[0]!
+    return errorCode === 0 ? topicId : UNKNOWN_TOPIC_ID
+  }
+
   /** Commits an offset of the first partition of a topic as part of the transaction. */
   async commitOffset(committer: GroupMember, topic: string, offset: number): Promise<string> {
     const { group, generationId: generationIdOrMemberEpoch = -1, ...names } = committer
     const member = { ...names, generationIdOrMemberEpoch }
     const { producerId, producerEpoch, id: transactionalId } = this
     const partition = { partitionIndex: 0, committedOffset: offset, committedMetadata: 'note' }
-    const topics = [{ name: topic, partitions: [partition] }]
+    const topics = [{ name: topic, topicId: await this.#idOf(topic), partitions: [partition] }]
     const body = { transactionalId, groupId: group, producerId, producerEpoch, ...member, topics }
     const ask = async () => {
       const answer = await this.client.request(TxnOffsetCommit, this.versions.commitOffsets, body)
