@@ -36,7 +36,7 @@ export function generatedPages(): ReadonlyMap<string, string> {
 const internalKeys = new Set([4, 5, 6, 7, 52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82])
 
 /**
- * The first and last version that Kafka 4.3 advertises, by API key. The map contains only the APIs for which
+ * The first and last version that Kafka 4.4 advertises, by API key. The map contains only the APIs for which
  * Kafka also defines versions that it does not advertise.
  */
 const advertised = new Map<number, readonly [number, number]>([
@@ -56,12 +56,12 @@ function apisPage(served: readonly Handler[]): string {
   })
   return `${generated}# APIs
 
-Kafka 4.3 has ${rows.length} APIs for clients. Loggerhead supports ${forClients.filter(({ key }) => byKey.has(key)).length} of them. ApiVersions does not advertise the others, so clients
+Kafka 4.4 has ${rows.length} APIs for clients. Loggerhead supports ${forClients.filter(({ key }) => byKey.has(key)).length} of them. ApiVersions does not advertise the others, so clients
 notice at once: the Java client and Kafka's tools throw UnsupportedVersionException, kafkajs throws KafkaJSServerDoesNotSupportApiKey.
 
 A user needs the rights in this table if the cluster has [access rules](../guides/authorization.md).
 
-| Key | API | Kafka 4.3 | Loggerhead | Rights | Notes |
+| Key | API | Kafka 4.4 | Loggerhead | Rights | Notes |
 | ---: | --- | --- | --- | --- | --- |
 ${rows.join('\n')}
 `

@@ -13,7 +13,7 @@ test.each([...pages])('%s is current (otherwise run: npm run docs)', (path, text
 })
 
 test('the page of APIs lists all APIs for clients', () => {
-  expect(pages.get('docs/reference/apis.md')!.match(/^\| \d+ \|/gm)).toHaveLength(77)
+  expect(pages.get('docs/reference/apis.md')!.match(/^\| \d+ \|/gm)).toHaveLength(79)
 })
 
 test('the README names only settings and files that exist', () => {

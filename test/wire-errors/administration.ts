@@ -3,6 +3,7 @@ import { AddRaftVoter } from '../../src/protocol/messages/add-raft-voter.ts'
 import { AlterClientQuotas } from '../../src/protocol/messages/alter-client-quotas.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { AlterReplicaLogDirs } from '../../src/protocol/messages/alter-replica-log-dirs.ts'
+import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { CreatePartitions } from '../../src/protocol/messages/create-partitions.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
@@ -14,6 +15,7 @@ import { GetTelemetrySubscriptions } from '../../src/protocol/messages/get-telem
 import { PushTelemetry } from '../../src/protocol/messages/push-telemetry.ts'
 import { RemoveRaftVoter } from '../../src/protocol/messages/remove-raft-voter.ts'
 import { UnregisterBroker } from '../../src/protocol/messages/unregister-broker.ts'
+import { UnregisterController } from '../../src/protocol/messages/unregister-controller.ts'
 import { UpdateFeatures } from '../../src/protocol/messages/update-features.ts'
 import { type EncodableRequestOf, ZERO_UUID } from '../../src/protocol/schema.ts'
 import type { Stage, WireError } from './stage.ts'
@@ -145,6 +147,19 @@ export const administrationErrors: readonly WireError[] = [
     error: 'BROKER_ID_NOT_REGISTERED',
     when: 'an unknown broker is removed from the cluster',
     make: withTopic(ask => ask(UnregisterBroker, 0, { brokerId: 9 })),
+  },
+  {
+    error: 'CONTROLLER_ID_NOT_REGISTERED',
+    when: 'an unknown controller is removed from the cluster',
+    make: withTopic(ask => ask(UnregisterController, 0, { controllerId: 9 })),
+  },
+  {
+    error: 'REBOOTSTRAP_REQUIRED',
+    when: 'it expects another cluster at this address',
+    make: withTopic(ask => {
+      const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
+      return ask(ApiVersions, 5, { ...software, clusterId: 'other', nodeId: 1 })
+    }),
   },
   { error: 'VOTER_NOT_FOUND', when: 'a broker without others removes a voter', make: removeVoter({}) },
   {

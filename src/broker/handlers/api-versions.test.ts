@@ -4,6 +4,7 @@ import { decodeFrom } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { apis } from '../../protocol/messages/index.ts'
+import { Metadata } from '../../protocol/messages/metadata.ts'
 import { Reader } from '../../protocol/reader.ts'
 import { handlers } from './index.ts'
 
@@ -12,7 +13,7 @@ const UNLISTED_APIS = 3
 
 test('returns the served APIs in every version', async () => {
   const { client } = await startLiveBroker()
-  for (let version = 0; version <= 4; version++) {
+  for (let version = 0; version <= 5; version++) {
     const body = { clientSoftwareName: 'test', clientSoftwareVersion: '1.0' }
     const answer = await client.request(ApiVersions, version, body)
     expect(answer.errorCode).toBe(0)
@@ -21,10 +22,10 @@ test('returns the served APIs in every version', async () => {
   }
 })
 
-test('serves every advertised API at every version that Kafka 4.3 accepts', () => {
+test('serves every advertised API at every version that Kafka 4.4 accepts', () => {
   for (const { api, versions } of handlers) {
     const [first, last] = apis.find(one => one.key === api.key)!.versions
-    const newest = api.name === 'InitProducerId' ? 5 : last // Kafka 4.3 refuses InitProducerId v6 as unstable
+    const newest = api.name === 'InitProducerId' ? 5 : last // Kafka 4.4 refuses InitProducerId v6 as unstable
     expect([api.name, versions[1]]).toEqual([api.name, newest])
     expect(versions[0]).toBe(api.name === 'Produce' ? 0 : first)
   }
@@ -62,4 +63,18 @@ test('refuses a client with an invalid software name', async () => {
     clientSoftwareVersion: '1',
   })
   expect(answer.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+})
+
+test('sends a client back to its bootstrap servers if it expects another cluster or node', async () => {
+  const { client } = await startLiveBroker()
+  const { clusterId } = await client.request(Metadata, 12, { topics: [] })
+  const codeFor = async (clusterId: string | null, nodeId: number) => {
+    const body = { clientSoftwareName: 'test', clientSoftwareVersion: '1.0', clusterId, nodeId }
+    return (await client.request(ApiVersions, 5, body)).errorCode
+  }
+  expect(await codeFor(clusterId, 1)).toBe(ErrorCode.NONE)
+  expect(await codeFor(clusterId, 2)).toBe(ErrorCode.REBOOTSTRAP_REQUIRED)
+  expect(await codeFor('other', 1)).toBe(ErrorCode.REBOOTSTRAP_REQUIRED)
+  expect(await codeFor(clusterId, -1)).toBe(ErrorCode.INVALID_REQUEST)
+  expect(await codeFor(null, 1)).toBe(ErrorCode.INVALID_REQUEST)
 })

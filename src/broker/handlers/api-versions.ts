@@ -6,6 +6,9 @@
  * has the old header format, because the client might not know the new format yet. If the broker does not
  * support the version of the request, it returns UNSUPPORTED_VERSION in the format of version 0 (see
  * `dispatch`).
+ *
+ * From v5, a client may name the cluster and the node that it expects. If its metadata is out of date and the
+ * address now belongs to another broker, it learns so before it sends anything else (KIP-1242).
  */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -13,11 +16,17 @@ import { describeFeatures } from '../requests/features.ts'
 import { type Handler, handler } from '../requests/handler.ts'
 
 export const apiVersions: Handler = handler(ApiVersions, {
-  versions: [0, 4],
-  notes: 'Requests in an unknown version get a response in version 0 with UNSUPPORTED_VERSION (35).',
+  versions: [0, 5],
+  notes:
+    'Requests in an unknown version get a response in version 0 with UNSUPPORTED_VERSION (35). A client that expects another cluster or node gets REBOOTSTRAP_REQUIRED (129).',
   handle(request, { version, broker, session }) {
     const isNamed = NAME.test(request.clientSoftwareName) && NAME.test(request.clientSoftwareVersion)
     if (version >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] }
+    const { clusterId, nodeId } = request
+    if ((clusterId === null) !== (nodeId === NO_NODE))
+      return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] }
+    if (clusterId !== null && (clusterId !== broker.cluster.clusterId || nodeId !== broker.cluster.nodeId))
+      return { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, apiKeys: [] }
     if (version >= 3) {
       session.software = { name: request.clientSoftwareName, version: request.clientSoftwareVersion }
     }
@@ -28,6 +37,8 @@ export const apiVersions: Handler = handler(ApiVersions, {
     }
   },
 })
+
+const NO_NODE = -1
 
 /** The pattern for names and versions of client software, as in Kafka. */
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/

@@ -68,6 +68,7 @@ import { streamsGroupTopologyDescriptionUpdate } from './streams-group-topology-
 import { syncGroup } from './sync-group.ts'
 import { txnOffsetCommit } from './txn-offset-commit.ts'
 import { unregisterBroker } from './unregister-broker.ts'
+import { unregisterController } from './unregister-controller.ts'
 import { updateFeatures } from './update-features.ts'
 import { writeTxnMarkers } from './write-txn-markers.ts'
 
@@ -140,4 +141,5 @@ export const handlers: readonly Handler[] = [
   addRaftVoter,
   removeRaftVoter,
   unregisterBroker,
+  unregisterController,
 ]

@@ -15,8 +15,8 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
 
-/** The level of `metadata.version` in Kafka 4.3, where it is called 4.3-IV0. */
-const METADATA_LEVEL = 30
+/** The level of `metadata.version` in Kafka 4.4, where it is called 4.4-IV2. */
+const METADATA_LEVEL = 33
 const TRANSACTION_LEVEL = 2
 
 interface Feature {

@@ -124,6 +124,7 @@ const rights = {
   SyncGroup: { group: READ, waits: true },
   TxnOffsetCommit: { transaction: WRITE, topics: READ, notes: 'READ on the group', inHandler: true },
   UnregisterBroker: { cluster: ALTER },
+  UnregisterController: { cluster: ALTER },
   UpdateFeatures: { cluster: ALTER },
   WriteTxnMarkers: { cluster: CLUSTER_ACTION, notes: 'ALTER on the cluster suffices, too', inHandler: true },
 } as const satisfies Readonly<Record<string, Right>>
