@@ -52,6 +52,14 @@ test('a batch that decompresses to too many times its size gets INVALID_RECORD',
   expect(await hitsOf(broker, 'loggerhead.decompressed.batch.bytes')).toBe(0)
 })
 
+test('a compressed record above the limit of its topic gets INVALID_RECORD', async () => {
+  const { broker, client } = await startLiveBroker()
+  await createTopic(client, 't', { configs: { 'max.decompressed.message.bytes': '10000' } })
+  expect((await produce(client, 't', bomb('gzip', 1_000))).errorCode).toBe(0)
+  expect((await produce(client, 't', bomb('gzip', 2_000))).errorCode).toBe(ErrorCode.INVALID_RECORD)
+  expect(await hitsOf(broker, 'max.decompressed.message.bytes')).toBe(1)
+})
+
 test('pushed metrics are limited in size, decompressed size and number', async () => {
   const { broker, client, connect } = await startLiveBroker({
     config: {

@@ -19,6 +19,7 @@ export const LIMITS = [
   'max.connection.creation.rate',
   'max.connections',
   'max.connections.per.ip',
+  'max.decompressed.message.bytes',
   'max.incremental.fetch.session.cache.slots',
   'message.max.bytes',
   'sasl.server.max.receive.size',

@@ -96,6 +96,8 @@ test('defaults differ from Kafka’s only where `kafka` says so', () => {
     'offsets.topic.replication.factor 3 -> 1',
     'process.roles null -> broker,controller',
     'sasl.enabled.mechanisms GSSAPI -> SCRAM-SHA-256,SCRAM-SHA-512',
+    'sasl.oauthbearer.allow.unverified.audience false -> true',
+    'sasl.oauthbearer.allow.unverified.issuer false -> true',
     'share.coordinator.state.topic.min.isr 2 -> 1',
     'share.coordinator.state.topic.replication.factor 3 -> 1',
     'transaction.state.log.min.isr 2 -> 1',

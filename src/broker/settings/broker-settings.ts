@@ -297,6 +297,12 @@ export const kafkaSettings = {
     dynamic: true,
     doc: 'Replaces max.connections.per.ip for single addresses, including loopback addresses.',
   }),
+  'max.decompressed.message.bytes': int(2_147_483_639, {
+    min: 1,
+    max: 2_147_483_639,
+    dynamic: true,
+    doc: 'Maximum size of a single record in a compressed batch, after decompression.',
+  }),
   'max.incremental.fetch.session.cache.slots': int(1000, {
     min: 0,
     doc: 'Maximum number of incremental fetch sessions.',

@@ -41,8 +41,8 @@ function brief(row: ReturnType<typeof describeBroker>[number] | undefined) {
 }
 
 test('lists every setting of the broker and of a topic', () => {
-  expect([...broker.keys()].filter(name => !name.startsWith('loggerhead.'))).toHaveLength(341)
-  expect([...topic.keys()].filter(name => !name.startsWith('loggerhead.'))).toHaveLength(33)
+  expect([...broker.keys()].filter(name => !name.startsWith('loggerhead.'))).toHaveLength(351)
+  expect([...topic.keys()].filter(name => !name.startsWith('loggerhead.'))).toHaveLength(37)
 })
 
 test('reports a value in Kafka’s spelling, and its synonym as it was written', () => {

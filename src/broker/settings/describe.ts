@@ -1,4 +1,4 @@
-/** Describes the settings of each type of resource, as Kafka 4.3 reports them in DescribeConfigs. */
+/** Describes the settings of each type of resource, as Kafka 4.4 reports them in DescribeConfigs. */
 
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import type { SettingsTable } from './broker-settings.ts'

@@ -1,5 +1,5 @@
 /**
- * Defines the settings that can be set for a single group, which are the same as in Kafka 4.3. Those of
+ * Defines the settings that can be set for a single group, which are the same as in Kafka 4.4. Those of
  * share groups (KIP-932) are checked, stored and reported, but have no effect yet.
  *
  * The default of a group setting is a broker setting with the prefix `group.`. For example, the default of
@@ -19,10 +19,14 @@ const startOffset = {
   allowed: 'earliest, latest or by_duration:PnDTnHnMn.nS',
 }
 
+const deadLetterTopic = { test: /^(?!__)/, allowed: 'a name that does not begin with __' }
+
 export const groupSettings: Readonly<Record<string, Setting>> = {
   'consumer.session.timeout.ms': int(45_000, { min: 1 }),
   'consumer.heartbeat.interval.ms': int(1_000, { min: 1 }),
   'consumer.assignment.interval.ms': int(0, { min: 0 }),
+  'errors.deadletterqueue.topic.name': string('', { pattern: deadLetterTopic }),
+  'errors.deadletterqueue.copy.record.enable': boolean(false),
   'share.session.timeout.ms': int(45_000, { min: 1 }),
   'share.heartbeat.interval.ms': int(5_000, { min: 1 }),
   'share.record.lock.duration.ms': int(30_000, { min: 1_000 }),

@@ -240,6 +240,16 @@ test.each([
     },
     'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must not be set together with loggerhead.oauthbearer.unsigned=true',
   ],
+  ...(['audience', 'issuer'] as const).map((claim): [Record<string, string>, string] => [
+    {
+      ...bearerLogins,
+      'sasl.oauthbearer.jwks.endpoint.url': 'https://id.example/keys',
+      'sasl.oauthbearer.allow.unverified.audience': 'false',
+      'sasl.oauthbearer.allow.unverified.issuer': 'false',
+      [`sasl.oauthbearer.expected.${claim === 'issuer' ? 'audience' : 'issuer'}`]: 'given',
+    },
+    `sasl.oauthbearer.expected.${claim} for the listener SASL_PLAINTEXT: must be set, because of sasl.oauthbearer.allow.unverified.${claim}=false`,
+  ]),
 ])('refuses settings that contradict each other: %o', (overrides, problem) => {
   expect(problemsOf({ overrides })).toEqual([problem])
 })

@@ -30,10 +30,26 @@ function tokenProblems(listener: string, settings: ListenerSettings): string[] {
   const keys = 'sasl.oauthbearer.jwks.endpoint.url'
   const unsigned = 'loggerhead.oauthbearer.unsigned=true'
   const isUnsigned = settings.valueFor(listener, 'loggerhead.oauthbearer.unsigned')
-  if (!settings.valueFor(listener, keys) === isUnsigned) return []
+  if (!settings.valueFor(listener, keys) === isUnsigned)
+    return isUnsigned ? [] : claimProblems(listener, settings)
   if (isUnsigned) return [`${keys} for the listener ${listener}: must not be set together with ${unsigned}`]
   const remedy = `For development, ${unsigned} accepts tokens without a signature`
   return [`${keys} for the listener ${listener}: must be set, because of OAUTHBEARER. ${remedy}`]
+}
+
+/** The claims of a signed token that the broker checks only if it knows what to expect. */
+const CLAIMS = [
+  { expected: 'sasl.oauthbearer.expected.audience', waiver: 'sasl.oauthbearer.allow.unverified.audience' },
+  { expected: 'sasl.oauthbearer.expected.issuer', waiver: 'sasl.oauthbearer.allow.unverified.issuer' },
+] as const
+
+/** Returns a problem for each claim that a listener must check, but cannot. */
+function claimProblems(listener: string, settings: ListenerSettings): string[] {
+  return CLAIMS.flatMap(({ expected, waiver }) =>
+    settings.valueFor(listener, waiver) || settings.valueFor(listener, expected)?.length
+      ? []
+      : `${expected} for the listener ${listener}: must be set, because of ${waiver}=false`,
+  )
 }
 
 /**

@@ -71,7 +71,7 @@ export const LONG_MAX = '9223372036854775807'
 
 interface Rules {
   /** Kafka's default, if Loggerhead has another one. */
-  kafka?: string | number | null
+  kafka?: string | number | boolean | null
   dynamic?: boolean
   doc?: string
 }

@@ -1,5 +1,5 @@
 /** Defines the settings for logins with tokens: those of an identity provider, and the cluster's own ones. */
-import { int, list, long, password, string } from './setting.ts'
+import { boolean, int, list, long, password, string } from './setting.ts'
 
 export const tokenSettings = {
   'delegation.token.expiry.check.interval.ms': long(3_600_000, {
@@ -16,6 +16,14 @@ export const tokenSettings = {
   }),
   'delegation.token.secret.key': password({
     doc: 'Secret from which the passwords of delegation tokens are made. All brokers need the same. Unset: no such tokens.',
+  }),
+  'sasl.oauthbearer.allow.unverified.audience': boolean(true, {
+    kafka: false,
+    doc: 'If false, a broker with the keys of an identity provider starts only with sasl.oauthbearer.expected.audience.',
+  }),
+  'sasl.oauthbearer.allow.unverified.issuer': boolean(true, {
+    kafka: false,
+    doc: 'If false, a broker with the keys of an identity provider starts only with sasl.oauthbearer.expected.issuer.',
   }),
   'sasl.oauthbearer.clock.skew.seconds': int(30, {
     doc: 'Largest difference between the clocks of the broker and the identity provider.',

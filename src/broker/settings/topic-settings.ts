@@ -1,5 +1,5 @@
 /**
- * Defines the 33 topic settings, which are the same as in Kafka 4.3. Also computes the values that logs and
+ * Defines the 37 topic settings, which are the same as in Kafka 4.4. Also computes the values that logs and
  * partitions need.
  *
  * If a topic has a value of its own for a setting, that value is used. Otherwise the value of a broker
@@ -50,6 +50,7 @@ export const topicSettings = {
   'compression.type': sameAs('compression.type'),
   'compression.zstd.level': sameAs('compression.zstd.level'),
   'delete.retention.ms': sameAs('log.cleaner.delete.retention.ms'),
+  'errors.deadletterqueue.group.enable': topic(null, boolean(false)),
   'file.delete.delay.ms': sameAs('log.segment.delete.delay.ms'),
   'flush.messages': sameAs('log.flush.interval.messages'),
   'flush.ms': topic('log.flush.interval.ms', long(LONG_MAX, { min: 0 })),
@@ -59,6 +60,7 @@ export const topicSettings = {
   'local.retention.bytes': sameAs('log.local.retention.bytes'),
   'local.retention.ms': sameAs('log.local.retention.ms'),
   'max.compaction.lag.ms': sameAs('log.cleaner.max.compaction.lag.ms'),
+  'max.decompressed.message.bytes': sameAs('max.decompressed.message.bytes'),
   'max.message.bytes': sameAs('message.max.bytes'),
   'message.timestamp.after.max.ms': sameAs('log.message.timestamp.after.max.ms'),
   'message.timestamp.before.max.ms': sameAs('log.message.timestamp.before.max.ms'),
@@ -67,6 +69,8 @@ export const topicSettings = {
   'min.compaction.lag.ms': sameAs('log.cleaner.min.compaction.lag.ms'),
   'min.insync.replicas': sameAs('min.insync.replicas'),
   preallocate: sameAs('log.preallocate'),
+  'remote.copy.lag.bytes': sameAs('log.remote.copy.lag.bytes'),
+  'remote.copy.lag.ms': sameAs('log.remote.copy.lag.ms'),
   'remote.log.copy.disable': topic(null, boolean(false)),
   'remote.log.delete.on.disable': topic(null, boolean(false)),
   'remote.storage.enable': topic(null, boolean(false)),
@@ -220,6 +224,7 @@ export function partitionRulesOf(settings: SettingsReader, overrides: TopicOverr
   const stampsAppendTime = read('message.timestamp.type') === 'LogAppendTime'
   return {
     batchBytesMax: read('max.message.bytes'),
+    inflatedRecordBytesMax: read('max.decompressed.message.bytes'),
     requireKeys: read('cleanup.policy').includes('compact'),
     timestampBeforeMaxMs: stampsAppendTime ? Infinity : read('message.timestamp.before.max.ms'),
     timestampAfterMaxMs: stampsAppendTime ? Infinity : read('message.timestamp.after.max.ms'),

@@ -219,7 +219,7 @@ async function replayFile(
       for (const { value } of readRecords(bytes, at)) if (value) metadata.replay(value)
     } catch (error) {
       throw new DataFolderError(
-        `${path} holds a record at ${at} that this version cannot read: ${(error as Error).message}. Is that Kafka newer than 4.3?`,
+        `${path} holds a record at ${at} that this version cannot read: ${(error as Error).message}. Is that Kafka newer than 4.4?`,
       )
     }
   }

@@ -56,6 +56,14 @@ describe.each(compressions)('%s:', compression => {
     }
   })
 
+  test('limits the size of each record, and not that of all together', async () => {
+    // A record has 7 bytes besides its value.
+    const batch = buildBatch([...records(5, 10), ...records(1, 100)], { compression })
+    expect(await validate(batch, { inflatedRecordBytesMax: 107 })).toBe(batch)
+    const outcome = await settle(() => validate(batch, { inflatedRecordBytesMax: 106 }))
+    expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
+  })
+
   test('checks the timestamps of the records, whatever the header says', async () => {
     const rules = { timestampAfterMaxMs: 1_000 }
     for (const given of Object.values(sizes)) {

@@ -22,12 +22,15 @@ import {
   type InflateLimits,
 } from '../../protocol/compression.ts'
 import { LimitError } from '../../protocol/errors.ts'
+import { Reader } from '../../protocol/reader.ts'
 import { withRecords } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES, codecOf, maxTimestampOf, setMaxTimestamp } from '../../protocol/record-batch.ts'
 import { type BatchRules, walkRecordBytes, walkRecords } from '../../protocol/record-batch-check.ts'
 
 /** A topic's rules for batches, and the compression in which its log stores them. */
 export interface StorageRules extends BatchRules {
+  /** Largest size of a record of a compressed batch in bytes (`max.decompressed.message.bytes`). */
+  readonly inflatedRecordBytesMax: number
   /** Codec in which the log stores its batches. If undefined, each batch keeps the producer's codec. */
   readonly codec: number | undefined
   readonly compressionLevel: number | undefined
@@ -71,6 +74,7 @@ export class BatchValidator {
     const inflated = this.#inflate(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
     const finish = (records: Buffer) => {
       noteMaxTimestamp(batch, walkRecordBytes(batch, 0, records, 0, records.length, rules, nowMs))
+      requireRecordsFit(records, rules)
       return mustConvert(batch, rules) ? this.#convert(batch, records, rules) : batch
     }
     return isPromise(inflated) ? inflated.then(finish) : finish(inflated)
@@ -101,6 +105,20 @@ export class BatchValidator {
       return finish(compress(codec, records, level))
     }
     return this.#threads.run(() => compressAside(codec, records, level)).then(finish)
+  }
+}
+
+/** Throws INVALID_RECORD if one of the inflated records is too large. They must be well-formed. */
+function requireRecordsFit(records: Buffer, { inflatedRecordBytesMax }: StorageRules): void {
+  if (records.length <= inflatedRecordBytesMax) return
+  for (const reader = new Reader(records); reader.remaining > 0; ) {
+    // A length is zigzag-encoded, which doubles a number that is not negative.
+    const bytes = reader.unsignedVarint() / 2
+    if (bytes > inflatedRecordBytesMax) {
+      const text = `a record has ${bytes} bytes after decompression, allowed are ${inflatedRecordBytesMax}`
+      throw new LimitError('max.decompressed.message.bytes', 'INVALID_RECORD', text)
+    }
+    reader.position += bytes
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the records of `__transaction_state`. The encoded bytes are the same as those of Kafka
- * 4.3.
+ * 4.4.
  *
  * A key begins with an int16 type, which is 0, and a value with an int16 version.
  */

@@ -5,7 +5,7 @@ import { arrayOf, bool, bytes, float64, int8, int32, int64, message, string, uui
  * import a cluster from Apache Kafka. The records of our own metadata log are in `cluster-metadata.ts`.
  *
  * The records have no keys. A value begins with three unsigned varints: the version of this format, the type
- * of the record, and the version of its schema. The fields have the same names and types as in Kafka 4.3 and 4.4.
+ * of the record, and the version of its schema. The fields have the same names and types as in Kafka 4.4.
  */
 export const KafkaRecordType = {
   TOPIC: 2,

@@ -1,6 +1,6 @@
 /**
  * The idempotent and transactional producers of one partition (KIP-98). This code detects duplicates and gaps
- * in sequences, fences old epochs, and knows the open transactions. The rules are those of Kafka 4.3.
+ * in sequences, fences old epochs, and knows the open transactions. The rules are those of Kafka 4.4.
  *
  * The state of a producer is a chain of revisions, newest first. Each batch or marker adds a revision, and
  * does not change older ones. A truncation therefore only removes the newest revisions. The state at the
