@@ -311,6 +311,8 @@ describe('the world outside is handed in:', () => {
         /^src\/cli\/main\.ts$/,
       ],
     },
+    // Groups use it only to compare values.
+    { what: 'node:util', in: [/^src\/coordinator\/groups\//] },
     { what: 'node:http2', in: [/^src\/base\/node\/rpc-client\.ts$/] },
     { what: 'node:path', in: [/^src\/base\/node\//, /^src\/cli\//] },
     // The command reads lines from its standard input, and passwords from its terminal.

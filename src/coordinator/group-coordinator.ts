@@ -92,7 +92,7 @@ export interface Visibility {
 /** Topic whose partitions are the logs of the group coordinators. */
 export const GROUP_TOPIC = '__consumer_offsets'
 
-/** What ConsumerGroupDescribe and StreamsGroupDescribe say about a group that has an error. */
+/** The fields that ConsumerGroupDescribe and StreamsGroupDescribe return for a group with an error. */
 export const BLANK_DESCRIPTION = {
   groupState: '',
   groupEpoch: 0,

@@ -50,7 +50,7 @@ export class PartitionState {
   readonly #engine: KeyValueEngine
   readonly #onBroken: (error: Error) => void
   readonly #appliedKey: Buffer
-  /** What follows the applied offset. */
+  /** The text after the applied offset. */
   readonly #origin: string
   #isEnded = false
   /** Called once, when the state is closed. */

@@ -54,8 +54,8 @@ export class Acls {
   }
 
   /**
-   * Returns the narrowest range that a rule names and that contains a host, in the form of `Rule.address`. The
-   * same rules apply to all hosts with the same result.
+   * Returns the narrowest range that a rule names and that contains a host, in the form of `Rule.address`.
+   * The same rules apply to all hosts with the same result.
    */
   placeOf(host: string): string {
     let place = addressOf(host)

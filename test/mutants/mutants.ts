@@ -1,6 +1,7 @@
 /** The list of all mutants. */
 import { btreeMutants } from './btree-mutants.ts'
 import { clusterMutants } from './cluster-mutants.ts'
+import { groupMutants } from './group-mutants.ts'
 import { kvMutants } from './kv-mutants.ts'
 import { logMutants } from './log-mutants.ts'
 import { lsmMutants } from './lsm-mutants.ts'
@@ -19,6 +20,7 @@ export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...clusterMutants,
   ...repairMutants,
+  ...groupMutants,
   ...kvMutants,
   ...regionMutants,
   ...transactionMutants,

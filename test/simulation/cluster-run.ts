@@ -15,6 +15,7 @@ import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange, planFaults } from './f
 import { settingsForFlips } from './flipped-bits.ts'
 import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from './gossip-faults.ts'
 import { GroupClients, SETTLE_MS } from './group-clients.ts'
+import { HEARTBEAT_GROUP_SETTINGS, HeartbeatClients } from './heartbeat-clients.ts'
 import { History } from './history.ts'
 import { MemberChanges } from './member-changes.ts'
 import { findExcess, remainsOf } from './remains.ts'
@@ -39,6 +40,7 @@ const WATCH_MS = 25
 const RUN_MS_MAX = 300_000
 
 const SETTINGS = {
+  ...HEARTBEAT_GROUP_SETTINGS,
   'group.min.session.timeout.ms': 1_000,
   // The balancer then acts between the faults.
   'loggerhead.balance.delay.ms': 300,
@@ -81,8 +83,8 @@ export class ClusterRun {
   readonly store: StoreClients | undefined
   /** In some runs, there are clients with transactions. */
   readonly transactions: TransactionClients | undefined
-  /** In some runs, there is a consumer group with members. */
-  readonly group: GroupClients | undefined
+  /** In some runs, there is a classic group with members, and in most others a consumer or streams group. */
+  readonly group: GroupClients | HeartbeatClients | undefined
   /** Changes the settings of topics. */
   readonly settings: SettingsClient
   /** In some runs, somebody makes a backup. */
@@ -126,6 +128,7 @@ export class ClusterRun {
     }
     const forGroup = random.fork('group')
     if (forGroup.below(2) === 0) this.group = new GroupClients(this.#clients, forGroup, fail)
+    else if (forGroup.below(3) > 0) this.group = new HeartbeatClients(this.#clients, forGroup, fail)
     this.settings = new SettingsClient(this.#clients, random.fork('settings'), TOPICS.keys())
     const forBackup = random.fork('backup')
     // A backup has the flipped bits of its node, and lacks the partitions that have moved away.

@@ -23,6 +23,8 @@ export async function openCoordinator(
     clock?: ManualClock
     partitions?: number
     engine?: StateEngine
+    topics?: TestTopics
+    seed?: number
   } = {},
 ) {
   const { clock = new ManualClock(), log = new MemoryCoordinatorLog(), partitions = 1 } = options
@@ -42,12 +44,12 @@ export async function openCoordinator(
     },
   }
   const ids: Record<string, string | undefined> = { t: TOPIC_ID, u: 'AAAAAAAAAAAAAAAAAAAAAg' }
-  const topics = new TestTopics(ids)
+  const { topics = new TestTopics(ids), seed = 1 } = options
   const coordinator = new GroupCoordinator({
     partitions: () => partitions,
     clock,
     time: new RetentionClock(clock),
-    random: new SeededRandom(1),
+    random: new SeededRandom(seed),
     logger,
     topics,
     settings: { groupInitialRebalanceDelayMs: 0, ...options.settings },

@@ -1,16 +1,21 @@
 import type { Clock } from '../../src/base/clock.ts'
+import type { StateOwner } from '../../src/coordinator/partition-state.ts'
 import { StateEngine } from '../../src/coordinator/state-engine.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../src/storage/engine.ts'
 
 /**
  * Returns an engine for the state of coordinators, in memory by default. If the engine fails, the test fails
- * too. A broker would rebuild the state instead.
+ * too. A broker would rebuild the state instead. Only the state of `owners` is kept from before.
  */
-export function openStateEngine(clock: Clock, engine: KeyValueEngine = openMemoryEngine()): StateEngine {
+export function openStateEngine(
+  clock: Clock,
+  engine: KeyValueEngine = openMemoryEngine(),
+  owners: readonly StateOwner[] = [],
+): StateEngine {
   return new StateEngine({
     clock,
-    owners: () => Promise.resolve([]),
+    owners: () => Promise.resolve(owners),
     open: () => Promise.resolve(engine),
     discard: () => Promise.resolve(),
     onDiscard(error) {

@@ -14,25 +14,31 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 
+type Run = (command: string) => string[] | Promise<string[]>
+
 /** Defines one test for each transcript in a folder. `open` returns the function that runs a command. */
-export function describeTranscripts(folder: URL, open: () => (command: string) => string[]): void {
+export function describeTranscripts(folder: URL, open: () => Run): void {
   const names = readdirSync(folder).filter(name => name.endsWith('.txt'))
-  test.each(names.sort())('%s', name => {
+  test.each(names.sort())('%s', async name => {
     const file = new URL(name, folder)
     const text = readFileSync(file, 'utf8')
     const run = open()
     const blocks = text.trimEnd().split(/\n\n+/)
-    const actual = `${blocks.map(block => runBlock(block, run)).join('\n\n')}\n`
+    const results = []
+    for (const block of blocks) results.push(await runBlock(block, run))
+    const actual = `${results.join('\n\n')}\n`
     if (process.env.UPDATE_TRANSCRIPTS) writeFileSync(file, actual)
     else expect(actual).toBe(text)
   })
 }
 
-function runBlock(block: string, run: (command: string) => string[]): string {
+async function runBlock(block: string, run: Run): Promise<string> {
   const lines = block.split('\n')
   const divider = lines.indexOf('----')
   const commands = divider < 0 ? lines : lines.slice(0, divider)
   const real = commands.filter(line => !line.startsWith('#') && line !== '')
   if (real.length === 0) return block
-  return [...commands, '----', ...real.flatMap(run)].join('\n')
+  const output = []
+  for (const command of real) output.push(...(await run(command)))
+  return [...commands, '----', ...output].join('\n')
 }

@@ -41,7 +41,9 @@ export function viewerOf({ broker, session: { user, clientHost, isInternal } }: 
   }
 }
 
-/** Creates the internal topics of a streams group with the rights of a member. Returns why that has failed. */
+/**
+ * Creates the internal topics of a streams group with the rights of a member. Returns why that has failed.
+ */
 export async function createInternalTopics(context: RequestContext, topics: readonly InternalTopic[]) {
   const refused = topics.find(({ name }) => !mayCreateTopic(context, name))
   if (refused) return `The client may not create the topic ${refused.name}.`

@@ -15,8 +15,8 @@
  *     p  int64 producer id, then as for o → as for g; an offset in a transaction that is still open
  *
  * After the letter, a key has the same bytes as the key of the record in the log, but the record's type
- * is left out or moved. Records can therefore be stored without being decoded. With the keys of kind `n`, all groups can be
- * listed without reading their offsets.
+ * is left out or moved. Records can therefore be stored without being decoded. With the keys of kind `n`, all
+ * groups can be listed without reading their offsets.
  *
  * When a transaction ends, its offsets move from `p` to `o`, or they are dropped. The offset of each record
  * is stored for this: a transaction must not replace an offset that was committed later without one.

@@ -1,5 +1,5 @@
 /**
- * What a partition of `__consumer_offsets` needs of a group, whatever its protocol. Committed offsets, their
+ * The interface between a partition of `__consumer_offsets` and a group of any type. Committed offsets, their
  * expiry and transactions work with this interface alone.
  *
  * All types share one namespace of group ids. A group without members can change its type, and keeps its

@@ -1,5 +1,5 @@
 /**
- * What groups know of the cluster's topics.
+ * The cluster's topics, as groups see them.
  *
  * Nobody tells a group that a topic has changed. The group compares `revision` during a heartbeat, because
  * its members could not learn of the change any sooner. So a change of the metadata costs nothing for groups

@@ -1,6 +1,6 @@
 /**
- * Kafka's broker settings for consumer groups (KIP-848) and streams groups (KIP-1071). Most are the default or
- * a bound of a setting that one group can have (`group-settings`).
+ * Kafka's broker settings for consumer groups (KIP-848) and streams groups (KIP-1071). Most are the default
+ * or a bound of a setting that one group can have (`group-settings`).
  */
 import { HEARTBEAT_SETTINGS, STREAMS_SETTINGS } from '../../../coordinator/groups/group-settings.ts'
 import { int, list, string } from '../setting.ts'

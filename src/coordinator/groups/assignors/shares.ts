@@ -11,7 +11,9 @@ export interface Cohort<T> {
   /** Number of members. */
   readonly size: number
   readonly topics: readonly T[]
-  /** Number of partitions by topic: at first those that the members hold, at the end those they shall have. */
+  /**
+   * Number of partitions by topic: at first those that the members hold, at the end those they shall have.
+   */
   readonly shares: Map<T, number>
 }
 
@@ -54,7 +56,9 @@ export function balanceShares<T extends { readonly partitions: number }>(
   }
 }
 
-/** Searches breadth first for a chain of moves that ends at a member with two partitions fewer, and makes it. */
+/**
+ * Searches breadth first for a chain of moves that ends at a member with two partitions fewer, and makes it.
+ */
 function relieve<T>(donor: Node<T>, readers: ReadonlyMap<T, Node<T>[]>, search: number): void {
   donor.search = search
   donor.from = undefined

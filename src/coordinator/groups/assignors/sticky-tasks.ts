@@ -36,14 +36,15 @@ export interface ThreadTasks {
 
 interface Slot extends ThreadTasks {
   readonly thread: Thread
-  readonly process: Process
+  readonly instance: Instance
   readonly order: number
   actives: number
   /** Number of active and standby tasks. */
   load: number
 }
 
-interface Process {
+/** An instance of the application, which is one process. */
+interface Instance {
   readonly slots: Slot[]
   load: number
 }
@@ -65,21 +66,21 @@ export function assignTasks(
   subtopologies: readonly Subtopology[],
   standbyReplicas: number,
 ): ThreadTasks[] {
-  const processes = new Map<string, Process>()
+  const instances = new Map<string, Instance>()
   const slots = threads.map((thread, order) => {
-    const process = processes.get(thread.processId) ?? { slots: [], load: 0 }
-    const slot: Slot = { thread, process, order, active: new Map(), standby: new Map(), actives: 0, load: 0 }
-    processes.set(thread.processId, process)
-    process.slots.push(slot)
+    const instance = instances.get(thread.processId) ?? { slots: [], load: 0 }
+    const slot: Slot = { thread, instance, order, active: new Map(), standby: new Map(), actives: 0, load: 0 }
+    instances.set(thread.processId, instance)
+    instance.slots.push(slot)
     return slot
   })
   const tasks = tasksOf(subtopologies, slots)
   assignActives(tasks, slots)
   const stateful = tasks.filter(({ subtopology }) => subtopology.isStateful)
-  const replicas = Math.min(standbyReplicas, processes.size - 1)
+  const replicas = Math.min(standbyReplicas, instances.size - 1)
   const loadMax = Math.ceil((tasks.length + replicas * stateful.length) / slots.length)
   for (let replica = 0; replica < replicas; replica++)
-    assignStandbys(stateful, [...processes.values()], loadMax)
+    assignStandbys(stateful, [...instances.values()], loadMax)
   return slots.map(({ active, standby }) => ({ active, standby }))
 }
 
@@ -99,7 +100,7 @@ function tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[]):
         for (const partition of partitions) {
           const task = byId.get(id)?.[partition]
           if (task && role === 'active') task.previous ??= slot
-          if (task && !task.warm.some(({ process }) => process === slot.process)) task.warm.push(slot)
+          if (task && !task.warm.some(({ instance }) => instance === slot.instance)) task.warm.push(slot)
         }
       }
     }
@@ -125,10 +126,10 @@ function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
   for (const task of tasks) give(task, task.previous)
   for (const task of tasks) {
     for (const slot of task.copies.length > 0 ? [] : task.warm)
-      give(task, hasRoom(slot) ? slot : leastLoaded(slot.process))
+      give(task, hasRoom(slot) ? slot : leastLoaded(slot.instance))
   }
   // Processes take turns, so that a process does not get all tasks when there are more threads than tasks.
-  const turns = new Map(slots.map(slot => [slot, slot.process.slots.indexOf(slot)]))
+  const turns = new Map(slots.map(slot => [slot, slot.instance.slots.indexOf(slot)]))
   const byLoad = (a: Slot, b: Slot) =>
     a.actives - b.actives || turns.get(a)! - turns.get(b)! || a.order - b.order
   const heap = new Heap(byLoad, slots.toSorted(byLoad))
@@ -141,47 +142,47 @@ function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
 }
 
 /** Adds one standby task for each task. Those that can stay where they are come first. */
-function assignStandbys(tasks: readonly Task[], processes: readonly Process[], loadMax: number): void {
-  const hasTags = processes[0]!.slots[0]!.thread.tags.length > 0
+function assignStandbys(tasks: readonly Task[], instances: readonly Instance[], loadMax: number): void {
+  const hasTags = instances[0]!.slots[0]!.thread.tags.length > 0
   const homeless = tasks.filter(task => {
-    const spreadMax = hasTags ? Math.max(...processes.map(process => spreadOf(task, process))) : 0
+    const spreadMax = hasTags ? Math.max(...instances.map(instance => spreadOf(task, instance))) : 0
     for (const warm of task.warm) {
-      const slot = warm.load < loadMax ? warm : leastLoaded(warm.process)
-      if (slot.load >= loadMax || spreadOf(task, slot.process) < spreadMax) continue
+      const slot = warm.load < loadMax ? warm : leastLoaded(warm.instance)
+      if (slot.load >= loadMax || spreadOf(task, slot.instance) < spreadMax) continue
       place(task, slot, slot.standby)
       return false
     }
     return true
   })
   for (const task of homeless) {
-    let best = { process: processes[0]!, spread: -1, load: 0 }
-    for (const process of processes) {
-      const [spread, load] = [spreadOf(task, process), process.load / process.slots.length]
+    let best = { instance: instances[0]!, spread: -1, load: 0 }
+    for (const instance of instances) {
+      const [spread, load] = [spreadOf(task, instance), instance.load / instance.slots.length]
       if (spread > best.spread || (spread === best.spread && load < best.load))
-        best = { process, spread, load }
+        best = { instance, spread, load }
     }
-    const slot = leastLoaded(best.process)
+    const slot = leastLoaded(best.instance)
     place(task, slot, slot.standby)
   }
 }
 
 /** Returns in how many tags a process differs from all copies of a task, or −1 if it has a copy. */
-function spreadOf({ copies }: Task, process: Process): number {
-  for (const copy of copies) if (copy.process === process) return -1
+function spreadOf({ copies }: Task, instance: Instance): number {
+  for (const copy of copies) if (copy.instance === instance) return -1
   let spread = 0
-  const { tags } = process.slots[0]!.thread
+  const { tags } = instance.slots[0]!.thread
   for (let i = 0; i < tags.length; i++)
     if (tags[i] !== undefined && copies.every(({ thread }) => thread.tags[i] !== tags[i])) spread++
   return spread
 }
 
-function leastLoaded({ slots }: Process): Slot {
+function leastLoaded({ slots }: Instance): Slot {
   return slots.reduce((least, slot) => (slot.load < least.load ? slot : least))
 }
 
 function place(task: Task, slot: Slot, tasks: Map<string, Set<number>>): void {
   task.copies.push(slot)
   slot.load++
-  slot.process.load++
+  slot.instance.load++
   addItem(tasks, task.subtopology.id, task.partition)
 }

@@ -210,16 +210,13 @@ export class ClassicGroup implements Group {
   }
 
   /**
-   * Ends the group, because it is deleted or changes its type. Returns the responses that make waiting members
-   * join again. After that, the group must not be used.
+   * Ends the group, because it is deleted or changes its type. Returns the responses that make waiting
+   * members join again. After that, the group must not be used.
    */
   abandon(): GroupOutput['answers'] {
     const { answers } = this.#step(this.#now, () => {
-      for (const member of this.#membership?.all() ?? []) {
-        const parked = this.#members.unpark(member)
-        if (parked !== null) this.#answerJoin(parked, refusedJoin(ErrorCode.REBALANCE_IN_PROGRESS, member.id))
-        this.#answerSync(member, ErrorCode.REBALANCE_IN_PROGRESS)
-      }
+      for (const member of this.#membership?.all() ?? [])
+        this.#refuseWaiting(member, ErrorCode.REBALANCE_IN_PROGRESS)
     })
     this.#state = 'Dead'
     this.wakeAt = Number.POSITIVE_INFINITY
@@ -361,12 +358,7 @@ export class ClassicGroup implements Group {
   /** Handles a static member that joins without its member id, most likely after a restart. */
   #replaceStatic(input: JoinInput, old: GroupMember): void {
     const oldLeader = this.#members.leader!
-    const parkedJoin = this.#members.unpark(old)
-    if (parkedJoin !== null) {
-      this.#answerJoin(parkedJoin, refusedJoin(ErrorCode.FENCED_INSTANCE_ID, old.id))
-    }
-    this.#answerSync(old, ErrorCode.FENCED_INSTANCE_ID)
-    this.#expectNoSync(old.id)
+    this.#refuseWaiting(old, ErrorCode.FENCED_INSTANCE_ID)
     const member = this.#members.replaceStatic(old, input.newMemberId)
     this.#update(member, input)
     this.#extendSession(member)
@@ -462,11 +454,15 @@ export class ClassicGroup implements Group {
    * Removes a member. Its waiting requests are answered with an error that tells the client to join again.
    */
   #removeMember(member: GroupMember): void {
-    const parkedJoin = this.#members.unpark(member)
-    if (parkedJoin !== null) this.#answerJoin(parkedJoin, refusedJoin(ErrorCode.UNKNOWN_MEMBER_ID, ''))
-    this.#answerSync(member, ErrorCode.UNKNOWN_MEMBER_ID)
-    this.#expectNoSync(member.id)
+    this.#refuseWaiting(member, ErrorCode.UNKNOWN_MEMBER_ID, '')
     this.#members.remove(member.id)
+  }
+
+  #refuseWaiting(member: GroupMember, errorCode: number, memberId = member.id): void {
+    const parkedJoin = this.#members.unpark(member)
+    if (parkedJoin !== null) this.#answerJoin(parkedJoin, refusedJoin(errorCode, memberId))
+    this.#answerSync(member, errorCode)
+    this.#expectNoSync(member.id)
   }
 
   #expirePending(id: string): void {

@@ -3,9 +3,9 @@
  * members name, or that their regular expressions match. `heartbeat/heartbeat-group` has the loop.
  *
  * While a running classic group is upgraded, it also has classic members. They use JoinGroup, SyncGroup and
- * Heartbeat, and nobody waits for them: a join is answered at once, with the member's epoch as the generation,
- * and the sync returns the coordinator's assignment. REBALANCE_IN_PROGRESS tells a member to take its next
- * step. `conversion` makes a consumer group of a classic one, and back.
+ * Heartbeat, and nobody waits for them: a join is answered at once, with the member's epoch as the
+ * generation, and the sync returns the coordinator's assignment. REBALANCE_IN_PROGRESS tells a member to take
+ * its next step. `conversion` makes a consumer group of a classic one, and back.
  */
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import {

@@ -1,4 +1,7 @@
-/** Serves the requests of consumer groups in a partition: checks them, and finds, creates or converts the group. */
+/**
+ * Serves the requests of consumer groups in a partition: checks them, and finds, creates or converts the
+ * group.
+ */
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { ClassicGroup } from '../classic/classic-group.ts'
 import { notFoundText } from '../group.ts'

@@ -86,8 +86,9 @@ function take(items: Target, taken: Map<string, Set<number>>): Target {
 }
 
 /**
- * A member of the record that `downgrade` returns. It stands for those that have left, and its session is over
- * at once. So whoever restores the group from this record starts the rebalance that deals their partitions out.
+ * A member of the record that `downgrade` returns. It stands for those that have left, and its session is
+ * over at once. So each coordinator that restores the group from this record starts the rebalance that deals
+ * their partitions out.
  */
 const DEPARTED: MemberRecord = {
   memberId: 'departed',
@@ -100,7 +101,9 @@ const DEPARTED: MemberRecord = {
   assignment: NO_BYTES,
 }
 
-/** Returns the record of a classic group with the same members. Undefined if the group shall stay as it is. */
+/**
+ * Returns the record of a classic group with the same members. Undefined if the group shall stay as it is.
+ */
 export function downgrade(
   group: ConsumerGroup,
   { settings, topics, clock }: GroupWorld,

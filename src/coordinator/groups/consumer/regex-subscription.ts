@@ -37,7 +37,9 @@ export function compileRegex(source: string): LinearPattern {
 export class RegexSubscription {
   readonly topics = new Set<string>()
   readonly #source: string
-  /** Null if the expression is beyond our limits. Kafka has then accepted it, and its topics stay as they are. */
+  /**
+   * Null if the expression is beyond our limits. Kafka has then accepted it, and its topics stay as they are.
+   */
   #pattern: LinearPattern | null | undefined
   #viewer: Viewer | undefined
   /** The revision of the topics that `topics` is true for. */

@@ -1,5 +1,5 @@
 /**
- * What the members of a consumer group are subscribed to. Equal subscriptions are kept once, because most
+ * The subscriptions of a consumer group's members. Equal subscriptions are kept once, because most
  * members of a group have the same one.
  */
 import type { TopicDirectory, TopicLayout } from '../topic-directory.ts'

@@ -255,7 +255,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     return this.settings.sessionTimeoutMs
   }
 
-  /** Returns whether no other member stands in the way of an item that `member` shall get. */
+  /** Returns whether a member may get an item now, because the others have given it up. */
   protected isFree(member: Member<M>, key: string, number: number): boolean {
     return this.members.ownersOf(key, number).every(owner => owner === member)
   }
@@ -297,7 +297,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       this.#awaitRevocation(member)
     }
     this.#reason = undefined
-    if (this.size === 0) this.#targetEpoch = this.#epoch // Kafka before 4.3 left it behind (KAFKA-20442)
+    if (this.size === 0) this.#targetEpoch = this.#epoch // Kafka before 4.3 left an older one (KAFKA-20442)
   }
 
   /** Returns the member that a heartbeat is from, or whose place it takes. Undefined for a new member. */

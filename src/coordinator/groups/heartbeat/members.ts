@@ -12,7 +12,7 @@ export const LEAVE_EPOCH = -1
 /** A static member leaves with this epoch if it will return. It keeps its items until its session ends. */
 export const STATIC_LEAVE_EPOCH = -2
 
-/** What a member of any type has said about itself. */
+/** The fields that a member of any type sends about itself. */
 export interface MemberMetadata {
   readonly instanceId: string | null
   readonly rackId: string | null

@@ -10,7 +10,9 @@
 const FAST_INTERVAL_MS = 100
 /** The interval stays short for this long after a change, because changes seldom come alone. */
 const FAST_PERIOD_MS = 3_000
-/** A large group that changes gets a longer interval, so that it sends at most this many heartbeats a second. */
+/**
+ * A large group that changes gets a longer interval, so that it sends at most this many heartbeats a second.
+ */
 const HEARTBEATS_PER_SECOND_MAX = 2_000
 /** Kafka's interval, for which clients are made. */
 export const KAFKA_INTERVAL_MS = 5_000

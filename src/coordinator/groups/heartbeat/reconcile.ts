@@ -15,7 +15,7 @@ import { type Assignment, assignItem, hasItem, type Items, NO_ITEMS, someItem } 
 /** The states of a member, in the order of their numbers in Kafka's records. */
 export const MEMBER_STATES = ['stable', 'unrevoked', 'unreleased'] as const
 
-/** What Kafka calls the current assignment of a member. */
+/** The epoch of a member and the items that it owns. The name is Kafka's. */
 export interface CurrentAssignment {
   readonly epoch: number
   /** The epoch that the member still has if it missed the last response. */
@@ -39,7 +39,7 @@ export interface Goal {
   readonly targetEpoch: number
   /** The items that the member says it owns. Null if it has not said so, and may own all that it was sent. */
   readonly owned: Items | null
-  /** Returns whether no other member stands in the way of an item. */
+  /** Returns whether the member may get an item now. */
   isFree(key: string, number: number): boolean
 }
 

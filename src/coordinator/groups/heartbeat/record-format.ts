@@ -39,7 +39,7 @@ export interface RecordFormat<M> {
 /** The last record of a key. */
 export interface StoredRecord {
   readonly type: number
-  /** What follows the group id in the key: a member id, a regular expression, or nothing. */
+  /** The rest of the key after the group id: a member id, a regular expression, or nothing. */
   readonly name: string
   /** Offset of the record in the log. */
   readonly offset: number

@@ -1,6 +1,6 @@
 /**
- * A group of Kafka Streams (KIP-1071): the coordinator assigns the tasks of a topology, as active tasks and as
- * standby tasks. A member is a thread of a process. `heartbeat/heartbeat-group` has the loop.
+ * A group of Kafka Streams (KIP-1071): the coordinator assigns the tasks of a topology, as active tasks and
+ * as standby tasks. A member is a thread of a process. `heartbeat/heartbeat-group` has the loop.
  *
  * A problem that can pass, such as a missing topic, is a status in a successful response. The members have no
  * tasks while it lasts.
@@ -43,7 +43,7 @@ import { type GroupStatus, Status, type Topology } from './topology.ts'
 export type Thread = Member<StreamsMetadata>
 export type StreamsHeartbeat = RequestOf<typeof StreamsGroupHeartbeat>
 
-/** What a member has reported. It is not stored. */
+/** The offsets of a member's state on disk, as it has reported them. They are not stored. */
 interface Report {
   taskOffsets: NonNullable<StreamsHeartbeat['taskOffsets']>
   taskEndOffsets: NonNullable<StreamsHeartbeat['taskEndOffsets']>

@@ -35,7 +35,7 @@ export interface GroupStatus {
   readonly statusDetail: string
 }
 
-/** What a topology amounts to with the topics that exist. */
+/** The result of a topology with the topics that exist. */
 export interface TopologyPlan {
   /** Why no tasks can be assigned. Undefined if they can. */
   readonly problem?: GroupStatus
@@ -162,7 +162,7 @@ function countRepartitions(
   const countOf = (name: string): number => {
     const own = writers.get(name) ?? []
     const count = counts.get(name) ?? maxOf(own.map(({ one }) => widthOf(one)))
-    if (count === 0) refuse(`Nothing but a loop writes the repartition topic ${name}`)
+    if (count === 0) refuse(`No subtopology writes the repartition topic ${name}`)
     counts.set(name, count)
     return count
   }
@@ -179,7 +179,9 @@ function countRepartitions(
   return counts
 }
 
-/** Makes the repartition topics of each copartition group match the others. Returns why that is impossible. */
+/**
+ * Makes the repartition topics of each copartition group match the others. Returns why that is impossible.
+ */
 function copartition(topology: Topology, sources: ReadonlySet<string>, partitions: Map<string, number>) {
   const fixed = fixedCountsOf(topology)
   for (const names of topology.subtopologies.flatMap(copartitionGroupsOf) as string[][]) {

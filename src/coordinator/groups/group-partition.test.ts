@@ -1,0 +1,164 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { CoordinatorScript } from '../../../test/support/coordinator-script.ts'
+import { committed, openCoordinator } from '../../../test/support/group-client.ts'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { openStateEngine } from '../../../test/support/state-engine.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
+
+const DAY_MS = 86_400_000
+
+async function scriptAfter(...commands: string[]): Promise<CoordinatorScript> {
+  const script = new CoordinatorScript()
+  await script.run('topic t 2', ...commands)
+  onTestFinished(() => script.coordinator.close())
+  return script
+}
+
+/** Removes the tombstones of the log and nothing else, as a cleaner of Kafka could (KAFKA-17306). */
+function loseTombstones({ log: { batches } }: CoordinatorScript): void {
+  for (const [i, batch] of batches.entries()) batches[i] = batch.filter(one => !('value' in one) || one.value)
+}
+
+describe('a response', () => {
+  test('waits for the records of its group, also for those of another member', async () => {
+    const script = await scriptAfter('consumer a topics=t', 'consumer b topics=t', 'beat a')
+    script.log.hold()
+    const beats = ['a', 'b', 'b'].map(name => script.members.get(name)!.beat({}))
+    expect(await script.run('advance 10')).toEqual([])
+    script.log.release()
+    await Promise.all(beats)
+    expect(await script.run()).toEqual(['a: epoch 3', 'b: epoch 3, [t1]', 'b: epoch 3'])
+  })
+
+  test('is an error if the append fails, and the group is then as the log says', async () => {
+    const script = await scriptAfter('consumer a topics=t')
+    script.log.failure = { error: new KafkaError('NOT_ENOUGH_REPLICAS'), writes: false }
+    expect(await script.run('consumer b topics=t', 'describe')).toEqual([
+      'b: COORDINATOR_NOT_AVAILABLE',
+      'consumer group, Stable, epoch 2, a [t0 t1]',
+    ])
+  })
+
+  test('has a longer heartbeat interval while appends are slow, because librdkafka uses it as a timeout', async () => {
+    const script = await scriptAfter('consumer a topics=t', 'topic t 3')
+    script.log.hold()
+    const slow = script.members.get('a')!.beat({})
+    await script.run('advance 300')
+    script.log.release()
+    await slow
+    expect((await script.run('beat a interval', 'advance 3000', 'beat a interval')).slice(1)).toEqual([
+      'a: epoch 3, next in 1200 ms',
+      'a: epoch 3, next in 1000 ms',
+    ])
+  })
+})
+
+describe('loading', () => {
+  test('keeps the type with the newest record, and deletes the other', async () => {
+    const script = await scriptAfter('classic a topics=t', 'advance 1', 'consumer b topics=t')
+    loseTombstones(script)
+    const upgraded = 'consumer group, Reconciling, epoch 2, b [], a [t0 t1]'
+    await script.run('records')
+    expect(await script.run('failover', 'describe', 'records')).toEqual([
+      upgraded,
+      expect.stringMatching(/^batch: -groupMetadata Metadata /),
+    ])
+    await script.run('leave b', 'beat a')
+    loseTombstones(script)
+    expect(await script.run('failover', 'describe')).toEqual(['classic group, Stable, epoch 2, a [t0 t1]'])
+  })
+
+  test('rebuilds a state whose broker has skipped the records of consumer groups', async () => {
+    const { log, topics } = await scriptAfter('consumer a topics=t')
+    const memory = openMemoryEngine()
+    const applied = Buffer.concat([
+      Buffer.of(0, 0, 0, 0, 0, 0, 0, log.endOffset),
+      Buffer.from(log.incarnation),
+    ])
+    await memory.write([{ type: 'put', key: Buffer.from('\x01\0\0\0\0a', 'latin1'), value: applied }])
+    const owner = { kind: 'groups', partitionIndex: 0, incarnation: log.incarnation } as const
+    const engine = openStateEngine(new ManualClock(), memory, [owner])
+    const { coordinator } = await openCoordinator({ log, topics, engine })
+    expect(await coordinator.describeConsumerGroups(['g'])).toMatchObject([{ members: [{ memberId: 'a' }] }])
+  })
+
+  test('leaves a consumer group alone until the feature level allows it', async () => {
+    const script = await scriptAfter('consumer a topics=t', 'commit a t0')
+    const { endOffset } = script.log
+    script.hasNewProtocols = false
+    expect(await script.run('failover', 'advance 60000', 'describe')).toEqual([
+      'classic group, Empty, epoch 0',
+    ])
+    expect(script.log.endOffset).toBe(endOffset)
+    script.hasNewProtocols = true
+    script.coordinator.onLevelRaised()
+    expect(await script.run('describe')).toEqual(['consumer group, Stable, epoch 2, a [t0 t1]'])
+  })
+
+  test('deletes such a group at that level if classic members have taken its id', async () => {
+    const script = await scriptAfter('consumer a topics=t')
+    script.hasNewProtocols = false
+    await script.run('failover', 'classic b topics=t', 'advance 1')
+    script.hasNewProtocols = true
+    script.coordinator.onLevelRaised()
+    const classic = 'classic group, Stable, epoch 1, b [t0 t1]'
+    expect(await script.run('describe', 'failover', 'describe')).toEqual([classic, classic])
+  })
+})
+
+describe('offsets', () => {
+  test('survive each change of the type, and go with the group', async () => {
+    const script = await scriptAfter('commit tool t0', 'consumer a topics=t', 'leave a', 'classic b topics=t')
+    await script.run('advance 1', 'leave b', 'thread c topics=t', 'leave c', 'failover compact=1')
+    expect(await committed(script.coordinator, 'g')).toEqual({ 't-0': 1 })
+    expect(await script.run('delete', 'failover', 'describe')).toEqual(['delete: NONE', 'no group'])
+    expect(await committed(script.coordinator, 'g')).toEqual({})
+  })
+
+  test('of a quiet topic expire a week after the last member has left, not a week after the commit', async () => {
+    const script = await scriptAfter(
+      `set sessionTimeoutMs=${99 * DAY_MS}`,
+      'consumer a regex=t',
+      'commit a t0',
+    )
+    const after = async (days: number) => {
+      script.clock.freeze(days * DAY_MS)
+      await script.coordinator.expireOffsets()
+      return Object.keys(await committed(script.coordinator, 'g'))
+    }
+    expect(await after(8)).toEqual(['t-0'])
+    await script.run('leave a', 'failover')
+    expect([await after(6), await after(2), script.group]).toEqual([['t-0'], [], undefined])
+  })
+})
+
+describe('the work', () => {
+  test.each([10, 1_000])('for a new topic does not grow with the %d topics that exist', async count => {
+    const script = await scriptAfter()
+    for (let i = 0; i < count; i++) script.topics.set(`other-${i}`, 1)
+    await script.run('consumer a regex=t.*', 'topic tb 1')
+    script.topics.lookups = 0
+    expect(await script.run('beat a', 'beat a')).toEqual(['a: epoch 3, [t0 t1 tb0]', 'a: epoch 3'])
+    expect(script.topics.lookups).toBe(5)
+  })
+
+  test.each([10, 100])('for one more member writes as few records with %d members', async count => {
+    const script = await scriptAfter(`topic t ${2 * count}`)
+    for (let i = 0; i < count; i++) await script.run(`consumer m${i} topics=t`)
+    const { endOffset } = script.log
+    await script.run('consumer last topics=t')
+    expect(script.log.endOffset - endOffset).toBe(6)
+  })
+})
+
+test('refuses a member that cannot be stored, and nobody else notices', async () => {
+  const script = await scriptAfter('consumer a topics=t')
+  const topics = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(30_000, 'x'))
+  const id = 'x'.repeat(32_767)
+  expect(await script.run(`consumer b topics=${topics}`, `consumer ${id} topics=t`, 'beat a')).toEqual([
+    'b: INVALID_REQUEST',
+    `${id}: INVALID_REQUEST`,
+    'a: epoch 2',
+  ])
+})
