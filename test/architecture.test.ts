@@ -611,11 +611,6 @@ test('every handler file is in the list of handlers', () => {
 })
 
 test('every source file is reached from the package or the command', () => {
-  const waiting = new Set([
-    // This file has the schemas of all records in internal topics. A test compares these schemas with
-    // Kafka's. The broker will use this file when it supports the new group protocols.
-    'src/protocol/internal/coordinator-records.ts',
-  ])
   const byPath = new Map(product.map(file => [file.path, file]))
   const reached = new Set<string>()
   const visit = (path: string) => {
@@ -626,13 +621,9 @@ test('every source file is reached from the package or the command', () => {
   }
   const entries = [...entryPoints.map(({ name }) => name), ...programs, ...standalonePrograms, 'node-version']
   for (const entry of entries) visit(`src/${entry}.ts`)
-  const findings = [...waiting]
-    .filter(path => reached.has(path))
-    .map(path => `${path}:1: it is reached, so the list of unreached files must not name it`)
-  for (const path of waiting) visit(path)
-  findings.push(
-    ...product.filter(({ path }) => !reached.has(path)).map(({ path }) => `${path}:1: nobody imports it`),
-  )
+  const findings = product
+    .filter(({ path }) => !reached.has(path))
+    .map(({ path }) => `${path}:1: nobody imports it`)
   expect(findings).toEqual([])
 })
 

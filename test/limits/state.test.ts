@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { BrokerOptions } from '../../src/index.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { AddPartitionsToTxn } from '../../src/protocol/messages/add-partitions-to-txn.ts'
+import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
 import { CreatePartitions } from '../../src/protocol/messages/create-partitions.ts'
 import { EndTxn } from '../../src/protocol/messages/end-txn.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
@@ -10,6 +11,7 @@ import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
+import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
 import { hitsOf, until } from '../support/limit-hits.ts'
 import { createTopic, fetchAll, produce, startLiveBroker } from '../support/live-broker.ts'
 import type { RawClient } from '../support/raw-client.ts'
@@ -102,6 +104,33 @@ test('one member too many gets GROUP_MAX_SIZE_REACHED', async () => {
   expect((await join(client, 'g')).errorCode).toBe(0)
   expect((await join(await connect(), 'g')).errorCode).toBe(ErrorCode.GROUP_MAX_SIZE_REACHED)
   expect(await hitsOf(broker, 'group.max.size')).toBe(1)
+})
+
+test('so does one member too many in a consumer group or a streams group', async () => {
+  const { broker, client } = await startGroups({ 'group.consumer.max.size': 1, 'group.streams.max.size': 1 })
+  const join = { memberEpoch: 0, rebalanceTimeoutMs: 10_000 }
+  const consumer = { ...join, groupId: 'c', subscribedTopicNames: [], topicPartitions: [] }
+  const tasks = {
+    activeTasks: [],
+    standbyTasks: [],
+    warmupTasks: [],
+    topology: { epoch: 0, subtopologies: [] },
+  }
+  const thread = { ...join, ...tasks, groupId: 's', endpointInformationEpoch: 0 }
+  for (const [memberId, errorCode] of [
+    ['a', 0],
+    ['b', ErrorCode.GROUP_MAX_SIZE_REACHED],
+    ['a', 0],
+  ] as const) {
+    expect(await client.request(ConsumerGroupHeartbeat, 1, { ...consumer, memberId })).toMatchObject({
+      errorCode,
+    })
+    expect(await client.request(StreamsGroupHeartbeat, 1, { ...thread, memberId })).toMatchObject({
+      errorCode,
+    })
+  }
+  expect(await hitsOf(broker, 'group.consumer.max.size')).toBe(1)
+  expect(await hitsOf(broker, 'group.streams.max.size')).toBe(1)
 })
 
 test('drops the oldest unused member id when there are twice as many as allowed members', async () => {

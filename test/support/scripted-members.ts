@@ -69,7 +69,7 @@ interface Response {
 }
 
 abstract class HeartbeatMember extends ScriptedMember {
-  /** As a real client does after a failure, the member then sends all its fields. */
+  /** True after a failure. The member then sends all its fields, as a real client does. */
   #isUnsure = false
 
   protected abstract send(
@@ -234,7 +234,8 @@ function topologyOf(options: Options) {
 }
 
 /**
- * It gives all partitions up before it joins, unless it is `cooperative`. As the leader, it deals in turn.
+ * The member releases all partitions before it joins, unless it is `cooperative`. As the leader, it deals in
+ * turn.
  */
 export class ScriptedClassic extends ScriptedMember {
   #isJoining = false

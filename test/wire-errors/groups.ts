@@ -1,4 +1,5 @@
 /** The error codes of the group coordinator, each with requests that cause it. */
+import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
 import { DeleteGroups } from '../../src/protocol/messages/delete-groups.ts'
 import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
@@ -7,6 +8,7 @@ import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { OffsetDelete } from '../../src/protocol/messages/offset-delete.ts'
+import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
 import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
 import { subscription } from '../support/group-script.ts'
@@ -46,6 +48,12 @@ const commit = (
   return ask(OffsetCommit, version, { groupId: 'g', memberId: '', topics, ...change })
 }
 
+const JOIN = { groupId: 'g', memberId: 'a', memberEpoch: 0, rebalanceTimeoutMs: 10_000 }
+
+/** Lets a member join a consumer group. */
+const beat = (ask: Ask, change: Partial<EncodableRequestOf<typeof ConsumerGroupHeartbeat>> = {}) =>
+  ask(ConsumerGroupHeartbeat, 1, { ...JOIN, subscribedTopicNames: ['t'], topicPartitions: [], ...change })
+
 const withGroups =
   (use: (ask: Ask, stage: Stage) => Promise<unknown>, config = {}) =>
   async (stage: Stage) => {
@@ -55,6 +63,46 @@ const withGroups =
   }
 
 export const groupErrors: readonly WireError[] = [
+  {
+    error: 'UNSUPPORTED_ASSIGNOR',
+    when: 'a consumer names an assignor that the broker lacks',
+    make: withGroups(ask => beat(ask, { serverAssignor: 'mine' })),
+  },
+  {
+    error: 'INVALID_REGULAR_EXPRESSION',
+    when: 'a consumer subscribes to an expression that is not RE2',
+    make: withGroups(ask => beat(ask, { subscribedTopicRegex: '(?=t)' })),
+  },
+  {
+    error: 'FENCED_MEMBER_EPOCH',
+    when: 'a consumer sends a heartbeat with another epoch',
+    make: withGroups(ask => beat(ask).then(() => beat(ask, { memberEpoch: 9 }))),
+  },
+  {
+    error: 'STALE_MEMBER_EPOCH',
+    when: 'a consumer commits with another epoch',
+    make: withGroups(ask =>
+      beat(ask).then(() => commit(ask, { memberId: 'a', generationIdOrMemberEpoch: 9 }, '', 1, 9)),
+    ),
+  },
+  {
+    error: 'UNRELEASED_INSTANCE_ID',
+    when: 'a consumer joins with the instance id of another',
+    make: withGroups(ask =>
+      beat(ask, { instanceId: 'i' }).then(() => beat(ask, { instanceId: 'i', memberId: 'b' })),
+    ),
+  },
+  {
+    error: 'STREAMS_INVALID_TOPOLOGY',
+    when: 'a topology reads a topic of the broker',
+    make: withGroups(ask => {
+      const reads = { subtopologyId: '0', sourceTopics: ['__consumer_offsets'], sourceTopicRegex: [] }
+      const none = { stateChangelogTopics: [], repartitionSinkTopics: [], repartitionSourceTopics: [] }
+      const topology = { epoch: 0, subtopologies: [{ ...reads, ...none, copartitionGroups: [] }] }
+      const tasks = { activeTasks: [], standbyTasks: [], warmupTasks: [] }
+      return ask(StreamsGroupHeartbeat, 1, { ...JOIN, ...tasks, topology, endpointInformationEpoch: 0 })
+    }),
+  },
   {
     error: 'INVALID_GROUP_ID',
     when: 'the name of a group is empty',

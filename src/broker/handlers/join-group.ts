@@ -10,7 +10,7 @@ import { handler } from '../requests/handler.ts'
 
 export const joinGroup = handler(JoinGroup, {
   versions: [0, 9],
-  notes: 'Clients assign the partitions: the response to the leader lists all members.',
+  notes: 'In a classic group, clients assign the partitions: the response to the leader lists all members.',
   handle(request, context) {
     context.broker.consumerObserver?.onJoin(context, request.groupId)
     return context.broker.groups.join(request, groupContextOf(context))

@@ -320,7 +320,7 @@ test('DescribeConfigs returns every topic setting with its value and source', as
       includeSynonyms: true,
     })
   const { configs } = (await describe(2, 't')).results[0]!
-  expect(configs).toHaveLength(33)
+  expect(configs).toHaveLength(37)
   expect(configs.find(one => one.name === 'retention.ms')).toMatchObject({ value: '1234', configSource: 1 })
   expect(configs.find(one => one.name === 'flush.messages')).toMatchObject({ value: '1' })
   const broker = (await describe(4, '1')).results[0]!

@@ -20,6 +20,8 @@ async function finalizedLevel(client: RawClient): Promise<number> {
     'metadata.version',
     LEVEL_FEATURE,
     'transaction.version',
+    'group.version',
+    'streams.version',
   ])
   expect(finalizedFeatures.map(({ name }) => name)).toEqual(supportedFeatures.map(({ name }) => name))
   const level = finalizedFeatures[0]!.maxVersionLevel

@@ -84,8 +84,17 @@ test('defaults differ from Kafka’s only where `kafka` says so', () => {
     .filter(({ setting }) => setting.kafkaDefault !== undefined)
     .map(({ name, setting }) => `${name} ${setting.kafkaDefault} -> ${setting.default}`)
   expect(differences).toEqual([
-    'group.coordinator.rebalance.protocols classic,consumer,streams -> classic',
+    'group.consumer.assignment.interval.ms 1000 -> 0',
+    'group.consumer.heartbeat.interval.ms 5000 -> 1000',
+    'group.consumer.max.size 2147483647 -> 5000',
+    'group.consumer.min.heartbeat.interval.ms 5000 -> 100',
+    'group.consumer.min.session.timeout.ms 45000 -> 1000',
     'group.max.size 2147483647 -> 1000',
+    'group.streams.assignment.interval.ms 1000 -> 0',
+    'group.streams.heartbeat.interval.ms 5000 -> 1000',
+    'group.streams.max.size 2147483647 -> 5000',
+    'group.streams.min.heartbeat.interval.ms 5000 -> 100',
+    'group.streams.min.session.timeout.ms 45000 -> 1000',
     'listeners PLAINTEXT://:9092 -> PLAINTEXT://localhost:9092',
     'log.dir /tmp/kafka-logs -> ./data',
     'log.flush.interval.messages 9223372036854775807 -> 1',
@@ -128,6 +137,8 @@ test('each setting with an effect is read somewhere', () => {
   const unread = [...settingsTable.values()]
     .filter(({ ignored, name }) => !ignored && !sources.some(code => code.includes(`'${name}'`)))
     .map(({ name }) => name)
+    // `group-settings` puts these names together from the type of a group.
+    .filter(name => !/^group\.(consumer|streams)\..*\.(interval|timeout)\.ms$/.test(name))
   expect(unread).toEqual(indirect)
 })
 

@@ -6,7 +6,7 @@ const config = loadConfig()
 const parse = (values: Record<string, string>) => parseGroupSettings(config, new Map(Object.entries(values)))
 
 test('allows every default, and returns it in Kafka’s spelling', () => {
-  for (const [name, setting] of Object.entries(groupSettings)) {
+  for (const [name, setting] of Object.entries(groupSettings).filter(([, one]) => one.default !== null)) {
     expect([...parse({ [name]: ` ${setting.default} ` })]).toEqual([[name, setting.default]])
   }
 })

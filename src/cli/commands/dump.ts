@@ -16,6 +16,7 @@ const examples = `
 Examples:
   loggerhead dump data/greetings-0/00000000000000000000.log
   loggerhead dump --records data/greetings-0/*.log
+  loggerhead dump --records data/__consumer_offsets-*/*.log      groups and their offsets, as JSON
   loggerhead dump data/greetings-0/leader-epoch-checkpoint data/meta.properties
   loggerhead dump prices                      the entries of an embedded store`
 

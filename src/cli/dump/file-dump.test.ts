@@ -1,15 +1,22 @@
+import { dirname } from 'node:path'
 import { expect, test } from 'vitest'
 import { listKafkaFiles, readKafkaFile, readOldMessages } from '../../../test/support/kafka-log.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
+import {
+  encodeRecordKey,
+  encodeRecordValue,
+  groupRecords,
+} from '../../protocol/internal/coordinator-records.ts'
+import { buildBatch } from '../../protocol/record.ts'
 import { openWal } from '../../storage/wal/wal.ts'
 import { describeFile } from './file-dump.ts'
 
 const LOG = '00000000000000000000.log'
 
 async function dump(name: string, bytes: Buffer, records = false): Promise<string[]> {
-  const disk = new MemoryDisk({ folders: ['/data'] })
+  const disk = new MemoryDisk({ folders: [dirname(`/data/${name}`)] })
   const file = await disk.open(`/data/${name}`, { mode: 'create' })
   await file.write(0, [bytes])
   await file.close()
@@ -35,6 +42,27 @@ test('prints batches, and records in every compression', async () => {
   const lines = await dump(LOG, log, true)
   expect(lines).toHaveLength(15 + 600)
   expect(lines.at(-1)).toMatch(/^ {2}offset 599 .* key ".+" value "zstd .+" headers \{"from": "kcat"\}$/)
+})
+
+test('prints the records of groups as JSON, and those that it cannot decode as bytes', async () => {
+  const { consumerGroupMetadata: type, streamsGroupTopology } = groupRecords
+  const key = encodeRecordKey(type, { groupId: 'billing' })
+  const records = [
+    { key, value: encodeRecordValue(type, { epoch: 3 }) },
+    { key: encodeRecordKey(streamsGroupTopology, { groupId: 'counts' }), value: null },
+    { key, value: Buffer.from('0009', 'hex') },
+    { key: Buffer.from('0099', 'hex'), value: null },
+  ]
+  const log = buildBatch(records.map(record => ({ ...record, timestamp: 0 })))
+  const texts = async (folder: string) =>
+    (await dump(`${folder}/${LOG}`, log, true)).slice(1).map(line => line.replace(/^.*Z /, ''))
+  expect(await texts('__consumer_offsets-7')).toEqual([
+    'consumerGroupMetadata key {"groupId":"billing"} value {"epoch":3}',
+    'streamsGroupTopology key {"groupId":"counts"} value null',
+    `key 0x${key.toString('hex')} value 0x0009`,
+    'key 0x0099 value null',
+  ])
+  expect((await texts('orders-7'))[0]).toMatch(/^key 0x0003/)
 })
 
 test('prints a log larger than its window, and a batch larger than that', async () => {

@@ -27,7 +27,7 @@ export interface RecordType<Key extends Fields = Fields, Value extends Fields = 
 
 // biome-ignore lint/suspicious/noExplicitAny: accepts all types of records
 type AnyRecordType = RecordType<any, any>
-type RecordTypes = Readonly<Record<string, AnyRecordType>>
+export type RecordTypes = Readonly<Record<string, AnyRecordType>>
 
 function recordType<Key extends Fields, Value extends Fields>(
   number: number,

@@ -46,6 +46,7 @@ interface Slot extends ThreadTasks {
 /** An instance of the application, which is one process. */
 interface Instance {
   readonly slots: Slot[]
+  readonly tags: Thread['tags']
   load: number
 }
 
@@ -68,7 +69,7 @@ export function assignTasks(
 ): ThreadTasks[] {
   const instances = new Map<string, Instance>()
   const slots = threads.map((thread, order) => {
-    const instance = instances.get(thread.processId) ?? { slots: [], load: 0 }
+    const instance = instances.get(thread.processId) ?? { slots: [], tags: thread.tags, load: 0 }
     const slot: Slot = { thread, instance, order, active: new Map(), standby: new Map(), actives: 0, load: 0 }
     instances.set(thread.processId, instance)
     instance.slots.push(slot)
@@ -143,37 +144,55 @@ function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
 
 /** Adds one standby task for each task. Those that can stay where they are come first. */
 function assignStandbys(tasks: readonly Task[], instances: readonly Instance[], loadMax: number): void {
-  const hasTags = instances[0]!.slots[0]!.thread.tags.length > 0
+  // The work grows with the zones, which are the instances with equal tags, and not with all instances.
+  const zones = [...Map.groupBy(instances, ({ tags }) => JSON.stringify(tags)).values()]
+  const bestZonesOf = (task: Task) => {
+    const spreads = zones.map(zone => (zone.some(one => !hasCopy(task, one)) ? spreadOf(task, zone[0]!) : -1))
+    const spreadMax = Math.max(...spreads)
+    return { spreads, spreadMax }
+  }
   const homeless = tasks.filter(task => {
-    const spreadMax = hasTags ? Math.max(...instances.map(instance => spreadOf(task, instance))) : 0
+    const { spreadMax } = bestZonesOf(task)
     for (const warm of task.warm) {
       const slot = warm.load < loadMax ? warm : leastLoaded(warm.instance)
-      if (slot.load >= loadMax || spreadOf(task, slot.instance) < spreadMax) continue
+      if (slot.load >= loadMax || hasCopy(task, slot.instance) || spreadOf(task, slot.instance) < spreadMax)
+        continue
       place(task, slot, slot.standby)
       return false
     }
     return true
   })
+  const heaps = zones.map(zone => new Heap(byLoadPerThread, zone.toSorted(byLoadPerThread)))
   for (const task of homeless) {
-    let best = { instance: instances[0]!, spread: -1, load: 0 }
-    for (const instance of instances) {
-      const [spread, load] = [spreadOf(task, instance), instance.load / instance.slots.length]
-      if (spread > best.spread || (spread === best.spread && load < best.load))
-        best = { instance, spread, load }
+    const { spreads, spreadMax } = bestZonesOf(task)
+    const taken: [Heap<Instance>, Instance][] = []
+    let best: Heap<Instance> | undefined
+    for (const heap of heaps.filter((_, i) => spreads[i] === spreadMax)) {
+      while (hasCopy(task, heap.first!)) taken.push([heap, heap.pop()!])
+      if (!best || byLoadPerThread(heap.first!, best.first!) < 0) best = heap
     }
-    const slot = leastLoaded(best.instance)
+    const instance = best!.pop()!
+    const slot = leastLoaded(instance)
     place(task, slot, slot.standby)
+    best!.push(instance)
+    for (const [heap, one] of taken) heap.push(one)
   }
 }
 
-/** Returns in how many tags a process differs from all copies of a task, or −1 if it has a copy. */
-function spreadOf({ copies }: Task, instance: Instance): number {
-  for (const copy of copies) if (copy.instance === instance) return -1
+function hasCopy({ copies }: Task, instance: Instance): boolean {
+  return copies.some(copy => copy.instance === instance)
+}
+
+/** Returns in how many tags an instance differs from all copies of a task. */
+function spreadOf({ copies }: Task, { tags }: Instance): number {
   let spread = 0
-  const { tags } = instance.slots[0]!.thread
   for (let i = 0; i < tags.length; i++)
-    if (tags[i] !== undefined && copies.every(({ thread }) => thread.tags[i] !== tags[i])) spread++
+    if (tags[i] !== undefined && copies.every(({ instance }) => instance.tags[i] !== tags[i])) spread++
   return spread
+}
+
+function byLoadPerThread(a: Instance, b: Instance): number {
+  return a.load / a.slots.length - b.load / b.slots.length || a.slots[0]!.order - b.slots[0]!.order
 }
 
 function leastLoaded({ slots }: Instance): Slot {

@@ -36,7 +36,7 @@ import { admit } from './admission.ts'
 import type { JoinInput, Leaver, SyncInput } from './group-input.ts'
 import { type GroupMember, metadataOf, NO_BYTES, newMember, offersSame } from './group-member.ts'
 import {
-  describeMember,
+  describeGroup,
   fromMemberRecord,
   type GroupRecord,
   recordBytesMax,
@@ -177,8 +177,7 @@ export class ClassicGroup implements Group {
    * A commit in a transaction may have generation −1 at all times, because old clients send no generation
    * (KIP-447). It also counts during a rebalance: the transaction may contain what the member did before.
    */
-  checkCommit(claim: MemberClaim, now: Now, commit?: Pick<Commit, 'isTransactional'>): number {
-    const isTransactional = commit?.isTransactional
+  checkCommit(claim: MemberClaim, now: Now, { isTransactional }: Partial<Commit> = {}): number {
     if (claim.generationId < 0 && this.#state === 'Empty') return ErrorCode.NONE
     if (claim.generationId < 0 && claim.memberId === '' && claim.groupInstanceId === null) {
       return isTransactional ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
@@ -224,13 +223,7 @@ export class ClassicGroup implements Group {
   }
 
   describe() {
-    const stable = this.#state === 'Stable'
-    return {
-      groupState: this.#state,
-      protocolType: this.#protocolType ?? '',
-      protocolData: stable ? (this.#protocolName ?? '') : '',
-      members: Array.from(this.#members.all(), member => describeMember(member, this.#protocolName, stable)),
-    }
+    return describeGroup(this.#state, this.#protocolType, this.#protocolName, this.#members.all())
   }
 
   records(): KeyedRecord[] {

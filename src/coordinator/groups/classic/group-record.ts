@@ -1,4 +1,5 @@
 /** The stored form of a classic group, and its conversion. */
+import type { ClassicDescription } from '../group.ts'
 import { type GroupMember, metadataOf, NO_BYTES } from './group-member.ts'
 
 /** The fields of Kafka's GroupMetadataValue. */
@@ -57,17 +58,28 @@ export function fromMemberRecord(record: MemberRecord, protocolName: string | nu
 }
 
 /**
- * Returns a member for DescribeGroups. Its subscription is included only if the group is stable, because only
- * then has the group agreed on a protocol.
+ * Returns a group for DescribeGroups. Subscriptions are included only if the group is stable, because only
+ * then has it agreed on a protocol.
  */
-export function describeMember(member: GroupMember, protocolName: string | null, stable: boolean) {
+export function describeGroup(
+  groupState: string,
+  protocolType: string | null,
+  protocolName: string | null,
+  members: Iterable<GroupMember>,
+): ClassicDescription {
+  const isStable = groupState === 'Stable'
   return {
-    memberId: member.id,
-    groupInstanceId: member.groupInstanceId,
-    clientId: member.clientId,
-    clientHost: member.clientHost,
-    memberMetadata: stable ? metadataOf(member, protocolName) : NO_BYTES,
-    memberAssignment: member.assignment,
+    groupState,
+    protocolType: protocolType ?? '',
+    protocolData: isStable ? (protocolName ?? '') : '',
+    members: Array.from(members, member => ({
+      memberId: member.id,
+      groupInstanceId: member.groupInstanceId,
+      clientId: member.clientId,
+      clientHost: member.clientHost,
+      memberMetadata: isStable ? metadataOf(member, protocolName) : NO_BYTES,
+      memberAssignment: member.assignment,
+    })),
   }
 }
 

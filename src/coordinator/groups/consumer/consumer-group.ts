@@ -22,7 +22,7 @@ import { assignUniformly } from '../assignors/uniform.ts'
 import type { JoinInput, SyncInput } from '../classic/group-input.ts'
 import { type JoinResponse, refusedJoin, type SyncResponse } from '../classic/group-responses.ts'
 import type { ClassicDescription, CommittedPartition, MemberClaim } from '../group.ts'
-import { type Items, someItem, type Target } from '../heartbeat/assignment.ts'
+import { type Items, someItem, type Target, unionOf } from '../heartbeat/assignment.ts'
 import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
 import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
@@ -212,7 +212,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   describe(): ClassicDescription {
     return classicDescriptionOf(this, this.assignorName, ({ metadata, current }) => ({
       topics: [...this.#subscriptions.topicsOf(this.#subscriptions.of(metadata))],
-      partitions: namesOf(current.assigned, this.world.topics),
+      partitions: namesOf(unionOf(current.assigned, current.revoking), this.world.topics),
     }))
   }
 

@@ -135,6 +135,7 @@ export function downgrade(
     protocol,
     leader: members[0]!.memberId,
     currentStateTimestamp: clock.wall(),
-    members: [...members, DEPARTED],
+    // A group is stable here if a classic static member has taken the place of the last other one.
+    members: group.state === 'Stable' ? members : [...members, DEPARTED],
   }
 }

@@ -1,7 +1,7 @@
 /** Describes groups in which the coordinator assigns: for ConsumerGroupDescribe, and for DescribeGroups. */
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ClassicDescription } from '../group.ts'
-import { type Items, listsOf } from '../heartbeat/assignment.ts'
+import { type Items, listsOf, unionOf } from '../heartbeat/assignment.ts'
 import type { HeartbeatGroup, HeartbeatGroupState } from '../heartbeat/heartbeat-group.ts'
 import type { Member, MemberMetadata } from '../heartbeat/members.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
@@ -37,7 +37,7 @@ export function describeConsumers(
       clientHost: metadata.clientHost,
       subscribedTopicNames: metadata.subscribedTopicNames,
       subscribedTopicRegex: metadata.subscribedTopicRegex ?? '',
-      assignment: named(current.assigned),
+      assignment: named(unionOf(current.assigned, current.revoking)),
       targetAssignment: named(target),
       memberType: metadata.classicMemberMetadata ? CLASSIC_MEMBER : CONSUMER_MEMBER,
     })),

@@ -36,6 +36,16 @@ export function assignItem(
   else assignment.set(key, new Map([[number, epoch]]))
 }
 
+export function removeItem(assignment: Map<string, Map<number, number>>, key: string, number: number): void {
+  const epochs = assignment.get(key)
+  if (epochs?.delete(number) && epochs.size === 0) assignment.delete(key)
+}
+
+/** Returns all items of two sets. */
+export function unionOf(one: Items, other: Items): Items {
+  return other.size === 0 ? one : targetFrom([...listsOf(one), ...listsOf(other)])
+}
+
 export function someItem(items: Items, test: (key: string, number: number) => boolean): boolean {
   for (const [key, numbers] of items) for (const number of numbers.keys()) if (test(key, number)) return true
   return false

@@ -125,7 +125,7 @@ class Run {
 function claimsOf({ id, owned, options }: ScriptedMember): string[] {
   const tasks = owned.filter(item => item.includes('_'))
   const states = tasks.map(task => `${task.slice(1)} in ${options.process ?? id}`)
-  return [...owned.filter(item => !item.startsWith('s')), ...states]
+  return [...owned.filter(item => !item.startsWith('s')), ...new Set(states)]
 }
 
 /** Kafka refuses to load a log in which a tombstone comes before those of the records that depend on it. */

@@ -37,7 +37,7 @@ import {
   STATIC_LEAVE_EPOCH,
 } from './members.ts'
 import { DutyCycle, heartbeatIntervalOf } from './pace.ts'
-import { type CurrentAssignment, reconcile } from './reconcile.ts'
+import { type CurrentAssignment, type RoleChange, reconcile } from './reconcile.ts'
 import {
   decodeTargetEpoch,
   encodeTargetEpoch,
@@ -260,6 +260,10 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     return this.members.ownersOf(key, number).every(owner => owner === member)
   }
 
+  protected roleChangeOf(_member: Member<M>, _key: string, _number: number): RoleChange | undefined {
+    return undefined
+  }
+
   /** Returns the part of a member's target that it still wants, while the next target has to wait. */
   protected wantedOf(member: Member<M>): Items {
     return member.target
@@ -360,6 +364,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       targetEpoch: this.#targetEpoch,
       owned,
       isFree: (key, number) => this.isFree(member, key, number),
+      roleChangeOf: (key, number) => this.roleChangeOf(member, key, number),
     })
     if (next === current) return false
     // The epoch of the request stays valid, so that a member may miss several responses in a row.

@@ -8,9 +8,18 @@
  *
  * Invariants:
  * - A member stays at its epoch, and gets no new items, until it has reported that it gave up the old ones.
+ *   Only a task that changes its role is given up and granted in one step.
  * - A member gets an item only when the item is free. So an item never has two owners.
  */
-import { type Assignment, assignItem, hasItem, type Items, NO_ITEMS, someItem } from './assignment.ts'
+import {
+  type Assignment,
+  assignItem,
+  hasItem,
+  type Items,
+  NO_ITEMS,
+  removeItem,
+  someItem,
+} from './assignment.ts'
 
 /** The states of a member, in the order of their numbers in Kafka's records. */
 export const MEMBER_STATES = ['stable', 'unrevoked', 'unreleased'] as const
@@ -41,6 +50,15 @@ export interface Goal {
   readonly owned: Items | null
   /** Returns whether the member may get an item now. */
   isFree(key: string, number: number): boolean
+  /** For an item that the target lacks: returns the one in the target that takes its place. */
+  roleChangeOf(key: string, number: number): RoleChange | undefined
+}
+
+/** The same task of a streams group in another role. Its state stays open if both change in one response. */
+export interface RoleChange {
+  readonly key: string
+  /** Whether a standby task becomes active. It stays until the active task is free. */
+  readonly isPromotion: boolean
 }
 
 /** Returns the member's next assignment, which is `current` itself if the member cannot move. */
@@ -48,17 +66,13 @@ export function reconcile(current: CurrentAssignment, goal: Goal): CurrentAssign
   const { target, targetEpoch, owned } = goal
   const ownsAny = (items: Items) => someItem(items, (key, number) => !owned || hasItem(owned, key, number))
   if (ownsAny(current.revoking)) return current
-  const assigned = new Map<string, Map<number, number>>()
-  const revoking = new Map<string, Map<number, number>>()
-  for (const [key, epochs] of current.assigned) {
-    for (const [number, epoch] of epochs)
-      assignItem(hasItem(target, key, number) ? assigned : revoking, key, number, epoch)
-  }
+  const { assigned, revoking, promotions } = divide(current, goal)
   const previousEpoch = current.epoch
   if (ownsAny(revoking))
     return { epoch: current.epoch, previousEpoch, state: 'unrevoked', assigned, revoking }
   let state: CurrentAssignment['state'] = 'stable'
   let hasMoved = revoking.size > 0 || current.epoch !== targetEpoch
+  revoking.clear()
   for (const [key, numbers] of target) {
     for (const number of numbers.keys()) {
       if (hasItem(assigned, key, number)) continue
@@ -68,6 +82,30 @@ export function reconcile(current: CurrentAssignment, goal: Goal): CurrentAssign
       } else state = 'unreleased'
     }
   }
+  for (const { key, number, epoch, activeKey } of promotions) {
+    if (!hasItem(assigned, activeKey, number)) continue
+    // The member may miss this response, so the standby task is its own until it reports otherwise.
+    removeItem(assigned, key, number)
+    assignItem(revoking, key, number, epoch)
+    state = 'unrevoked'
+  }
   if (!hasMoved && state === current.state) return current
-  return { epoch: targetEpoch, previousEpoch, state, assigned, revoking: NO_ITEMS }
+  return { epoch: targetEpoch, previousEpoch, state, assigned, revoking }
+}
+
+/** Divides the items of a member into those that it keeps for now, and those that it must give up. */
+function divide(current: CurrentAssignment, { target, roleChangeOf }: Goal) {
+  const assigned = new Map<string, Map<number, number>>()
+  const revoking = new Map<string, Map<number, number>>()
+  const promotions = []
+  for (const [key, epochs] of current.assigned) {
+    for (const [number, epoch] of epochs) {
+      const isKept = hasItem(target, key, number)
+      const change = isKept ? undefined : roleChangeOf(key, number)
+      assignItem(isKept || change?.isPromotion ? assigned : revoking, key, number, epoch)
+      if (change?.isPromotion) promotions.push({ key, number, epoch, activeKey: change.key })
+      else if (change) assignItem(assigned, change.key, number, epoch)
+    }
+  }
+  return { assigned, revoking, promotions }
 }

@@ -23,7 +23,15 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import { assignTasks } from '../assignors/sticky-tasks.ts'
 import { classicDescriptionOf } from '../consumer/description.ts'
 import type { ClassicDescription, CommittedPartition } from '../group.ts'
-import { addItem, areSame, type Items, NO_ITEMS, someItem, type Target } from '../heartbeat/assignment.ts'
+import {
+  addItem,
+  areSame,
+  hasItem,
+  type Items,
+  NO_ITEMS,
+  someItem,
+  type Target,
+} from '../heartbeat/assignment.ts'
 import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
 import { KAFKA_INTERVAL_MS } from '../heartbeat/pace.ts'
@@ -93,7 +101,9 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   }
 
   override get state() {
-    return this.size > 0 && this.#topology.plan.problem ? 'NotReady' : super.state
+    if (this.size > 0 && this.#topology.plan.problem) return 'NotReady'
+    // The next heartbeat will notice that the topics have changed.
+    return this.size > 0 && this.#topology.hash !== this.#topicsHash ? 'Assigning' : super.state
   }
 
   get topology(): PlannedTopology {
@@ -249,6 +259,11 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
         .ownersOf(role + key.slice(1), number)
         .every(one => one === member || !isInTheWay(one))
     })
+  }
+
+  protected override roleChangeOf({ target }: Thread, key: string, number: number) {
+    const role = Object.values(Role).find(one => hasItem(target, one + key.slice(1), number))
+    return role && { key: role + key.slice(1), isPromotion: role === Role.ACTIVE }
   }
 
   protected encodeGroup(): Buffer {

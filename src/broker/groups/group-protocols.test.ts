@@ -1,0 +1,199 @@
+import { expect, test } from 'vitest'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { ApiVersions } from '../../protocol/messages/api-versions.ts'
+import { ConsumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
+import { ConsumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
+import { CreateAcls } from '../../protocol/messages/create-acls.ts'
+import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
+import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
+import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
+import type { Api, Encodable, EncodableRequestOf, Fields } from '../../protocol/schema.ts'
+import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+
+const SETTINGS = { 'offsets.topic.num.partitions': 1, 'group.streams.initial.rebalance.delay.ms': 0 }
+const WITH_RULES = {
+  ...SETTINGS,
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': true,
+} as const
+
+/** Sends a request to the coordinator, when it has loaded its groups. */
+async function ask<Request extends Fields, Response extends Fields>(
+  cluster: SimulatedCluster,
+  api: Api<Request, Response>,
+  request: Encodable<Request>,
+) {
+  const nodeId = await cluster.client.findCoordinator('g')
+  await cluster.until(
+    () => [...cluster.brokers.get(nodeId)!.context.groups.runtime.coordinators()].length > 0,
+  )
+  return await cluster.ask(nodeId, api, request)
+}
+
+function consumer(
+  cluster: SimulatedCluster,
+  change: Partial<EncodableRequestOf<typeof ConsumerGroupHeartbeat>>,
+) {
+  const join = { groupId: 'g', memberId: 'a', memberEpoch: 0, rebalanceTimeoutMs: 9_000, topicPartitions: [] }
+  return ask(cluster, ConsumerGroupHeartbeat, { ...join, subscribedTopicNames: [], ...change })
+}
+
+function thread(cluster: SimulatedCluster) {
+  const changelog = {
+    name: 'log',
+    partitions: 0,
+    replicationFactor: 0,
+    topicConfigs: [{ key: 'cleanup.policy', value: 'compact' }],
+  }
+  const none = {
+    sourceTopicRegex: [],
+    repartitionSinkTopics: [],
+    repartitionSourceTopics: [],
+    copartitionGroups: [],
+  }
+  return ask(cluster, StreamsGroupHeartbeat, {
+    ...{
+      groupId: 'g',
+      memberId: 'a',
+      memberEpoch: 0,
+      rebalanceTimeoutMs: 9_000,
+      endpointInformationEpoch: 0,
+    },
+    ...{ activeTasks: [], standbyTasks: [], warmupTasks: [] },
+    topology: {
+      epoch: 0,
+      subtopologies: [
+        { ...none, subtopologyId: '0', sourceTopics: ['t'], stateChangelogTopics: [changelog] },
+      ],
+    },
+  })
+}
+
+async function targetsOf(cluster: SimulatedCluster) {
+  const { groups } = await ask(cluster, ConsumerGroupDescribe, {
+    groupIds: ['g'],
+    includeAuthorizedOperations: false,
+  })
+  const { errorCode, members } = groups[0]!
+  const targets = members.map(one =>
+    one.targetAssignment.topicPartitions.map(t => `${t.topicName} ${t.partitions}`),
+  )
+  return errorCode === ErrorCode.NONE ? targets : errorName(errorCode)
+}
+
+/** Adds a rule. Others then lose the rights on the resource that they had because it had no rules. */
+async function allow(
+  cluster: SimulatedCluster,
+  user: string,
+  operation: number,
+  resourceType: number,
+  resourceName: string,
+) {
+  const rule = { resourcePatternType: PatternType.LITERAL, host: '*', permissionType: Permission.ALLOW }
+  const creations = [{ ...rule, principal: `User:${user}`, operation, resourceType, resourceName }]
+  expect((await cluster.ask(1, CreateAcls, { creations })).results[0]!.errorCode).toBe(ErrorCode.NONE)
+  await cluster.pause(500)
+}
+
+test('a cluster offers the new protocols from their feature level on', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const offered = async () => {
+        const { apiKeys, finalizedFeatures } = await cluster.ask(1, ApiVersions, {
+          clientSoftwareName: 'a',
+          clientSoftwareVersion: '1',
+        })
+        return [
+          apiKeys.some(({ apiKey }) => apiKey === 68),
+          finalizedFeatures.some(({ name }) => name === 'group.version'),
+        ]
+      }
+      expect(await offered()).toEqual([false, false])
+      cluster.levels = { oldest: 1, newest: FeatureLevel.GROUP_PROTOCOLS }
+      for (const nodeId of cluster.nodes) {
+        await cluster.brokers.get(nodeId)!.close()
+        await cluster.start(nodeId)
+      }
+      await cluster.pause(5_000)
+      expect(await offered()).toEqual([false, false])
+      const controller = [...cluster.brokers.values()].find(({ context }) => context.cluster.isController)!
+      await controller.context.cluster.admin.raiseLevel(FeatureLevel.GROUP_PROTOCOLS, false)
+      await cluster.pause(500)
+      expect(await offered()).toEqual([true, true])
+    },
+    SETTINGS,
+    1,
+    { oldest: 1, newest: FeatureLevel.REGIONS },
+  ))
+
+test('a member gets the partitions that have a replica in its rack', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      await cluster.createTopic('t', [[2], [1], [2], [1]])
+      await consumer(cluster, { subscribedTopicNames: ['t'], rackId: 'rack-1' })
+      await consumer(cluster, { subscribedTopicNames: ['t'], rackId: 'rack-2', memberId: 'b' })
+      expect(await targetsOf(cluster)).toEqual([['t 1,3'], ['t 0,2']])
+    },
+    nodeId => ({ ...SETTINGS, 'broker.rack': `rack-${nodeId}` }),
+  ))
+
+test('the settings of a group take effect at once', () =>
+  SimulatedCluster.play(async cluster => {
+    await consumer(cluster, {})
+    const configs = [
+      { name: 'consumer.session.timeout.ms', configOperation: 0, value: '1000' },
+      { name: 'consumer.heartbeat.interval.ms', configOperation: 0, value: '200' },
+    ]
+    const resources = [{ resourceType: ConfigResource.GROUP, resourceName: 'g', configs }]
+    await cluster.ask(1, IncrementalAlterConfigs, { resources, validateOnly: false })
+    await cluster.pause(3_000)
+    expect(await consumer(cluster, { memberEpoch: 2 })).toMatchObject({
+      errorCode: 0,
+      heartbeatIntervalMs: 200,
+    })
+    await cluster.pause(1_100)
+    expect(await targetsOf(cluster)).toEqual([])
+  }, SETTINGS))
+
+test('a consumer needs the right to describe its topics, and an expression follows the rules', () =>
+  SimulatedCluster.play(async cluster => {
+    for (const name of ['open', 'secret']) await cluster.createTopic(name, [[1]])
+    await consumer(cluster, { subscribedTopicRegex: 'open|secret' })
+    await allow(cluster, 'other', Operation.READ, ResourceType.TOPIC, 'secret')
+    expect(await targetsOf(cluster)).toBe('TOPIC_AUTHORIZATION_FAILED')
+    await consumer(cluster, { subscribedTopicRegex: 'open|secret' })
+    expect(await targetsOf(cluster)).toEqual([['open 0']])
+    const { errorCode } = await consumer(cluster, { memberId: 'b', subscribedTopicNames: ['open', 'secret'] })
+    expect(errorName(errorCode)).toBe('TOPIC_AUTHORIZATION_FAILED')
+    await allow(cluster, 'ANONYMOUS', Operation.DESCRIBE, ResourceType.GROUP, 'g')
+    expect(errorName((await consumer(cluster, {})).errorCode)).toBe('GROUP_AUTHORIZATION_FAILED')
+  }, WITH_RULES))
+
+test('the internal topics of a streams group are created with the rights of its member', () =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [[1], [2]])
+    await cluster.client.findCoordinator('g')
+    await allow(cluster, 'ANONYMOUS', Operation.DESCRIBE, ResourceType.TOPIC, 'log')
+    await allow(cluster, 'ANONYMOUS', Operation.ALTER, ResourceType.CLUSTER, 'kafka-cluster')
+    await thread(cluster)
+    expect((await thread(cluster)).status![0]!.statusDetail).toContain('may not create the topic log')
+    await allow(cluster, 'ANONYMOUS', Operation.CREATE, ResourceType.TOPIC, 'log')
+    await cluster.pause(1_000)
+    await thread(cluster)
+    await cluster.pause(1_000)
+    expect(await thread(cluster)).toMatchObject({ status: [], activeTasks: [{ partitions: [0, 1] }] })
+    const { metadata } = cluster.brokers.get(1)!.context.cluster
+    expect([...metadata.configsOf(ConfigResource.TOPIC, 'log')]).toEqual([['cleanup.policy', 'compact']])
+    await allow(cluster, 'other', Operation.READ, ResourceType.TOPIC, 't')
+    expect(errorName((await thread(cluster)).errorCode)).toBe('TOPIC_AUTHORIZATION_FAILED')
+    const { groups } = await ask(cluster, StreamsGroupDescribe, {
+      groupIds: ['g'],
+      includeAuthorizedOperations: false,
+    })
+    expect(groups).toMatchObject([
+      { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, topology: null, members: [] },
+    ])
+  }, WITH_RULES))
