@@ -7,6 +7,8 @@ import type { Clock, Timer } from '../../src/base/clock.ts'
 export class ManualClock implements Clock {
   #mono = 0
   #wall: number
+  /** The time that passes with each call of `mono`, as if the work between two calls were slow. */
+  msPerReading = 0
   readonly #timers: { at: number; run: () => void }[] = []
 
   constructor(wall = 1_700_000_000_000) {
@@ -14,6 +16,7 @@ export class ManualClock implements Clock {
   }
 
   mono(): number {
+    this.#moveTo(this.#mono + this.msPerReading)
     return this.#mono
   }
 
@@ -49,7 +52,7 @@ export class ManualClock implements Clock {
       this.#moveTo(Math.max(next.at, this.#mono))
       next.run()
     }
-    this.#moveTo(end)
+    this.#moveTo(Math.max(end, this.#mono))
   }
 
   /** Lets the event loop run all work that is ready. */

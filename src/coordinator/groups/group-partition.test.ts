@@ -4,7 +4,9 @@ import { committed, openCoordinator } from '../../../test/support/group-client.t
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { openStateEngine } from '../../../test/support/state-engine.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { groupRecords } from '../../protocol/internal/coordinator-records.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
+import { recordOf } from './heartbeat/record-format.ts'
 
 const DAY_MS = 86_400_000
 
@@ -83,6 +85,14 @@ describe('loading', () => {
     expect(await coordinator.describeConsumerGroups(['g'])).toMatchObject([{ members: [{ memberId: 'a' }] }])
   })
 
+  test('ignores the records of share groups, and leaves them in the log', async () => {
+    const script = await scriptAfter()
+    await script.log.append([
+      { ...recordOf(groupRecords.shareGroupMetadata.number, ['g'], Buffer.alloc(15)), timestamp: 0 },
+    ])
+    expect(await script.run('failover', 'describe')).toEqual(['no group'])
+  })
+
   test('leaves a consumer group alone until the feature level allows it', async () => {
     const script = await scriptAfter('consumer a topics=t', 'commit a t0')
     const { endOffset } = script.log
@@ -134,6 +144,21 @@ describe('offsets', () => {
 })
 
 describe('the work', () => {
+  test('on a large target is done in slices, and a member that leaves meanwhile gets nothing', async () => {
+    const script = await scriptAfter('topic t 300', 'consumer a topics=t', 'consumer b topics=t')
+    script.clock.msPerReading = 1
+    expect(await script.run('consumer c topics=t', 'beat b')).toEqual(['c: epoch 3, []', 'b: epoch 3'])
+    await script.run('leave b')
+    expect(script.group?.state).toBe('Assigning')
+    script.clock.msPerReading = 0
+    await script.run('advance 5000', 'beat a', 'beat a c', 'failover')
+    expect([script.group?.state, script.group?.size, script.members.get('c')!.owned.length]).toEqual([
+      'Stable',
+      2,
+      150,
+    ])
+  })
+
   test.each([10, 1_000])('for a new topic does not grow with the %d topics that exist', async count => {
     const script = await scriptAfter()
     for (let i = 0; i < count; i++) script.topics.set(`other-${i}`, 1)

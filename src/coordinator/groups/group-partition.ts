@@ -32,7 +32,7 @@ import type { GroupStore } from './group-store.ts'
 import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
 import type { StoredRecord } from './heartbeat/record-format.ts'
 import { groupRecord } from './record-codec.ts'
-import { isClassicRecord, restoreGroups } from './restore.ts'
+import { areForeign, isClassicRecord, restoreGroups } from './restore.ts'
 
 export interface GroupPartitionOptions {
   readonly context: PartitionContext
@@ -73,6 +73,7 @@ export class GroupPartition implements PartitionCoordinator {
   async load(): Promise<void> {
     const budget = new TurnBudget(this.#context.clock)
     for (const [groupId, records] of await this.store.groups()) {
+      if (areForeign(records)) continue
       // An older broker would take over as the coordinator, and see only the classic records.
       const isDormant = !this.settings.hasNewProtocols() && !records.every(isClassicRecord)
       if (isDormant) this.#dormant.set(groupId, records)

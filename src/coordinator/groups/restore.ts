@@ -23,6 +23,11 @@ const TYPES: ReadonlyMap<number, GroupType> = new Map(
   }),
 )
 
+/** Returns whether all records are of a type of group that this version does not serve, such as share. */
+export function areForeign(records: readonly StoredRecord[]): boolean {
+  return records.length > 0 && records.every(({ type }) => !TYPES.has(type))
+}
+
 export function isClassicRecord({ type }: StoredRecord): boolean {
   return TYPES.get(type) === 'classic'
 }

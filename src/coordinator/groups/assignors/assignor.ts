@@ -3,6 +3,7 @@
  * the same result, and each partition of a subscribed topic is in exactly one target.
  */
 import type { Target } from '../heartbeat/assignment.ts'
+import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
 
 export interface Assignee {
@@ -18,5 +19,18 @@ export interface Assignee {
   readonly target: Target
 }
 
+/** Returns for each topic the readers that have it. A reader is a subscription, or has one. */
+export function* readersOf<Topic, Reader>(
+  readers: readonly Reader[],
+  topicsOf: (reader: Reader) => readonly Topic[],
+): Steps<Map<Topic, Reader[]>> {
+  const byTopic = new Map<Topic, Reader[]>()
+  for (const reader of readers) {
+    for (const topic of topicsOf(reader)) byTopic.get(topic)?.push(reader) ?? byTopic.set(topic, [reader])
+    yield
+  }
+  return byTopic
+}
+
 /** Returns the new target of each member, in the order of `members`. */
-export type Assignor = (members: readonly Assignee[]) => Target[]
+export type Assignor = (members: readonly Assignee[]) => Steps<Target[]>

@@ -3,13 +3,27 @@ import { byEffort } from '../../../../test/support/effort.ts'
 import { forEachSeed } from '../../../../test/support/seeds.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
 import { listsOf, NO_ITEMS, type Target } from '../heartbeat/assignment.ts'
+import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
 import type { Assignee } from './assignor.ts'
-import { assignRanges } from './range.ts'
-import { assignTasks, type Thread } from './sticky-tasks.ts'
-import { assignUniformly } from './uniform.ts'
+import * as range from './range.ts'
+import type { Thread } from './sticky-tasks.ts'
+import * as sticky from './sticky-tasks.ts'
+import * as uniform from './uniform.ts'
 
 const RUNS = byEffort({ quick: 100, ci: 2_000, long: 50_000 })
+
+/** Returns a function that takes all steps of a computation at once. */
+function atOnce<Args extends unknown[], Result>(start: (...args: Args) => Steps<Result>) {
+  return (...args: Args): Result => {
+    const steps = start(...args)
+    for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
+  }
+}
+
+const assignUniformly = atOnce(uniform.assignUniformly)
+const assignRanges = atOnce(range.assignRanges)
+const assignTasks = atOnce(sticky.assignTasks)
 
 function topic(name: string, partitions: number, racks: string[][] = []): TopicLayout {
   return { name, topicId: name, partitions, racks, hash: 0 }

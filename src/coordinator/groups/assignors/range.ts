@@ -5,26 +5,29 @@
  * Static members come first, by instance id, so a restart moves nothing. Without racks, each member gets a
  * range of numbers. With racks, it first gets numbers that have a replica in its rack, in all those topics.
  */
-import { addItem } from '../heartbeat/assignment.ts'
+import { addItem, type Target } from '../heartbeat/assignment.ts'
+import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
-import type { Assignee, Assignor } from './assignor.ts'
+import { type Assignee, readersOf } from './assignor.ts'
 
-export const assignRanges: Assignor = members => {
+export function* assignRanges(members: readonly Assignee[]): Steps<Target[]> {
   const targets = new Map(members.map(member => [member, new Map<string, Set<number>>()]))
   const ordered = members.toSorted(byStableId)
   const subscriptions = [...new Set(members.map(({ topics }) => topics))]
-  const readers = new Map<TopicLayout, number[]>()
-  for (const [i, topics] of subscriptions.entries())
-    for (const topic of topics) readers.get(topic)?.push(i) ?? readers.set(topic, [i])
-  const alike = Map.groupBy(readers.keys(), topic => `${topic.partitions} ${readers.get(topic)}`)
+  const readers = yield* readersOf([...subscriptions.keys()], i => subscriptions[i]!)
+  const alike = new Map<string, TopicLayout[]>()
+  for (const [topic, own] of readers) {
+    const key = `${topic.partitions} ${own}`
+    alike.get(key)?.push(topic) ?? alike.set(key, [topic])
+    yield
+  }
   for (const topics of alike.values()) {
     const own = new Set(readers.get(topics[0]!)!.map(i => subscriptions[i]))
-    const owners = ownersOf(
-      topics,
-      ordered.filter(member => own.has(member.topics)),
-    )
-    for (const [number, owner] of owners.entries())
+    const subscribers = ordered.filter(member => own.has(member.topics))
+    for (const [number, owner] of ownersOf(topics, subscribers).entries()) {
       for (const { topicId } of topics) addItem(targets.get(owner)!, topicId, number)
+      yield
+    }
   }
   return [...targets.values()]
 }

@@ -6,6 +6,8 @@
  * and load balancing"). No chain of moves can take a partition from a member, and add one to a member that
  * has two fewer. The shares start from what the cohorts hold, and change only for that balance.
  */
+import type { Steps } from '../heartbeat/pace.ts'
+import { readersOf } from './assignor.ts'
 
 export interface Cohort<T> {
   /** Number of members. */
@@ -32,34 +34,36 @@ interface Node<T> {
 }
 
 /** Completes and balances `shares` of all cohorts. */
-export function balanceShares<T extends { readonly partitions: number }>(
+export function* balanceShares<T extends { readonly partitions: number }>(
   cohorts: readonly Cohort<T>[],
-): void {
-  const readers = new Map<T, Node<T>[]>()
+): Steps {
   const nodes = cohorts.map(cohort => {
     const node: Node<T> = { cohort, load: 0, low: 0, high: 0, isFinal: false, search: 0 }
-    for (const topic of cohort.topics) readers.get(topic)?.push(node) ?? readers.set(topic, [node])
     for (const share of cohort.shares.values()) addLoad(node, share)
     return node
   })
+  const readers = yield* readersOf(nodes, ({ cohort }) => cohort.topics)
   // Topics with few readers go first, because the others can make up for them.
   for (const [topic, own] of [...readers].sort((a, b) => a[1].length - b[1].length)) {
     let free = own.reduce((left, { cohort }) => left - (cohort.shares.get(topic) ?? 0), topic.partitions)
-    if (own.length === 1) addShare(own[0]!, topic, free)
-    else for (; free > 0; free--) addShare(leastLoaded(own)!, topic, 1)
+    const step = own.length === 1 ? free : 1
+    for (; free > 0; free -= step) {
+      addShare(leastLoaded(own)!, topic, step)
+      yield
+    }
   }
   for (let search = 1; ; search++) {
     let donor: Node<T> | undefined
     for (const node of nodes) if (!node.isFinal && node.high > (donor?.high ?? 1)) donor = node
     if (!donor) return
-    relieve(donor, readers, search)
+    yield* relieve(donor, readers, search)
   }
 }
 
 /**
  * Searches breadth first for a chain of moves that ends at a member with two partitions fewer, and makes it.
  */
-function relieve<T>(donor: Node<T>, readers: ReadonlyMap<T, Node<T>[]>, search: number): void {
+function* relieve<T>(donor: Node<T>, readers: ReadonlyMap<T, Node<T>[]>, search: number): Steps {
   donor.search = search
   donor.from = undefined
   const reached = [donor]
@@ -68,6 +72,7 @@ function relieve<T>(donor: Node<T>, readers: ReadonlyMap<T, Node<T>[]>, search: 
     for (const topic of node.cohort.shares.keys()) {
       if (tried.has(topic)) continue
       tried.add(topic)
+      yield
       const own = readers.get(topic)!
       const taker = leastLoaded(own)!
       if (taker.low <= donor.high - 2) {

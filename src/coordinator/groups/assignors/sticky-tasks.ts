@@ -11,6 +11,7 @@
  */
 import { Heap } from '../../../base/heap.ts'
 import { addItem, type Target } from '../heartbeat/assignment.ts'
+import type { Steps } from '../heartbeat/pace.ts'
 
 export interface Subtopology {
   readonly id: string
@@ -61,12 +62,15 @@ interface Task {
   readonly copies: Slot[]
 }
 
+/** More processes with the state of a task than this are no better a choice. */
+const WARM_MAX = 8
+
 /** Returns the new tasks of each member, in the order of `threads`. */
-export function assignTasks(
+export function* assignTasks(
   threads: readonly Thread[],
   subtopologies: readonly Subtopology[],
   standbyReplicas: number,
-): ThreadTasks[] {
+): Steps<ThreadTasks[]> {
   const instances = new Map<string, Instance>()
   const slots = threads.map((thread, order) => {
     const instance = instances.get(thread.processId) ?? { slots: [], tags: thread.tags, load: 0 }
@@ -75,18 +79,18 @@ export function assignTasks(
     instance.slots.push(slot)
     return slot
   })
-  const tasks = tasksOf(subtopologies, slots)
-  assignActives(tasks, slots)
+  const tasks = yield* tasksOf(subtopologies, slots)
+  yield* assignActives(tasks, slots)
   const stateful = tasks.filter(({ subtopology }) => subtopology.isStateful)
   const replicas = Math.min(standbyReplicas, instances.size - 1)
   const loadMax = Math.ceil((tasks.length + replicas * stateful.length) / slots.length)
   for (let replica = 0; replica < replicas; replica++)
-    assignStandbys(stateful, [...instances.values()], loadMax)
+    yield* assignStandbys(stateful, [...instances.values()], loadMax)
   return slots.map(({ active, standby }) => ({ active, standby }))
 }
 
 /** Returns all tasks, the stateful ones first, with what the members had of them. */
-function tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[]): Task[] {
+function* tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[]): Steps<Task[]> {
   const byId = new Map(
     subtopologies.map(subtopology => [
       subtopology.id,
@@ -101,16 +105,18 @@ function tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[]):
         for (const partition of partitions) {
           const task = byId.get(id)?.[partition]
           if (task && role === 'active') task.previous ??= slot
-          if (task && !task.warm.some(({ instance }) => instance === slot.instance)) task.warm.push(slot)
+          if (!task || task.warm.length >= WARM_MAX) continue
+          if (!task.warm.some(({ instance }) => instance === slot.instance)) task.warm.push(slot)
         }
       }
+      yield
     }
   }
   const rank = ({ subtopology }: Task) => (subtopology.isStateful ? 0 : 1)
   return [...byId.values()].flat().sort((a, b) => rank(a) - rank(b) || a.partition - b.partition)
 }
 
-function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
+function* assignActives(tasks: readonly Task[], slots: readonly Slot[]): Steps {
   const quota = Math.floor(tasks.length / slots.length)
   let extras = tasks.length % slots.length
   const hasRoom = ({ actives }: Slot) => actives < quota || (actives === quota && extras > 0)
@@ -121,13 +127,16 @@ function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
   }
   // A member that must lose tasks keeps its part of the stateful ones, and loses some of each kind.
   const statefulQuota = Math.ceil(tasks.filter(task => task.subtopology.isStateful).length / slots.length)
-  for (const task of tasks)
+  for (const task of tasks) {
     if (!task.subtopology.isStateful || (task.previous?.actives ?? 0) < statefulQuota)
       give(task, task.previous)
+    yield
+  }
   for (const task of tasks) give(task, task.previous)
   for (const task of tasks) {
     for (const slot of task.copies.length > 0 ? [] : task.warm)
       give(task, hasRoom(slot) ? slot : leastLoaded(slot.instance))
+    yield
   }
   // Processes take turns, so that a process does not get all tasks when there are more threads than tasks.
   const turns = new Map(slots.map(slot => [slot, slot.instance.slots.indexOf(slot)]))
@@ -139,11 +148,12 @@ function assignActives(tasks: readonly Task[], slots: readonly Slot[]): void {
     const slot = heap.pop()!
     give(task, slot)
     heap.push(slot)
+    yield
   }
 }
 
 /** Adds one standby task for each task. Those that can stay where they are come first. */
-function assignStandbys(tasks: readonly Task[], instances: readonly Instance[], loadMax: number): void {
+function* assignStandbys(tasks: readonly Task[], instances: readonly Instance[], loadMax: number): Steps {
   // The work grows with the zones, which are the instances with equal tags, and not with all instances.
   const zones = [...Map.groupBy(instances, ({ tags }) => JSON.stringify(tags)).values()]
   const bestZonesOf = (task: Task) => {
@@ -151,17 +161,22 @@ function assignStandbys(tasks: readonly Task[], instances: readonly Instance[], 
     const spreadMax = Math.max(...spreads)
     return { spreads, spreadMax }
   }
-  const homeless = tasks.filter(task => {
+  const stays = (task: Task) => {
     const { spreadMax } = bestZonesOf(task)
     for (const warm of task.warm) {
       const slot = warm.load < loadMax ? warm : leastLoaded(warm.instance)
       if (slot.load >= loadMax || hasCopy(task, slot.instance) || spreadOf(task, slot.instance) < spreadMax)
         continue
       place(task, slot, slot.standby)
-      return false
+      return true
     }
-    return true
-  })
+    return false
+  }
+  const homeless: Task[] = []
+  for (const task of tasks) {
+    if (!stays(task)) homeless.push(task)
+    yield
+  }
   const heaps = zones.map(zone => new Heap(byLoadPerThread, zone.toSorted(byLoadPerThread)))
   for (const task of homeless) {
     const { spreads, spreadMax } = bestZonesOf(task)
@@ -176,6 +191,7 @@ function assignStandbys(tasks: readonly Task[], instances: readonly Instance[], 
     place(task, slot, slot.standby)
     best!.push(instance)
     for (const [heap, one] of taken) heap.push(one)
+    yield
   }
 }
 

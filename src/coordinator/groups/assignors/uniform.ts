@@ -8,9 +8,10 @@
  * `shares` first divides each topic among the cohorts, which are the members with the same subscription. Then
  * members keep what their quota allows, and the rest is dealt out.
  */
-import { addItem } from '../heartbeat/assignment.ts'
+import { addItem, type Target } from '../heartbeat/assignment.ts'
+import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
-import type { Assignee, Assignor } from './assignor.ts'
+import { type Assignee, readersOf } from './assignor.ts'
 import { balanceShares, type Cohort } from './shares.ts'
 
 /** A member while the assignor works. */
@@ -25,29 +26,33 @@ interface Slot {
 /** For each topic, whether a partition is spoken for. */
 type Taken = Map<TopicLayout, Uint8Array>
 
-export const assignUniformly: Assignor = members => {
+export function* assignUniformly(members: readonly Assignee[]): Steps<Target[]> {
   const slots = members.map((member): Slot => ({ member, held: [], target: new Map(), count: 0 }))
   const bySubscription = Map.groupBy(slots, ({ member }) => member.topics)
   const cohorts = Array.from(bySubscription, ([topics, own]) => new MemberCohort(topics, own))
-  const readers = new Map<TopicLayout, MemberCohort[]>()
-  for (const cohort of cohorts)
-    for (const topic of cohort.topics) readers.get(topic)?.push(cohort) ?? readers.set(topic, [cohort])
+  const readers = yield* readersOf(cohorts, ({ topics }) => topics)
   const taken: Taken = new Map(Array.from(readers.keys(), topic => [topic, new Uint8Array(topic.partitions)]))
-  for (const cohort of cohorts) cohort.claim(taken)
-  balanceShares(cohorts)
+  for (const cohort of cohorts) yield* cohort.claim(taken)
+  yield* balanceShares(cohorts)
   for (const flags of taken.values()) flags.fill(0)
-  for (const cohort of cohorts) cohort.keep(taken)
+  for (const cohort of cohorts) yield* cohort.keep(taken)
   const hasRacks = members.some(({ rackId }) => rackId !== null)
   for (const isByRack of hasRacks ? [true, false] : [false])
-    for (const [topic, own] of readers) deal(topic, own, taken.get(topic)!, isByRack)
+    for (const [topic, own] of readers) yield* deal(topic, own, taken.get(topic)!, isByRack)
   return slots.map(({ target }) => target)
 }
 
 /** Deals the free partitions of a topic out. With `isByRack`, only to members in the rack of a replica. */
-function deal(topic: TopicLayout, readers: readonly MemberCohort[], taken: Uint8Array, isByRack: boolean) {
+function* deal(
+  topic: TopicLayout,
+  readers: readonly MemberCohort[],
+  taken: Uint8Array,
+  isByRack: boolean,
+): Steps {
   const takers = readers.filter(({ shares }) => shares.get(topic))
   for (let number = 0; number < topic.partitions && takers.length > 0; number++) {
     if (taken[number]) continue
+    yield
     const racks = isByRack ? (topic.racks[number] ?? []) : undefined
     const at = takers.findLastIndex(cohort => cohort.offer(topic, number, racks))
     if (at < 0) continue
@@ -79,7 +84,7 @@ class MemberCohort implements Cohort<TopicLayout> {
   }
 
   /** Finds the partitions of the last target that the members may keep, and counts them in `shares`. */
-  claim(taken: Taken): void {
+  *claim(taken: Taken): Steps {
     const byId = new Map(this.topics.map(topic => [topic.topicId, topic]))
     for (const slot of this.#slots) {
       const { target, rackId } = slot.member
@@ -97,11 +102,12 @@ class MemberCohort implements Cohort<TopicLayout> {
         }
       }
       slot.held = slot.held.sort(byFallingNumber).concat(near.sort(byFallingNumber))
+      yield
     }
   }
 
   /** Lets the members keep partitions, one each in a round, so that a loss is spread over all of them. */
-  keep(taken: Taken): void {
+  *keep(taken: Taken): Steps {
     const total = this.shares.values().reduce((sum, share) => sum + share, 0)
     this.#quota = Math.floor(total / this.size)
     this.#extras = total % this.size
@@ -115,7 +121,7 @@ class MemberCohort implements Cohort<TopicLayout> {
       }
       return false
     }
-    for (let keeping = this.#slots; keeping.length > 0; ) keeping = keeping.filter(keepOne)
+    for (let keeping = this.#slots; keeping.length > 0; keeping = keeping.filter(keepOne)) yield
   }
 
   /** Adds a partition to the next member with room, in one of `racks` if they are given. */

@@ -7,6 +7,7 @@
  * generation, and the sync returns the coordinator's assignment. REBALANCE_IN_PROGRESS tells a member to take
  * its next step. `conversion` makes a consumer group of a classic one, and back.
  */
+import type { LinearPattern } from '../../../base/linear-pattern.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import {
   encodeRecordValue,
@@ -25,6 +26,7 @@ import type { ClassicDescription, CommittedPartition, MemberClaim } from '../gro
 import { type Items, someItem, type Target, unionOf } from '../heartbeat/assignment.ts'
 import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
+import type { Steps } from '../heartbeat/pace.ts'
 import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
 import { type Client, commonMetadataOf } from '../heartbeat/request-checks.ts'
 import { hashOf, TopicWatch } from '../topic-directory.ts'
@@ -45,6 +47,8 @@ export type ConsumerHeartbeat = RequestOf<typeof ConsumerGroupHeartbeat>
 
 /** The assignors that `group.consumer.assignors` can name. */
 const ASSIGNORS: Readonly<Record<string, Assignor>> = { uniform: assignUniformly, range: assignRanges }
+/** Each heartbeat looks at all expressions of its group, and each has a set of topics. */
+const REGEXES_MAX = 100
 const { consumerGroupMetadata: groupRecord, consumerGroupRegularExpression: regexRecord } = groupRecords
 
 export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
@@ -121,8 +125,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     }
     const known = this.admit(heartbeat)
     const { regexes } = this.#subscriptions
-    const pattern = source === null || regexes.has(source) ? undefined : compileRegex(source)
-    if (source !== null) requireStorable('regular expression', [this.id, source])
+    const pattern = source === null || regexes.has(source) ? undefined : this.#compile(source)
     const member = this.register(heartbeat, known)
     const regex = regexes.get(member.metadata.subscribedTopicRegex ?? '')
     // A new coordinator has the topics of an expression, but needs the rights of a member to follow them.
@@ -240,12 +243,13 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     this.#topicsHash = hash
   }
 
-  protected assign(members: readonly Consumer[]): Target[] {
-    const layouts = this.#subscriptions.layouts(this.world.topics)
-    return ASSIGNORS[this.assignorName]!(
-      members.map(({ id, metadata, target }) => {
-        const topics = layouts.get(this.#subscriptions.of(metadata))!
-        return { id, instanceId: metadata.instanceId, rackId: metadata.rackId, topics, target }
+  protected *assign(members: readonly Consumer[]): Steps<Target[]> {
+    const assignor = ASSIGNORS[this.assignorName]!
+    const subscriptions = members.map(({ metadata }) => this.#subscriptions.of(metadata))
+    const layouts = yield* this.#subscriptions.layoutsOf(subscriptions, this.world.topics)
+    return yield* assignor(
+      members.map(({ id, metadata: { instanceId, rackId }, target }, i) => {
+        return { id, instanceId, rackId, topics: layouts.get(subscriptions[i]!)!, target }
       }),
     )
   }
@@ -291,6 +295,16 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   protected override wantedOf({ metadata, target }: Consumer): Items {
     const names = this.#subscriptions.topicsOf(this.#subscriptions.of(metadata))
     return new Map(target.entries().filter(([id]) => names.has(this.world.topics.findTopicName(id) ?? '')))
+  }
+
+  #compile(source: string): LinearPattern {
+    if (this.#subscriptions.regexes.size >= REGEXES_MAX) {
+      const text = `The members of a group may have ${REGEXES_MAX} different regular expressions.`
+      throw new KafkaError('INVALID_REGULAR_EXPRESSION', text)
+    }
+    const pattern = compileRegex(source)
+    requireStorable('regular expression', [this.id, source])
+    return pattern
   }
 
   #requireClassic({ memberId, groupInstanceId, generationId }: MemberClaim): Consumer {

@@ -2,6 +2,7 @@
  * The subscriptions of a consumer group's members. Equal subscriptions are kept once, because most
  * members of a group have the same one.
  */
+import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicDirectory, TopicLayout } from '../topic-directory.ts'
 import type { ConsumerMetadata } from './consumer-records.ts'
 import { RegexSubscription } from './regex-subscription.ts'
@@ -62,22 +63,24 @@ export class Subscriptions {
     return topics
   }
 
-  /** Returns the topics that exist of each subscription. Subscriptions with the same ones share an array. */
-  layouts(topics: TopicDirectory): Map<Subscription, readonly TopicLayout[]> {
-    const layouts = new Map(Array.from(this.topicsOf(), name => [name, topics.findLayout(name)]))
-    const lists = new Map<string, TopicLayout[]>()
-    return new Map(
-      this.#byKey.values().map(subscription => {
-        const names = [...this.topicsOf(subscription)].filter(name => layouts.get(name)).sort()
-        const key = names.join()
-        if (!lists.has(key))
-          lists.set(
-            key,
-            names.map(name => layouts.get(name)!),
-          )
-        return [subscription, lists.get(key)!]
-      }),
-    )
+  /** Returns the topics that exist of some subscriptions. Those with the same topics share an array. */
+  *layoutsOf(
+    subscriptions: readonly Subscription[],
+    topics: TopicDirectory,
+  ): Steps<Map<Subscription, TopicLayout[]>> {
+    const layouts = new Map<string, TopicLayout | undefined>()
+    const layoutOf = (name: string) =>
+      (layouts.has(name) ? layouts : layouts.set(name, topics.findLayout(name))).get(name)
+    const byNames = new Map<string, TopicLayout[]>()
+    const result = new Map<Subscription, TopicLayout[]>()
+    for (const subscription of new Set(subscriptions)) {
+      const own = [...this.topicsOf(subscription)].sort().flatMap(name => layoutOf(name) ?? [])
+      const key = own.map(({ name }) => name).join()
+      if (!byNames.has(key)) byNames.set(key, own)
+      result.set(subscription, byNames.get(key)!)
+      yield
+    }
+    return result
   }
 }
 

@@ -62,7 +62,10 @@ class Run {
 
   async play(): Promise<void> {
     await this.#do('topic t 4', 'topic u 1', 'topic changelog 4', 'set standbyReplicas=1')
+    // In half of the runs, a target takes several slices, and members come and go meanwhile.
+    this.script.clock.msPerReading = this.#random.below(2) * 2
     for (let step = 0; step < 120; step++) await this.#step()
+    this.script.clock.msPerReading = 0
     await this.#start('z', 0)
     // The sessions of all members that have vanished end during these rounds.
     for (let round = 0; round < 14; round++)

@@ -36,7 +36,7 @@ import {
   type Sender,
   STATIC_LEAVE_EPOCH,
 } from './members.ts'
-import { DutyCycle, heartbeatIntervalOf } from './pace.ts'
+import { DutyCycle, heartbeatIntervalOf, type Steps } from './pace.ts'
 import { type CurrentAssignment, type RoleChange, reconcile } from './reconcile.ts'
 import {
   decodeTargetEpoch,
@@ -72,6 +72,9 @@ export type HeartbeatGroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconcil
 const NEVER = Number.POSITIVE_INFINITY
 /** Part of the time that a group may spend on computing targets. */
 const ASSIGNOR_SHARE = 0.1
+const SLICE_MS = 5
+/** Most steps take less time than a look at the clock. */
+const STEPS_PER_CHECK = 4
 
 export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> implements Group {
   readonly id: string
@@ -81,6 +84,8 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   protected readonly world: GroupWorld
   readonly #format: RecordFormat<M>
   readonly #assignorTime = new DutyCycle(ASSIGNOR_SHARE)
+  /** The computation of a target that did not end within one slice. */
+  #assigning: Steps | undefined
   #epoch = 1
   #targetEpoch = 1
   /** Wall clock time of the last target. An empty group has been empty since then. */
@@ -106,7 +111,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   /** Looks for changes of topics and settings, and calls `invalidate` if the target depends on one. */
   protected abstract refresh(): void
   /** Returns the target of each member, in the order of `members`. */
-  protected abstract assign(members: readonly Member<M>[]): readonly Target[]
+  protected abstract assign(members: readonly Member<M>[]): Steps<readonly Target[]>
   /** Called when a member joins, changes its metadata or is removed. Calls `invalidate` if that matters. */
   protected abstract onMetadata(memberId: string, before: M | undefined, after: M | undefined): void
   /** Returns the key of the item that entitles a member to commit offsets for a partition. */
@@ -156,7 +161,9 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       else if (member.rebalanceDeadline <= now) this.#remove(member, 'exceeded its rebalance timeout')
       else this.wake(Math.min(member.sessionDeadline, member.rebalanceDeadline))
     }
+    const isAssigning = this.#assigning !== undefined
     this.advance()
+    if (isAssigning && this.#assigning) this.#workOnTarget()
   }
 
   /** Removes members for LeaveGroup, and returns an error code for each. An instance id alone suffices. */
@@ -388,8 +395,9 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       this.#reason = undefined
       this.#rebalancingSince = this.size === 0 ? undefined : (this.#rebalancingSince ?? now)
     }
-    if (this.#targetEpoch === this.#epoch) return
-    if (this.size === 0 || this.targetDueAt <= now) this.#computeTarget()
+    if (this.size === 0) this.#assigning = undefined
+    if (this.#targetEpoch === this.#epoch || this.#assigning) return
+    if (this.size === 0 || this.targetDueAt <= now) this.#workOnTarget()
     else this.wake(this.targetDueAt)
   }
 
@@ -429,6 +437,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     const assigned = assignedAt(old.current.assigned, JOIN_EPOCH)
     successor.current = { ...old.current, epoch: JOIN_EPOCH, previousEpoch: JOIN_EPOCH, assigned }
     successor.target = old.target
+    this.#assigning = undefined // its result would have no target for the successor
     this.#notes.push(`static member ${old.metadata.instanceId} joins as ${successor.id}`)
   }
 
@@ -456,21 +465,44 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     else member.rebalanceDeadline = NEVER
   }
 
-  #computeTarget(): void {
+  /** Works on the target for one slice of time. If that is not enough, `tick` goes on with it. */
+  #workOnTarget(): void {
     const { clock } = this.world
     const begun = clock.mono()
-    const members = [...this.members.all()]
-    const targets = members.length === 0 ? [] : this.assign(members)
-    for (const [i, member] of members.entries()) {
-      if (areSame(member.target, targets[i]!)) continue
-      member.target = targets[i]!
-      this.write(this.#targetRecord(member))
+    this.#assigning ??= this.#computeTarget()
+    for (let steps = 1; this.#assigning; steps++) {
+      if (this.#assigning.next().done) this.#assigning = undefined
+      else if (steps % STEPS_PER_CHECK === 0 && clock.mono() - begun >= SLICE_MS) break
     }
-    this.#targetEpoch = this.#epoch
-    this.#targetTimestamp = clock.wall()
+    this.#assignorTime.charge(begun, clock.mono())
+    if (this.#assigning) this.wake(begun)
+    else if (this.#targetEpoch < this.#epoch) this.wake(this.targetDueAt)
+  }
+
+  /**
+   * Computes the target for the present epoch. Members may come and go meanwhile. The group epoch then grows,
+   * so another target follows.
+   */
+  *#computeTarget(): Steps {
+    const epoch = this.#epoch
+    const members = [...this.members.all()]
+    const targets = members.length === 0 ? [] : yield* this.assign(members)
+    const changes = []
+    for (const [i, member] of members.entries()) {
+      const target = targets[i]!
+      if (!areSame(member.target, target))
+        changes.push({ member, target, record: this.#targetRecord(member.id, target) })
+      yield
+    }
+    for (const { member, target, record } of changes) {
+      if (this.members.find(member.id) !== member) continue
+      member.target = target
+      this.write(record)
+    }
+    this.#targetEpoch = epoch
+    this.#targetTimestamp = this.world.clock.wall()
     this.write(this.#targetEpochRecord())
-    this.#changedAt = this.#targetAt = clock.mono()
-    this.#assignorTime.charge(begun, this.#targetAt)
+    this.#changedAt = this.#targetAt = this.world.clock.mono()
   }
 
   #groupRecord(): KeyedRecord {
@@ -485,10 +517,10 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   #recordsOf(member: Member<M>): KeyedRecord[] {
     const { type, encode } = this.#format.member
     const metadata = recordOf(type, [this.id, member.id], encode(member.metadata))
-    return [metadata, this.#targetRecord(member), this.#currentRecord(member)]
+    return [metadata, this.#targetRecord(member.id, member.target), this.#currentRecord(member)]
   }
 
-  #targetRecord({ id, target }: Member<M>): KeyedRecord {
+  #targetRecord(id: string, target: Target): KeyedRecord {
     return recordOf(this.#format.target.type, [this.id, id], this.#format.target.encode(target))
   }
 

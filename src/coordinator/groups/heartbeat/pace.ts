@@ -20,6 +20,12 @@ export const KAFKA_INTERVAL_MS = 5_000
 const APPENDS_PER_INTERVAL = 4
 
 /**
+ * A computation that can take too long for one turn of the event loop. It yields after each small step, and
+ * its caller decides when it goes on.
+ */
+export type Steps<Result = void> = Generator<void, Result, void>
+
+/**
  * Limits work that can wait to a share of the time. It is a token bucket: after a pause, a burst of
  * `BURST_MS` is allowed.
  */

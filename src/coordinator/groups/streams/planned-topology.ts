@@ -71,6 +71,10 @@ export class PlannedTopology {
     return { ...problem, statusDetail: `${problem.statusDetail} ${this.#creationFailure}` }
   }
 
+  get hasCreationFailed(): boolean {
+    return this.#creationFailure !== undefined
+  }
+
   get inputs(): string[] {
     return [...this.#readers.keys()]
   }

@@ -34,7 +34,7 @@ import {
 } from '../heartbeat/assignment.ts'
 import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
-import { KAFKA_INTERVAL_MS } from '../heartbeat/pace.ts'
+import { KAFKA_INTERVAL_MS, type Steps } from '../heartbeat/pace.ts'
 import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
 import { type Client, commonMetadataOf, requireValid } from '../heartbeat/request-checks.ts'
 import { PlannedTopology } from './planned-topology.ts'
@@ -143,15 +143,12 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     // A member that owns other tasks than it should may have missed the response that had them.
     const isBehind = heartbeat.owned !== null && !areSame(heartbeat.owned, assigned)
     const status = this.#statusFor(member, client.version)
-    // Kafka Streams stops if a source topic is missing for two intervals.
-    const lacksSource = status.some(({ statusCode }) => statusCode === Status.MISSING_SOURCE_TOPICS)
-    const intervalMinMs = lacksSource ? Math.min(KAFKA_INTERVAL_MS, this.settings.sessionTimeoutMs >> 1) : 0
     const isCurrent = member.metadata.topologyEpoch === this.#topology.epoch
     return {
       errorCode: ErrorCode.NONE,
       memberId: member.id,
       memberEpoch: epoch,
-      heartbeatIntervalMs: Math.max(this.intervalFor(member), intervalMinMs),
+      heartbeatIntervalMs: Math.max(this.intervalFor(member), ...status.map(one => this.#intervalWith(one))),
       ...WARMUP_SETTINGS,
       status,
       ...((hasChanged || isBehind || request.memberEpoch === JOIN_EPOCH) && taskListsOf(assigned)),
@@ -213,25 +210,22 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     this.#assignmentConfigs = configs
   }
 
-  protected assign(members: readonly Thread[]): Target[] {
+  protected *assign(members: readonly Thread[]): Steps<Target[]> {
     const { standbyReplicas, rackAwareTags } = this.settings
     const { subtopologies } = this.#topology
     if (subtopologies.length === 0) return members.map(() => NO_ITEMS)
-    const threads = members.map(member => {
+    const threads = []
+    for (const member of members) {
       const { processId, clientTags } = member.metadata
       const stored = new Map<string, Set<number>>()
       for (const one of this.reportOf(member).taskOffsets) addItem(stored, one.subtopologyId, one.partition)
       const tags = rackAwareTags.map(name => clientTags.find(({ key }) => key === name)?.value)
       const { target } = member
-      return {
-        processId,
-        tags,
-        active: inRole(target, Role.ACTIVE),
-        standby: inRole(target, Role.STANDBY),
-        stored,
-      }
-    })
-    return assignTasks(threads, subtopologies, standbyReplicas).map(
+      const [active, standby] = [inRole(target, Role.ACTIVE), inRole(target, Role.STANDBY)]
+      threads.push({ processId, tags, active, standby, stored })
+      yield
+    }
+    return (yield* assignTasks(threads, subtopologies, standbyReplicas)).map(
       ({ active, standby }) =>
         new Map([...withRole(active, Role.ACTIVE), ...withRole(standby, Role.STANDBY)]),
     )
@@ -341,6 +335,18 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     if (version >= 1 && lacking.length > 0)
       add(Status.MISSING_CLIENT_TAGS, `Set client.tag.${lacking[0]}, so that standby tasks can be spread.`)
     return status
+  }
+
+  /** Returns the shortest interval for a response with a status. Kafka Streams logs a warning for each one. */
+  #intervalWith({ statusCode }: GroupStatus): number {
+    const { heartbeatIntervalMs, sessionTimeoutMs } = this.settings
+    const intervalsMs: Record<number, number> = {
+      // Kafka Streams stops if a source topic is missing for two intervals.
+      [Status.MISSING_SOURCE_TOPICS]: KAFKA_INTERVAL_MS,
+      [Status.MISSING_INTERNAL_TOPICS]: this.#topology.hasCreationFailed ? heartbeatIntervalMs : 0,
+      [Status.ASSIGNMENT_DELAYED]: this.#firstTargetAt - this.world.clock.mono(),
+    }
+    return Math.ceil(Math.min(intervalsMs[statusCode] ?? heartbeatIntervalMs, sessionTimeoutMs / 2))
   }
 
   #endpointsFor({ memberEpoch, endpointInformationEpoch }: StreamsHeartbeat) {
