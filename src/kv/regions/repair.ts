@@ -1,9 +1,10 @@
 /**
- * Mends what a forced recovery or a restore has left, where nothing can be lost by that. The root's leader
- * does it after a log has lost commands.
+ * Mends what a forced recovery or a restore has left. The root's leader does it after a log has lost
+ * commands.
  *
  * - A region that has begun again without records takes the span that the map has for it, without keys.
- * - A key whose lease no longer knows of it is deleted. Otherwise a lock would be held for ever.
+ * - A key whose lease no longer knows of it is deleted. Otherwise a lock would be held for ever. This
+ *   also deletes a key whose lease lives, if a recovered root has lost the key's attachment to the lease.
  *
  * Any other difference between a region and the map remains, and `kv region list` shows it.
  */
