@@ -53,12 +53,12 @@ export function storeOf(
 /** Returns the parts for regions of a store that has none. `memory-regions` has a store that is split. */
 function neverSplit(region: Region, clock: ManualClock, level: number): Regions {
   const refuse = () => Promise.reject(new KvError('NO_LEADER'))
-  const placeOf = () => ({ leaderId: 1, replicas: [1] })
+  const place = { leaderOf: () => 1, replicasOf: () => [1] }
   return new Regions({
     root: region,
     rootLog: new MemoryRegionLog(),
     rootHasRoom: () => true,
-    network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, placeOf },
+    network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, ...place },
     clock,
     random: new SeededRandom(1),
     logger: silentLogger,

@@ -99,13 +99,13 @@ export class MemoryRegions {
       return serve()
     }
     const nothing = async () => {}
-    const placeOf = () => ({ leaderId: 1, replicas: [1] })
+    const place = { leaderOf: () => 1, replicasOf: () => [1] }
     const root = await this.#regionOn(this.logs[0]!)
     const regions = new Regions({
       root,
       rootLog: this.logs[0]!,
       rootHasRoom: () => true,
-      network: { nodeId: 1, call, create: nothing, move: nothing, isAlive: () => true, placeOf },
+      network: { nodeId: 1, call, create: nothing, move: nothing, isAlive: () => true, ...place },
       clock,
       random: new SeededRandom(1),
       logger: silentLogger,

@@ -48,7 +48,7 @@ export class ClusterRegionNetwork implements RegionNetwork {
   }
 
   async call(region: number, request: Buffer, timeoutMs: number): Promise<Buffer> {
-    const leaderId = this.#leaderOf(region)
+    const leaderId = this.leaderOf(region)
     if (leaderId < 0) throw new KvError('NO_LEADER')
     const body = Buffer.allocUnsafe(ID_BYTES + request.length)
     body.writeUInt32BE(region)
@@ -68,13 +68,15 @@ export class ClusterRegionNetwork implements RegionNetwork {
     return nodeId === this.nodeId || (this.#cluster.quorum?.isAlive(nodeId) ?? false)
   }
 
-  placeOf(region: number) {
+  leaderOf(region: number): number {
+    const { topic, index } = this.#partitionOf(region)
+    return topic?.partitions[index] ? this.#cluster.leadershipOf(topic, index).leaderId : -1
+  }
+
+  replicasOf(region: number): number[] {
     const { topic, index } = this.#partitionOf(region)
     const image = topic?.partitions[index]
-    return {
-      leaderId: this.#leaderOf(region),
-      replicas: image ? nodesOf(image).toSorted((a, b) => a - b) : [],
-    }
+    return image ? nodesOf(image).toSorted((a, b) => a - b) : []
   }
 
   async create(region: number): Promise<void> {
@@ -83,13 +85,13 @@ export class ClusterRegionNetwork implements RegionNetwork {
       error => String(error.message),
     )
     if (refusal) throw new KvError('TIMED_OUT', `${KV_REGIONS_TOPIC} cannot get a partition now: ${refusal}`)
-    await this.#until(() => this.#leaderOf(region) >= 0, CONTROLLER_MS)
+    await this.#until(() => this.leaderOf(region) >= 0, CONTROLLER_MS)
     await this.#addReplicas(region)
   }
 
   /** A new partition has as many replicas as the first, which may date from a smaller cluster. */
   async #addReplicas(region: number): Promise<void> {
-    const { replicas } = this.placeOf(region)
+    const replicas = this.replicasOf(region)
     const others = [...this.#cluster.metadata.brokers.keys()].filter(
       id => !replicas.includes(id) && this.#isUp(id),
     )
@@ -110,12 +112,12 @@ export class ClusterRegionNetwork implements RegionNetwork {
     let ledAt = this.#clock.mono()
     const findObstacle = () => {
       const down = brokerIds.find(id => !this.#isUp(id))
-      if (this.#leaderOf(region) >= 0) ledAt = this.#clock.mono()
+      if (this.leaderOf(region) >= 0) ledAt = this.#clock.mono()
       if (down !== undefined)
         return `broker ${down} ${this.#cluster.metadata.brokers.has(down) ? 'is down' : 'does not exist'}`
       return this.#clock.mono() - ledAt < CONTROLLER_MS ? '' : NO_MAJORITY
     }
-    await this.#until(() => this.#leaderOf(region) >= 0 || findObstacle() !== '', Infinity)
+    await this.#until(() => this.leaderOf(region) >= 0 || findObstacle() !== '', Infinity)
     const refusal = findObstacle() || (await this.#place(region, brokerIds))
     if (refusal) throw new KvError('REGION_NOT_MOVED', refusal)
     const isMoved = () => {
@@ -167,10 +169,5 @@ export class ClusterRegionNetwork implements RegionNetwork {
   #partitionOf(region: number) {
     const topic = this.#cluster.metadata.findTopic(region === ROOT ? KV_TOPIC : KV_REGIONS_TOPIC)
     return { topic, index: Math.max(0, region - 1) }
-  }
-
-  #leaderOf(region: number): number {
-    const { topic, index } = this.#partitionOf(region)
-    return topic?.partitions[index] ? this.#cluster.leadershipOf(topic, index).leaderId : -1
   }
 }

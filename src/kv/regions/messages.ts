@@ -26,7 +26,9 @@ export interface RegionNetwork {
   isAlive(nodeId: number): boolean
   /** Makes sure that a region has a log. Its id is at most one above those that have one. */
   create(region: number): Promise<void>
-  placeOf(region: number): { readonly leaderId: number; readonly replicas: readonly number[] }
+  /** Returns the id of a region's leader, or −1. It is cheap enough to be called for each read. */
+  leaderOf(region: number): number
+  replicasOf(region: number): readonly number[]
   move(region: number, brokerIds: readonly number[]): Promise<void>
 }
 

@@ -62,7 +62,8 @@ export class Operations implements RegionAdmin {
         id,
         from: span.from,
         to: span.to,
-        ...network.placeOf(id),
+        leaderId: network.leaderOf(id),
+        replicas: network.replicasOf(id),
         bytes: report?.bytes,
         problem: isSplit ? problem : undefined,
       }

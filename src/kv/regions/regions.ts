@@ -101,7 +101,7 @@ export class Regions {
 
   /** Whether the oracle may be asked, as far as this broker knows. */
   get hasOracle(): boolean {
-    return this.#options.network.placeOf(ROOT).leaderId >= 0
+    return this.#options.network.leaderOf(ROOT) >= 0
   }
 
   /** Returns the server of a region, if this broker has an open replica. */
