@@ -11,14 +11,10 @@ import { KafkaError } from '../protocol/errors.ts'
 import { InputError } from './failure.ts'
 import { noMatchText, parseExpression, partitionsOf } from './topic-names.ts'
 
-/**
- * Returns a group, or undefined if it does not exist. Instead of an error, old brokers return the state Dead
- * for a group that does not exist.
- */
+/** Returns a group, or undefined if it does not exist. */
 export async function findGroup(client: KafkaClient, name: string): Promise<DescribedGroup | undefined> {
   try {
-    const group = await describeGroup(client, name)
-    return group.state === 'Dead' ? undefined : group
+    return await describeGroup(client, name)
   } catch (error) {
     if (error instanceof KafkaError && error.error === 'GROUP_ID_NOT_FOUND') return undefined
     throw error

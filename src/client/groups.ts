@@ -4,10 +4,12 @@ import { ConsumerGroupDescribe } from '../protocol/messages/consumer-group-descr
 import { DeleteGroups } from '../protocol/messages/delete-groups.ts'
 import { DescribeGroups } from '../protocol/messages/describe-groups.ts'
 import { ListGroups } from '../protocol/messages/list-groups.ts'
+import { StreamsGroupDescribe } from '../protocol/messages/streams-group-describe.ts'
 import { CONSUMER_PROTOCOL, decodeAssignment } from './consumer-protocol.ts'
 import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import type { TopicPartition } from './topic-partition.ts'
+import { inputsOf, partitionsRead, type Tasks, tasksOf } from './streams-tasks.ts'
+import { inOrder, type TopicPartition } from './topic-partition.ts'
 
 export interface ListedGroup {
   readonly group: string
@@ -45,7 +47,14 @@ export interface DescribedMember {
   readonly instanceId: string | null
   readonly clientId: string
   readonly host: string
+  /** In a streams group, the partitions that the member's active tasks read. */
   readonly assigned: readonly TopicPartition[]
+  /** The member's epoch, and what it will have after the rebalance. Classic groups have neither. */
+  readonly epoch?: number
+  readonly target?: readonly TopicPartition[]
+  /** Only in a streams group. */
+  readonly tasks?: Tasks
+  readonly targetTasks?: Tasks
 }
 
 export interface DescribedGroup {
@@ -54,29 +63,46 @@ export interface DescribedGroup {
   readonly state: string
   readonly type: string
   readonly assignor: string
+  /** The epoch of the target assignment. A classic group has none. */
+  readonly targetEpoch?: number
   readonly members: readonly DescribedMember[]
 }
 
-/**
- * Describes a group. If the group does not exist, throws GROUP_ID_NOT_FOUND. Older brokers do not report this
- * error, and the result is then a group in the state Dead.
- */
+/** Describes a group of any type. If the group does not exist, throws GROUP_ID_NOT_FOUND. */
 export async function describeGroup(client: KafkaClient, group: string): Promise<DescribedGroup> {
   const coordinator = await client.findCoordinator(group)
   const connection = await client.toBroker(coordinator)
-  try {
-    return { coordinator, ...(await describeClassic(client, group)) }
-  } catch (error) {
-    const isMissing = error instanceof KafkaError && error.error === 'GROUP_ID_NOT_FOUND'
-    if (!isMissing || !connection.supports(ConsumerGroupDescribe)) throw error
-    return { coordinator, ...(await describeConsumer(client, group)) }
+  // Each type has its own API, for which groups of the other types do not exist.
+  const describers = [
+    describeClassic,
+    ...(connection.supports(ConsumerGroupDescribe) ? [describeConsumer] : []),
+    ...(connection.supports(StreamsGroupDescribe) ? [describeStreams] : []),
+  ]
+  for (const describe of describers) {
+    try {
+      const described = await describe(client, group)
+      // Instead of an error, older brokers return the state Dead.
+      if (described.state !== 'Dead') return { coordinator, ...described }
+    } catch (error) {
+      // Kafka also advertises the APIs of the types that are switched off.
+      const isMissing =
+        error instanceof KafkaError && ['GROUP_ID_NOT_FOUND', 'UNSUPPORTED_VERSION'].includes(error.error)
+      if (!isMissing) throw error
+    }
   }
+  throw new KafkaError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
+}
+
+function firstError({
+  groups,
+}: {
+  groups: readonly { errorCode: number; errorMessage: string | null }[]
+}): KafkaError | undefined {
+  return errorOf(groups[0]?.errorCode ?? 0, groups[0]?.errorMessage)
 }
 
 async function describeClassic(client: KafkaClient, group: string) {
-  const answer = await client.askCoordinator(group, DescribeGroups, { groups: [group] }, ({ groups }) =>
-    errorOf(groups[0]?.errorCode ?? 0, groups[0]?.errorMessage),
-  )
+  const answer = await client.askCoordinator(group, DescribeGroups, { groups: [group] }, firstError)
   const { groupState, protocolType, protocolData, members } = answer.groups[0]!
   return {
     group,
@@ -94,26 +120,56 @@ async function describeClassic(client: KafkaClient, group: string) {
 }
 
 async function describeConsumer(client: KafkaClient, group: string) {
-  const answer = await client.askCoordinator(
-    group,
-    ConsumerGroupDescribe,
-    { groupIds: [group], includeAuthorizedOperations: false },
-    ({ groups }) => errorOf(groups[0]?.errorCode ?? 0, groups[0]?.errorMessage),
-  )
-  const { groupState, assignorName, members } = answer.groups[0]!
+  const request = { groupIds: [group], includeAuthorizedOperations: false }
+  const answer = await client.askCoordinator(group, ConsumerGroupDescribe, request, firstError)
+  const { groupState, assignorName, assignmentEpoch, members } = answer.groups[0]!
+  const partitionsOf = ({ topicPartitions }: (typeof members)[number]['assignment']) =>
+    inOrder(
+      topicPartitions.flatMap(({ topicName, partitions }) =>
+        partitions.map(partition => ({ topic: topicName, partition })),
+      ),
+    )
   return {
     group,
     state: groupState,
     type: 'consumer',
     assignor: assignorName,
+    targetEpoch: assignmentEpoch,
     members: members.map(member => ({
       memberId: member.memberId,
       instanceId: member.instanceId,
       clientId: member.clientId,
       host: plainHost(member.clientHost),
-      assigned: member.assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
-        partitions.map(partition => ({ topic: topicName, partition })),
-      ),
+      assigned: partitionsOf(member.assignment),
+      epoch: member.memberEpoch,
+      target: partitionsOf(member.targetAssignment),
+    })),
+  }
+}
+
+async function describeStreams(client: KafkaClient, group: string) {
+  const request = { groupIds: [group], includeAuthorizedOperations: false }
+  const answer = await client.askCoordinator(group, StreamsGroupDescribe, request, firstError)
+  const described = answer.groups[0]!
+  const inputs = inputsOf(described)
+  const topics = await client.refresh([...new Set([...inputs.values()].flat())])
+  const countOf = (topic: string) => topics.find(({ name }) => name === topic)?.partitions.length ?? 0
+  return {
+    group,
+    state: described.groupState,
+    type: 'streams',
+    assignor: described.assignorName ?? '',
+    targetEpoch: described.assignmentEpoch,
+    members: described.members.map(member => ({
+      memberId: member.memberId,
+      instanceId: member.instanceId,
+      clientId: member.clientId,
+      host: plainHost(member.clientHost),
+      assigned: inOrder(partitionsRead(member.assignment, inputs, countOf)),
+      epoch: member.memberEpoch,
+      target: inOrder(partitionsRead(member.targetAssignment, inputs, countOf)),
+      tasks: tasksOf(member.assignment),
+      targetTasks: tasksOf(member.targetAssignment),
     })),
   }
 }

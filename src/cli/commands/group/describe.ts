@@ -11,6 +11,7 @@ import { printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionName, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { partitionsOf } from '../../topic-names.ts'
+import { awaitedMembers, memberLines } from './members.ts'
 
 interface PartitionLag extends TopicPartition {
   /** The committed offset, or null if the group has committed none. */
@@ -107,6 +108,8 @@ function descriptionJson({ group, partitions, totalLag, unknown }: Description) 
     balancer: group.assignor,
     coordinator: group.coordinator,
     totalLag: unknown.length > 0 ? null : totalLag,
+    targetEpoch: group.targetEpoch,
+    waitsFor: group.type === 'classic' ? undefined : awaitedMembers(group),
     members: group.members,
     partitions: partitions.map(({ topic, partition, committed, start, end, lag, memberId }) => ({
       topic,
@@ -122,15 +125,19 @@ function descriptionJson({ group, partitions, totalLag, unknown }: Description) 
 
 function* descriptionLines({ group, partitions, totalLag, unknown }: Description): Generator<string> {
   const bound = `${totalLag} or more (unknown for ${namesText(unknown.map(partitionName))})`
+  const awaited = awaitedMembers(group)
   yield* pairLines([
     ['GROUP', group.group],
     ['STATE', group.state],
+    ...(awaited.length > 0 ? [['WAITS FOR', namesText(awaited)] as const] : []),
     ['TYPE', group.type],
     ['BALANCER', group.assignor],
     ['COORDINATOR', group.coordinator],
+    ...(group.targetEpoch === undefined ? [] : [['TARGET EPOCH', group.targetEpoch] as const]),
     ['MEMBERS', group.members.length],
     ['TOTAL LAG', unknown.length > 0 ? bound : totalLag],
   ])
+  if (group.type !== 'classic' && group.members.length > 0) yield* ['', ...memberLines(group)]
   if (partitions.length === 0) return
   yield ''
   yield* tableLines(

@@ -1,0 +1,148 @@
+/**
+ * Members of consumer groups and streams groups that send a heartbeat only when a test says so. They use our
+ * own client, so they work with Apache Kafka too.
+ */
+import { nodeWorld } from '../../src/base/node/node-world.ts'
+import { parseAddress } from '../../src/client/address.ts'
+import { errorOf } from '../../src/client/error-response.ts'
+import { KafkaClient } from '../../src/client/kafka-client.ts'
+import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
+import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
+
+const REBALANCE_TIMEOUT_MS = 60_000
+const PAUSE_MS = 10
+const PATIENCE_MS = 30_000
+
+export function clientFor(address: string): KafkaClient {
+  return new KafkaClient({ bootstrap: [parseAddress(address)!], world: nodeWorld(), timeoutMs: PATIENCE_MS })
+}
+
+export abstract class HeartbeatMember {
+  /** The client. A test replaces it when the broker has moved. */
+  client: KafkaClient
+  readonly groupId: string
+  readonly memberId: string
+  epoch = 0
+
+  constructor(client: KafkaClient, groupId: string, memberId: string) {
+    this.client = client
+    this.groupId = groupId
+    this.memberId = memberId
+  }
+
+  /** The number of partitions, or of active tasks, that the member was given last. */
+  abstract get count(): number
+
+  /** Joins, or confirms the last assignment. Throws if the broker returns an error. */
+  abstract heartbeat(): Promise<void>
+
+  /** Sends heartbeats until the member has `count` partitions or active tasks, and then confirms them. */
+  async settle(count: number): Promise<this> {
+    const deadline = performance.now() + PATIENCE_MS
+    for (await this.heartbeat(); this.count !== count; await this.heartbeat()) {
+      if (performance.now() > deadline) throw new Error(`${this.memberId} has ${this.count}, not ${count}`)
+      await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+    }
+    await this.heartbeat()
+    return this
+  }
+
+  async leave(): Promise<void> {
+    this.epoch = -1
+    await this.heartbeat()
+  }
+}
+
+const errorIn = (answer: { errorCode: number; errorMessage: string | null }) =>
+  errorOf(answer.errorCode, answer.errorMessage)
+
+/** A member of a consumer group. It subscribes to a list of topics, or to a regular expression. */
+export class ConsumerMember extends HeartbeatMember {
+  readonly #topics: readonly string[] | string
+  #owned: readonly { topicId: string; partitions: readonly number[] }[] = []
+
+  constructor(client: KafkaClient, groupId: string, memberId: string, topics: readonly string[] | string) {
+    super(client, groupId, memberId)
+    this.#topics = topics
+  }
+
+  get count(): number {
+    return this.#owned.flatMap(({ partitions }) => partitions).length
+  }
+
+  async heartbeat(): Promise<void> {
+    const { groupId, memberId, epoch } = this
+    const topics = this.#topics
+    const joining = {
+      rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
+      ...(typeof topics === 'string' ? { subscribedTopicRegex: topics } : { subscribedTopicNames: topics }),
+    }
+    if (epoch === 0) this.#owned = []
+    const request = {
+      groupId,
+      memberId,
+      memberEpoch: epoch,
+      topicPartitions: this.#owned,
+      ...(epoch === 0 && joining),
+    }
+    const answer = await this.client.askCoordinator(groupId, ConsumerGroupHeartbeat, request, errorIn)
+    this.epoch = answer.memberEpoch
+    this.#owned = answer.assignment?.topicPartitions ?? this.#owned
+  }
+}
+
+type TaskList = readonly { subtopologyId: string; partitions: readonly number[] }[]
+
+/** A member of a streams group, with a process of its own. Its one subtopology has a store. */
+export class StreamsMember extends HeartbeatMember {
+  readonly #topics: readonly string[]
+  #active: TaskList = []
+  #standby: TaskList = []
+
+  constructor(client: KafkaClient, groupId: string, memberId: string, topics: readonly string[]) {
+    super(client, groupId, memberId)
+    this.#topics = topics
+  }
+
+  get count(): number {
+    return this.#active.flatMap(({ partitions }) => partitions).length
+  }
+
+  async heartbeat(): Promise<void> {
+    const { groupId, memberId, epoch } = this
+    if (epoch === 0) this.#active = this.#standby = []
+    const request = {
+      groupId,
+      memberId,
+      memberEpoch: epoch,
+      endpointInformationEpoch: 0,
+      activeTasks: this.#active,
+      standbyTasks: this.#standby,
+      warmupTasks: [],
+      ...(epoch === 0 && this.#joining()),
+    }
+    const answer = await this.client.askCoordinator(groupId, StreamsGroupHeartbeat, request, errorIn)
+    this.epoch = answer.memberEpoch
+    this.#active = answer.activeTasks ?? this.#active
+    this.#standby = answer.standbyTasks ?? this.#standby
+  }
+
+  #joining() {
+    const name = `${this.groupId}-counts-changelog`
+    const subtopology = {
+      subtopologyId: '0',
+      sourceTopics: this.#topics,
+      sourceTopicRegex: [],
+      stateChangelogTopics: [{ name, partitions: 0, replicationFactor: 0, topicConfigs: [] }],
+      repartitionSinkTopics: [],
+      repartitionSourceTopics: [],
+      copartitionGroups: [],
+    }
+    return {
+      rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
+      processId: `process-of-${this.memberId}`,
+      clientTags: [],
+      topology: { epoch: 0, subtopologies: [subtopology] },
+    }
+  }
+}
