@@ -26,12 +26,12 @@ import {
   type Promised,
   ROOT,
 } from './support/copied-world.ts'
-import { byEffort } from './support/effort.ts'
+import { casesByEffort } from './support/effort.ts'
 import { type ModelBatch, readAll } from './support/log-model.ts'
 import { ManualClock } from './support/manual-clock.ts'
 import { forEachSeed } from './support/seeds.ts'
 
-const RUNS = byEffort({ quick: 3, ci: 20, long: 1_000 })
+const RUNS = casesByEffort({ quick: 3, ci: 20, long: 1_000 })
 
 async function begin(seed: number): Promise<Original> {
   const original = new Original(await openWorld(new SeededRandom(seed)))

@@ -9,12 +9,12 @@
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../src/base/random.ts'
-import { byEffort } from './support/effort.ts'
+import { casesByEffort } from './support/effort.ts'
 import { step } from './support/log-steps.ts'
 import { type Crash, LogWorld } from './support/log-world.ts'
 import { forEachSeed } from './support/seeds.ts'
 
-const CRASHES = byEffort({ quick: 15, ci: 4_000, long: 20_000 })
+const CRASHES = casesByEffort({ quick: 15, ci: 4_000, long: 20_000 })
 const CRASHES_PER_SEED = 5
 
 function drawCrash(world: LogWorld): Crash {

@@ -18,11 +18,11 @@ import { CHECKPOINT_FILE } from '../src/storage/directory/checkpoint.ts'
 import { Cleaner } from '../src/storage/directory/cleaner.ts'
 import { RetentionKeeper } from '../src/storage/directory/retention-keeper.ts'
 import type { LogSettings } from '../src/storage/log/log-settings.ts'
-import { byEffort } from './support/effort.ts'
+import { casesByEffort } from './support/effort.ts'
 import { FOLDER, type OneLog, openOneLog, ROOT } from './support/one-log.ts'
 import { forEachSeed } from './support/seeds.ts'
 
-const SEEDS = byEffort({ quick: 3, ci: 60, long: 1_000 })
+const SEEDS = casesByEffort({ quick: 3, ci: 60, long: 1_000 })
 const STEPS = 70
 const PRODUCERS = 4
 const NO_PRODUCER = -1

@@ -9,7 +9,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { byEffort } from '../../test/support/effort.ts'
+import { casesByEffort } from '../../test/support/effort.ts'
 import { vectors } from '../../test/support/kafka-reference.ts'
 import { broken } from '../../test/support/mutations.ts'
 import { seed } from '../../test/support/seeds.ts'
@@ -22,7 +22,7 @@ import { apis } from './messages/index.ts'
 import { DecodeError, Reader } from './reader.ts'
 import type { AnyMessage } from './schema.ts'
 
-const frames = byEffort({ quick: 100_000, ci: 1_000_000, long: 5_000_000 })
+const frames = casesByEffort({ quick: 100_000, ci: 1_000_000, long: 5_000_000 })
 const DECODE_MS_MAX = 200
 const GROWTH_BYTES_MAX = 64 << 20
 

@@ -24,7 +24,8 @@ const coverage = [
   'reportOnFailure',
 ].map(option => `--coverage.${option}`)
 const { passed, failed } = await runVitest([...coverage, '--tags-filter=!system', ...process.argv.slice(2)], {
-  env: { TEST_TIER: 'unit' },
+  // V8 counts less precisely in code that comes from the compile cache.
+  env: { TEST_TIER: 'unit', NODE_DISABLE_COMPILE_CACHE: '1' },
 })
 
 console.log('\ncoverage/index.html shows each file and each line')

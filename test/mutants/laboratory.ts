@@ -70,7 +70,7 @@ export class Laboratory {
     const reporter = ['--reporter=json', `--outputFile=${report}`]
     const { code, stderr } = await run(process.execPath, [vitest, ...options, ...reporter, ...tests], {
       cwd: this.#folder,
-      env: { ...process.env, LOGGERHEAD_EFFORT: effort, LOGGERHEAD_COMMIT: COMMIT },
+      env: { ...process.env, LOGGERHEAD_EFFORT: effort, LOGGERHEAD_COMMIT: COMMIT, LOGGERHEAD_SLICE: 'all' },
       timeoutMs,
     })
     if (code === 0) return undefined

@@ -15,11 +15,11 @@ import { Producer } from '../../src/client/producer.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
-import { byEffort } from '../support/effort.ts'
+import { casesByEffort } from '../support/effort.ts'
 import { forEachSeed } from '../support/seeds.ts'
 import { SimulatedHost, Simulation } from './simulation.ts'
 
-const RUNS = byEffort({ quick: 1, ci: 20, long: 500 })
+const RUNS = casesByEffort({ quick: 1, ci: 20, long: 500 })
 const TOPIC = 'events'
 const PARTITIONS = [0, 1, 2].map(partition => ({ topic: TOPIC, partition }))
 const ADDRESS = { host: 'broker', port: 9092 }

@@ -5,7 +5,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../support/effort.ts'
+import { byEffort, casesByEffort } from '../support/effort.ts'
 import { seedsOf } from '../support/seeds.ts'
 import { findFailure } from './failure.ts'
 
@@ -15,7 +15,7 @@ const RICH_SEED = 40
 const REGRESSIONS = [205, 278]
 
 const seeds = seedsOf(
-  byEffort({ quick: 1, ci: 30, long: 500 }),
+  casesByEffort({ quick: 1, ci: 30, long: 500 }),
   byEffort({ quick: [], ci: REGRESSIONS, long: REGRESSIONS }),
 )
 

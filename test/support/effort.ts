@@ -23,6 +23,20 @@ export function byEffort<T>(values: Readonly<Record<Effort, T>>): T {
   return values[effort]
 }
 
+/** `.ci/run` names its slice. `.ci/run --all`, the mutants and runs by hand have none. */
+const isSlice = effort === 'ci' && /^\d$/.test(process.env.LOGGERHEAD_SLICE ?? '')
+
+/** Distance between the cases of a slow exhaustive test: a slice of `.ci/run` tries every third one. */
+export const SLICE_STEP = isSlice ? 3 : 1
+
+/**
+ * Like `byEffort`, for the slowest random tests: a slice of `.ci/run` tries the first third of their cases.
+ * Each commit has other seeds, so three commits try as many cases as one whole run.
+ */
+export function casesByEffort(counts: Readonly<Record<Effort, number>>): number {
+  return Math.ceil(byEffort(counts) / SLICE_STEP)
+}
+
 /**
  * Distance between the cases that exhaustive tests try. These tests simulate a crash before each change of
  * the disk, or an error in each operation, which makes thousands of cases.

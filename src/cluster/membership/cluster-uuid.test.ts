@@ -7,9 +7,10 @@ import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import type { SimulatedHost } from '../../../test/simulation/simulation.ts'
 import { copyFolder } from '../../../test/support/copied-folder.ts'
-import { byEffort } from '../../../test/support/effort.ts'
+import { byEffort, SLICE_STEP } from '../../../test/support/effort.ts'
 import { contentsOf } from '../../../test/support/folder-contents.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
+import { seed } from '../../../test/support/seeds.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import type { MemoryDisk } from '../../base/memory-disk.ts'
@@ -438,7 +439,9 @@ test('a cluster of level 5 gets a UUID in its upgrade, and so does a node that w
   ))
 
 describe('a founding', () => {
-  const step = byEffort({ quick: 23, ci: 1, long: 1 })
+  const step = byEffort({ quick: 23, ci: SLICE_STEP, long: 1 })
+  /** Each commit begins at another change, so that all get their turn. */
+  const first = (shift: number) => (seed + shift) % step
 
   /**
    * Interrupts the founding before a change of a file of one node, and starts the stopped nodes again.
@@ -485,18 +488,18 @@ describe('a founding', () => {
   }
 
   test.each(NODES)('has one final UUID before any record, whenever node %d loses its power', async id => {
-    for (let change = id % step; await interrupt(id, change, [id]); change += step);
+    for (let change = first(id); await interrupt(id, change, [id]); change += step);
   })
 
   test.each(NODES)('does so if all lose their power, at any change on node %d', async id => {
-    for (let change = (id + 3) % step; await interrupt(id, change, NODES); change += step);
+    for (let change = first(id + 3); await interrupt(id, change, NODES); change += step);
   })
 
   test('does so if the founder is wiped while the others run', async () => {
-    for (let change = 15 % step; await interrupt(1, change, [1], 1); change += step);
+    for (let change = first(15); await interrupt(1, change, [1], 1); change += step);
   })
 
   test.each([1, 2])('does so if the founder is wiped afterwards, at any change on node %d', async id => {
-    for (let change = (id + 6) % step; await interrupt(id, change, NODES, 1); change += step);
+    for (let change = first(id + 6); await interrupt(id, change, NODES, 1); change += step);
   })
 })

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
+import { casesByEffort } from '../../../test/support/effort.ts'
 import { RaftWalk, type WalkCounts } from '../../../test/support/raft-walk.ts'
 import { forEachSeed, isRepetition } from '../../../test/support/seeds.ts'
 
-const WALKS = byEffort({ quick: 100, ci: 5_000, long: 200_000 })
+const WALKS = casesByEffort({ quick: 100, ci: 5_000, long: 200_000 })
 /** A lone voter forgot its vote, and voters were replaced too early. */
 const REGRESSIONS = [32_874, 207_191]
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
+import { casesByEffort } from '../../../test/support/effort.ts'
 import { createTopic, move, openOneNode } from '../../../test/support/one-node.ts'
 import { append, mix, newDisk, textIn, valuesOf } from '../../../test/support/restored-metadata.ts'
 import { forEachSeed } from '../../../test/support/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 
-const HISTORIES = byEffort({ quick: 2, ci: 40, long: 1_000 })
+const HISTORIES = casesByEffort({ quick: 2, ci: 40, long: 1_000 })
 
 /**
  * Creates, deletes, writes and moves two topics. Crashes come in between, and after some of them, the

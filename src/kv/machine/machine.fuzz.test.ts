@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
+import { casesByEffort } from '../../../test/support/effort.ts'
 import { keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
 import { seed } from '../../../test/support/seeds.ts'
 import { storeLimits } from '../../../test/support/store-limits.ts'
@@ -14,7 +14,7 @@ import { checkTxn } from '../mvcc/check.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
 import { Machine } from './machine.ts'
 
-const COMMANDS = byEffort({ quick: 200, ci: 2_000, long: 20_000 })
+const COMMANDS = casesByEffort({ quick: 200, ci: 2_000, long: 20_000 })
 const random = new SeededRandom(seed)
 const one = <T>(values: readonly T[]): T => values[random.below(values.length)]!
 

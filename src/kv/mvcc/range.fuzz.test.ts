@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
+import { casesByEffort } from '../../../test/support/effort.ts'
 import { keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
 import { seed } from '../../../test/support/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -8,7 +8,7 @@ import { type KeyValue, RangeRequest, SortOrder, SortTarget } from '../messages.
 import { isIn, spanOf } from './keys.ts'
 import { sortedVersions } from './sorted-versions.ts'
 
-const STEPS = byEffort({ quick: 15, ci: 200, long: 5_000 })
+const STEPS = casesByEffort({ quick: 15, ci: 200, long: 5_000 })
 const KEYS = 1_500
 const random = new SeededRandom(seed)
 const one = <T>(values: readonly T[]): T => values[random.below(values.length)]!

@@ -4,7 +4,7 @@
  * power at a random change to the disk. The estimated number of keys must always fit the log as it is then.
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
+import { casesByEffort } from '../../../test/support/effort.ts'
 import { type KeyedRecord, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/one-log.ts'
 import { forEachSeed } from '../../../test/support/seeds.ts'
 import { HyperLogLog } from '../../base/hyper-log-log.ts'
@@ -20,7 +20,7 @@ import { findLargestTimestamp } from '../log/timestamp-search.ts'
 import { Cleaner } from './cleaner.ts'
 import { RetentionKeeper } from './retention-keeper.ts'
 
-const SEEDS = byEffort({ quick: 2, ci: 60, long: 1_000 })
+const SEEDS = casesByEffort({ quick: 2, ci: 60, long: 1_000 })
 const STEPS = 60
 const KEYS = 12
 const CODECS: CompressionName[] = ['none', 'none', 'gzip', 'snappy', 'lz4', 'zstd']

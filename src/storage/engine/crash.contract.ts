@@ -6,14 +6,14 @@
  * Also runs the tests of `fault.contract.ts`, in which the disk fails or is full.
  */
 import { describe, expect, test } from 'vitest'
-import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
+import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/engine-history.ts'
 import { seed } from '../../../test/support/seeds.ts'
 import { MemoryDisk, type PowerCut } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { named, testFaults } from './fault.contract.ts'
 
-const STATES = byEffort({ quick: 200, ci: 5_000, long: 10_000 })
+const STATES = casesByEffort({ quick: 200, ci: 5_000, long: 10_000 })
 /** Number of crashes in a row before the test starts again with an empty disk. */
 const CRASHES_IN_A_ROW = 4
 

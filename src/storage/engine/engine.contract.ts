@@ -6,7 +6,7 @@
  */
 import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
+import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
 import { seed } from '../../../test/support/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -264,7 +264,7 @@ export function describeEngine(
           await fresh.close()
         }
       })
-      await fc.assert(property, { seed, numRuns: byEffort({ quick: 20, ci: 60, long: 1_000 }) })
+      await fc.assert(property, { seed, numRuns: casesByEffort({ quick: 20, ci: 60, long: 1_000 }) })
     })
   })
 }

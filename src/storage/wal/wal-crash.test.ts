@@ -4,7 +4,7 @@
  * test runs random scripts with power cuts at random moments.
  */
 import { expect, test } from 'vitest'
-import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
+import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { forEachSeed } from '../../../test/support/seeds.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
@@ -155,7 +155,7 @@ test('a power cut before any change to the disk loses no durable entry, and leav
 })
 
 test('repeated power cuts and torn writes lose no durable entry', () =>
-  forEachSeed(byEffort({ quick: 30, ci: 300, long: 5_000 }), async seed => {
+  forEachSeed(casesByEffort({ quick: 30, ci: 300, long: 5_000 }), async seed => {
     const random = new SeededRandom(seed)
     let disk = new MemoryDisk({ folders: ['/data'] })
     const model = new Model()
