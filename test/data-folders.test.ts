@@ -7,6 +7,8 @@
  * 3. Replicas have a hard state, and partitions have metadata records of their own.
  *
  * `test/support/pack-data-folder.ts` packs the folder of another format.
+ *
+ * @module-tag system
  */
 
 import { readdirSync } from 'node:fs'

@@ -6,6 +6,8 @@
  * truncated, and sometimes the log begins again at another offset. A simulated crash (a power cut or
  * `kill -9`) stops the operations just before a random disk change. Sometimes a second crash interrupts the
  * recovery. After the recovery, the logs must contain every batch that had to survive the crashes.
+ *
+ * @module-tag system
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../src/base/random.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, onTestFinished, test } from 'vitest'
 import { ErrorCode, type ErrorName } from '../src/protocol/errors.ts'
 import { emittedErrors } from './support/emitted-errors.ts'
@@ -37,7 +40,7 @@ const NEVER_TOLD: Partial<Record<ErrorName, string>> = {
 const isSlow = ({ error }: Row) => error === 'NOT_CONTROLLER' || error === 'REQUEST_TIMED_OUT'
 
 test.each(rows.filter(row => !isSlow(row)))('a client gets $error when $when', expectError)
-test.each(rows.filter(isSlow))('a client gets $error when $when', { tags: 'system' }, expectError)
+test.each(rows.filter(isSlow))('a client gets $error when $when', expectError)
 
 async function expectError({ error, make }: Row): Promise<void> {
   const stage = new Stage()

@@ -1,4 +1,8 @@
-/** Requests between brokers that arrive after their sender has given up; see docs/decisions/0044. */
+/**
+ * Requests between brokers that arrive after their sender has given up; see docs/decisions/0044.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { interceptCalls } from '../../test/support/intercept-calls.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'

@@ -1,4 +1,8 @@
-/** Tests of races between creating, extending, deleting and writing to topics, on a slow disk. */
+/**
+ * Tests of races between creating, extending, deleting and writing to topics, on a slow disk.
+ *
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { type NodeOptions, type OneNode, openOneNode } from '../../test/support/one-node.ts'
 import { PLAIN_RULES } from '../../test/support/partition-rules.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { afterEach, describe, expect, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/live-broker.ts'
 import { silentLogger } from '../base/logger.ts'
@@ -219,7 +222,7 @@ describe('a cluster', () => {
 })
 
 describe('a broker that is cut off', () => {
-  test('is replaced, and follows the others again when the cut is healed', { tags: 'system' }, async () => {
+  test('is replaced, and follows the others again when the cut is healed', async () => {
     const cluster = await start({ topics: ['orders'] })
     const leader = cluster.leaderOf('orders', 0)!
     const client = clientOf(cluster.node(leader).address)
@@ -234,9 +237,7 @@ describe('a broker that is cut off', () => {
     expect(await valuesOf(cluster, 'orders')).toEqual(['before', 'during', 'after'])
   })
 
-  test('in one direction is replaced too, and a record that it was sent is stored once', {
-    tags: 'system',
-  }, async () => {
+  test('in one direction is replaced too, and a record that it was sent is stored once', async () => {
     const cluster = await start({ topics: ['orders'] })
     const leader = cluster.leaderOf('orders', 0)!
     cluster.cut(leader, { oneWay: true })

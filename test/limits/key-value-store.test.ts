@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
@@ -24,9 +27,7 @@ test('a write that is too large is refused', async () => {
   expect(await hitsOf(broker, 'loggerhead.kv.request.max.bytes')).toBe(1)
 })
 
-test('a write over HTTP can be as large as one with gRPC, and memory is limited', {
-  tags: 'system',
-}, async () => {
+test('a write over HTTP can be as large as one with gRPC, and memory is limited', async () => {
   const requestBytes = 6_000_000
   const config = { 'loggerhead.kv.request.max.bytes': requestBytes }
   const { broker } = await startLiveBroker({ kvPort: 0, config })
@@ -223,7 +224,7 @@ test('a disk that is full to the last byte takes no writes, until it has room ag
   for (let i = 0; i < written; i++) expect(await store.get(`${i}`)).toHaveLength(1_000_000)
 })
 
-test('a nearly full disk takes no more keys, until it has room again', { tags: 'system' }, async () => {
+test('a nearly full disk takes no more keys, until it has room again', async () => {
   const disk = new MemoryDisk({ quotaBytes: 400 << 20 })
   const store = await StoreBroker.start(
     { 'loggerhead.disk.reserve.ratio': 1, 'loggerhead.disk.reserve.bytes': 10 << 20 },

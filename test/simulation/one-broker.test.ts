@@ -2,6 +2,8 @@
  * Runs a whole broker and its clients in a simulation. While clients write records and commit offsets, the
  * power fails, the process is killed or paused, or the network is cut. Then everything that was acknowledged
  * must be there.
+ *
+ * @module-tag system
  */
 import { expect, test } from 'vitest'
 import { pause } from '../../src/base/clock.ts'

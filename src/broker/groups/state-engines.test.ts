@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { createTopic, startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
 import type { RawClient } from '../../../test/support/raw-client.ts'
@@ -47,7 +50,7 @@ async function folderWithOffsets(): Promise<string> {
 
 const offsetsFrom = (first: number) => GROUPS.map((_, index) => first + index)
 
-test('offsets survive a restart, even with another engine', { tags: 'system' }, async () => {
+test('offsets survive a restart, even with another engine', async () => {
   const dataDir = await temporaryFolder()
   const disk = new NodeDisk()
   const kinds = ['lsm', 'lsm', 'btree', 'btree', 'memory', 'lsm'] as const

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
@@ -127,9 +130,7 @@ test('names a directory by its absolute path, as Kafka does', async () => {
   expect((await describe(client)).results.map(({ logDir }) => logDir)).toEqual([folder])
 })
 
-test('a partition moves during reads and writes without losing records, and stays there after a restart', {
-  tags: 'system',
-}, async () => {
+test('a partition moves during reads and writes without losing records, and stays there after a restart', async () => {
   const first = await startWithTwo()
   await createTopic(first.client, 't', { configs: { 'segment.bytes': '1048576' } })
   const values: string[] = []

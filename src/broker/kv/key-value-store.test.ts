@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { DamagedPartition, restartAfter } from '../../../test/support/damaged-partition.ts'
 import type { SentHeaders } from '../../../test/support/port-client.ts'
@@ -55,7 +58,7 @@ describe('the key-value store of three brokers', () => {
       expect(isOpen(3)).toBe(true)
     }))
 
-  test('is built again on all brokers, although each has a flipped bit in its log', { tags: 'system' }, () =>
+  test('is built again on all brokers, although each has a flipped bit in its log', () =>
     SimulatedCluster.play(async cluster => {
       for (let i = 0; i < 12; i++) await put(cluster, 1, `key ${i}`, `value ${i}`)
       const partition = new DamagedPartition(cluster, '__kv')
@@ -69,8 +72,7 @@ describe('the key-value store of three brokers', () => {
         expect(await get(cluster, id, `key ${id * 3}`)).toBe(`value ${id * 3}`)
         expect(await cluster.brokers.get(id)!.metrics()).toContain('loggerhead_patched_batches_total 1\n')
       }
-    }),
-  )
+    }))
 
   test('takes a snapshot through any broker, but no part that it cannot apply', () =>
     SimulatedCluster.play(async cluster => {

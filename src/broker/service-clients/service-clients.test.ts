@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { slowDown } from '../../../test/simulation/slow-links.ts'
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
@@ -486,7 +489,7 @@ test('a response counts as memory until it has arrived, or until the client clos
     }
   }))
 
-test('a thousand users leave no connection, timer or memory', { tags: 'system' }, () =>
+test('a thousand users leave no connection, timer or memory', () =>
   play(async cluster => {
     await produce(cluster.client, ['a'])
     const remains = async (nodeId: number) => {
@@ -504,52 +507,47 @@ test('a thousand users leave no connection, timer or memory', { tags: 'system' }
     await Promise.all(Array.from({ length: 1_000 }, visit))
     await cluster.pause(100)
     expect([await remains(1), await remains(2)]).toEqual(before)
-  }),
-)
+  }))
 
-test(
-  '16 MB in each direction over a slow link cause no election, and let others pass',
-  { tags: 'system' },
-  () =>
-    play(async cluster => {
-      const names = Array.from({ length: 8 }, (_, index) => `bulk${index}`)
-      for (const name of names) await cluster.createTopic(name, [[2]])
-      await cluster.createTopic('led', Array<number[]>(6).fill([1, 2, 3]))
-      slowDown(cluster.simulation, 'broker-1', ['broker-2', 'broker-3'])
-      await cluster.pause(1_000)
-      const quorums = NODES.map(id => cluster.brokers.get(id)!.context.cluster.quorum!)
-      const upheavals = () =>
-        quorums.map(({ traffic, replicas }) => [
-          replicas.counters.elections,
-          ...traffic.map(one => one.timesLost),
-        ])
-      const before = upheavals()
-      const values = Array<string>(20).fill('x'.repeat(100_000))
-      let left = names.length
-      const stream = async (name: string) => {
-        const client = await clientOn(cluster, 1)
-        await produce(client, values, {}, name)
-        const reader = new Reader(client, [{ topic: name, partition: 0, offset: 0, endOffset: 20 }], {
-          partitionBytesMax: 256 << 10,
-        })
-        let count = 0
-        for await (const { records } of reader.batches()) count += records.length
-        expect(count).toBe(20)
-      }
-      const begin = cluster.client.clock.mono()
-      const streams = Promise.all(names.map(name => stream(name).finally(() => left--)))
-      const bystander = await clientOn(cluster, 1)
+test('16 MB in each direction over a slow link cause no election, and let others pass', () =>
+  play(async cluster => {
+    const names = Array.from({ length: 8 }, (_, index) => `bulk${index}`)
+    for (const name of names) await cluster.createTopic(name, [[2]])
+    await cluster.createTopic('led', Array<number[]>(6).fill([1, 2, 3]))
+    slowDown(cluster.simulation, 'broker-1', ['broker-2', 'broker-3'])
+    await cluster.pause(1_000)
+    const quorums = NODES.map(id => cluster.brokers.get(id)!.context.cluster.quorum!)
+    const upheavals = () =>
+      quorums.map(({ traffic, replicas }) => [
+        replicas.counters.elections,
+        ...traffic.map(one => one.timesLost),
+      ])
+    const before = upheavals()
+    const values = Array<string>(20).fill('x'.repeat(100_000))
+    let left = names.length
+    const stream = async (name: string) => {
+      const client = await clientOn(cluster, 1)
+      await produce(client, values, {}, name)
+      const reader = new Reader(client, [{ topic: name, partition: 0, offset: 0, endOffset: 20 }], {
+        partitionBytesMax: 256 << 10,
+      })
+      let count = 0
+      for await (const { records } of reader.batches()) count += records.length
+      expect(count).toBe(20)
+    }
+    const begin = cluster.client.clock.mono()
+    const streams = Promise.all(names.map(name => stream(name).finally(() => left--)))
+    const bystander = await clientOn(cluster, 1)
+    await fetch(bystander, 0)
+    while (left > 0) {
+      const asked = bystander.clock.mono()
       await fetch(bystander, 0)
-      while (left > 0) {
-        const asked = bystander.clock.mono()
-        await fetch(bystander, 0)
-        expect(bystander.clock.mono() - asked).toBeLessThan(1_500)
-        for (const { traffic } of quorums)
-          expect(Math.max(...traffic.map(one => one.pendingBytes))).toBeLessThan(600_000)
-      }
-      await streams
-      expect(upheavals()).toEqual(before)
-      // The link needs 51 seconds for these bytes.
-      expect(cluster.client.clock.mono() - begin).toBeLessThan(65_000)
-    }),
-)
+      expect(bystander.clock.mono() - asked).toBeLessThan(1_500)
+      for (const { traffic } of quorums)
+        expect(Math.max(...traffic.map(one => one.pendingBytes))).toBeLessThan(600_000)
+    }
+    await streams
+    expect(upheavals()).toEqual(before)
+    // The link needs 51 seconds for these bytes.
+    expect(cluster.client.clock.mono() - begin).toBeLessThan(65_000)
+  }))

@@ -1,4 +1,8 @@
-/** Tests how brokers join by one address, and who of them votes. */
+/**
+ * Tests how brokers join by one address, and who of them votes.
+ *
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { SimulatedHost } from '../../../test/simulation/simulation.ts'
 import { listeningLogger } from '../../../test/support/one-log.ts'
@@ -64,7 +68,7 @@ async function put(cluster: SimulatedCluster, id: number, value: string): Promis
 const get = async (cluster: SimulatedCluster, id: number) =>
   String((await cluster.portOf(id).fetch('GET /kv/v1/keys/k')).body)
 
-test('brokers join through any one node, observe, and two more vote from seven on', { tags: 'system' }, () =>
+test('brokers join through any one node, observe, and two more vote from seven on', () =>
   SimulatedCluster.play(async cluster => {
     await put(cluster, 1, 'first')
     await join(cluster, [4])
@@ -83,8 +87,7 @@ test('brokers join through any one node, observe, and two more vote from seven o
     await cluster.pause(2_000)
     await put(cluster, 7, 'second')
     expect(await get(cluster, 6)).toBe('second')
-  }),
-)
+  }))
 
 test('a broker answers the first request to the store, although it does not observe the store yet', () =>
   SimulatedCluster.play(async cluster => {
@@ -118,7 +121,7 @@ test('a change of the metadata waits only a moment for an observer that hangs', 
     expect(cluster.client.clock.mono() - beganMs).toBeLessThan(200)
   }))
 
-test('an observer takes the place of a voter that has been dead for five minutes', { tags: 'system' }, () =>
+test('an observer takes the place of a voter that has been dead for five minutes', () =>
   SimulatedCluster.play(async cluster => {
     await join(cluster, [4])
     cluster.hosts.get(2)!.kill()
@@ -126,8 +129,7 @@ test('an observer takes the place of a voter that has been dead for five minutes
     expect(membersOf(nodeOf(cluster, 4).metadata.quorum)).toBe('1 2 3 | 4')
     await untilMembers(cluster, 4, '1 3 4 | 2')
     await (await cluster.start(2)).readiness.whenReady
-  }),
-)
+  }))
 
 test('voters that were drained can stop together', () =>
   SimulatedCluster.play(async cluster => {
@@ -172,21 +174,17 @@ test('the others follow a founder to another port, although their settings have 
     await cluster.until(() => nodeOf(cluster, 2).quorum!.isAlive(1))
   }))
 
-test(
-  'a name counts with all its addresses, and a joining broker never founds a cluster',
-  { tags: 'system' },
-  () =>
-    playEmpty(async cluster => {
-      const { aliases } = cluster.simulation.network
-      aliases.set('all', ['broker-4', 'broker-5', 'broker-3'])
-      let hasJoined = false
-      const joining = join(cluster, [4, 5], 'all:9093').then(() => (hasJoined = true))
-      await cluster.pause(20_000)
-      expect(hasJoined).toBe(false)
-      await Promise.all([joining, ...[1, 2, 3].map(id => cluster.start(id))])
-      await untilMembers(cluster, 5, '1 2 3 | 4 5')
-    }),
-)
+test('a name counts with all its addresses, and a joining broker never founds a cluster', () =>
+  playEmpty(async cluster => {
+    const { aliases } = cluster.simulation.network
+    aliases.set('all', ['broker-4', 'broker-5', 'broker-3'])
+    let hasJoined = false
+    const joining = join(cluster, [4, 5], 'all:9093').then(() => (hasJoined = true))
+    await cluster.pause(20_000)
+    expect(hasJoined).toBe(false)
+    await Promise.all([joining, ...[1, 2, 3].map(id => cluster.start(id))])
+    await untilMembers(cluster, 5, '1 2 3 | 4 5')
+  }))
 
 test('a single broker with a secret becomes a cluster without a stop', () =>
   playEmpty(async cluster => {
@@ -238,38 +236,32 @@ test("dedicated controllers and brokers start with the settings of Kafka's files
     }),
   ))
 
-test(
-  'founders that have all lost their disks wait for an observer, from which the cluster is recovered',
-  { tags: 'system' },
-  () =>
-    SimulatedCluster.play(async cluster => {
-      await join(cluster, [4])
-      await cluster.createTopic('t', [[4]])
-      for (const id of [1, 2, 3]) {
-        cluster.hosts.get(id)!.kill()
-        cluster.hosts.get(id)!.disk = new MemoryDisk()
-      }
-      let hasStarted = false
-      // They do not know the observer, so it needs a moment to find them.
-      const founders = [1, 2, 3].map(id => cluster.pause(1_000 * id).then(() => cluster.start(id)))
-      void Promise.race(founders).then(() => (hasStarted = true))
-      await cluster.pause(10_000)
-      expect(hasStarted).toBe(false)
-      await cluster.brokers.get(4)!.close()
-      const { disk, clock, random } = cluster.hosts.get(4)!.boot()
-      await recoverQuorum(
-        { disk, clock, root: '/data', identity: await requireIdentity(disk, '/data') },
-        async () => true,
-        random,
-      )
-      await Promise.all([join(cluster, [4]), ...founders])
-      expect(nodeOf(cluster, 1).metadata.findTopic('t')).toBeDefined()
-    }),
-)
+test('founders that have all lost their disks wait for an observer, from which the cluster is recovered', () =>
+  SimulatedCluster.play(async cluster => {
+    await join(cluster, [4])
+    await cluster.createTopic('t', [[4]])
+    for (const id of [1, 2, 3]) {
+      cluster.hosts.get(id)!.kill()
+      cluster.hosts.get(id)!.disk = new MemoryDisk()
+    }
+    let hasStarted = false
+    // They do not know the observer, so it needs a moment to find them.
+    const founders = [1, 2, 3].map(id => cluster.pause(1_000 * id).then(() => cluster.start(id)))
+    void Promise.race(founders).then(() => (hasStarted = true))
+    await cluster.pause(10_000)
+    expect(hasStarted).toBe(false)
+    await cluster.brokers.get(4)!.close()
+    const { disk, clock, random } = cluster.hosts.get(4)!.boot()
+    await recoverQuorum(
+      { disk, clock, root: '/data', identity: await requireIdentity(disk, '/data') },
+      async () => true,
+      random,
+    )
+    await Promise.all([join(cluster, [4]), ...founders])
+    expect(nodeOf(cluster, 1).metadata.findTopic('t')).toBeDefined()
+  }))
 
-test('nine voters of an older cluster become five when its level is raised, and only then can others join', {
-  tags: 'system',
-}, async () => {
+test('nine voters of an older cluster become five when its level is raised, and only then can others join', async () => {
   const cluster = new SimulatedCluster(1, {}, 9)
   cluster.levels = { oldest: 1, newest: FeatureLevel.OBSERVERS - 1 }
   const story = async () => {
@@ -297,7 +289,7 @@ test('nine voters of an older cluster become five when its level is raised, and 
   await cluster.simulation.schedule.finish(story(), 3_600_000)
 })
 
-test("Kafka's tools add and remove voters, the controller included", { tags: 'system' }, () =>
+test("Kafka's tools add and remove voters, the controller included", () =>
   SimulatedCluster.play(async cluster => {
     await join(cluster, [4, 5])
     const named = (voterId: number) => ({
@@ -322,8 +314,7 @@ test("Kafka's tools add and remove voters, the controller included", { tags: 'sy
     cluster.hosts.get(first)!.kill()
     await cluster.pause(2_000)
     expect(await remove(second)).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST })
-  }),
-)
+  }))
 
 describe('one line explains, and nothing changes, if a new broker has', () => {
   const cases: [string, BrokerSettings, RegExp][] = [

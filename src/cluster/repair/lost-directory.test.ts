@@ -1,4 +1,8 @@
-/** Tests a broker of a cluster that has lost only the log directory with its metadata. */
+/**
+ * Tests a broker of a cluster that has lost only the log directory with its metadata.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'

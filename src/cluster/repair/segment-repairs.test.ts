@@ -1,4 +1,8 @@
-/** Damages segments of three whole brokers, and checks that they repair each other. */
+/**
+ * Damages segments of three whole brokers, and checks that they repair each other.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { DamagedPartition, FIELDS, restartAfter, UNCACHED } from '../../../test/support/damaged-partition.ts'
@@ -95,7 +99,6 @@ test.each([
 
 test.each(Object.keys(FIELDS) as (keyof typeof FIELDS)[])(
   'three replicas whose start finds a wrong %s stay voters, and become whole',
-  { tags: 'system' },
   field =>
     SimulatedCluster.play(async cluster => {
       const partition = await DamagedPartition.create(cluster, 37)
@@ -120,7 +123,7 @@ test.each(Object.keys(FIELDS) as (keyof typeof FIELDS)[])(
     }, UNCACHED),
 )
 
-test('a node with a new disk gets a partition whose other replicas are damaged', { tags: 'system' }, () =>
+test('a node with a new disk gets a partition whose other replicas are damaged', () =>
   SimulatedCluster.play(async cluster => {
     const partition = await DamagedPartition.create(cluster)
     const files = await partition.filesOf(1)
@@ -132,8 +135,7 @@ test('a node with a new disk gets a partition whose other replicas are damaged',
     await cluster.until(() => partition.on(3)?.log.committedEnd === END)
     await partition.settle()
     await untilWhole(cluster, partition, files)
-  }, UNCACHED),
-)
+  }, UNCACHED))
 
 test('a search by time finds damage too', () =>
   SimulatedCluster.play(async cluster => {
@@ -157,7 +159,7 @@ test('the scrubber finds the damage of a follower', () =>
     { 'loggerhead.scrub.interval.ms': 1_000 },
   ))
 
-test('without a good copy, the brokers say so, remove nothing, and wait calmly', { tags: 'system' }, () =>
+test('without a good copy, the brokers say so, remove nothing, and wait calmly', () =>
   SimulatedCluster.play(async cluster => {
     const partition = await DamagedPartition.create(cluster)
     const files = await partition.filesOf(1)
@@ -191,8 +193,7 @@ test('without a good copy, the brokers say so, remove nothing, and wait calmly',
     await untilWhole(cluster, partition, files)
     expect(broker.health().map(({ name }) => name)).not.toContain('segments')
     expect(await broker.metrics()).toContain('loggerhead_logs_damaged 0\n')
-  }, UNCACHED),
-)
+  }, UNCACHED))
 
 test('before the feature level allows patches, a leader only hands over', () =>
   SimulatedCluster.play(
@@ -208,31 +209,27 @@ test('before the feature level allows patches, a leader only hands over', () =>
     { oldest: 1, newest: FeatureLevel.SELF_REPAIR - 1 },
   ))
 
-test(
-  'a compacted replica votes until the others can do without it, and is then replaced',
-  { tags: 'system' },
-  () =>
-    SimulatedCluster.play(async cluster => {
-      const partition = await DamagedPartition.create(cluster, END, 20)
-      await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
-      await cluster.pause(1_000)
-      const old = partition.on(1).replica.id
-      await partition.flip(1, 15)
-      await cluster.brokers.get(3)!.close()
-      expect(await partition.consume(END)).toBeLessThan(1_000)
-      await cluster.pause(10_000)
-      expect(partition.on(1).replica.id).toBe(old) // the other replicas are no majority
-      await partition.append('needs the vote of the damaged replica')
+test('a compacted replica votes until the others can do without it, and is then replaced', () =>
+  SimulatedCluster.play(async cluster => {
+    const partition = await DamagedPartition.create(cluster, END, 20)
+    await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
+    await cluster.pause(1_000)
+    const old = partition.on(1).replica.id
+    await partition.flip(1, 15)
+    await cluster.brokers.get(3)!.close()
+    expect(await partition.consume(END)).toBeLessThan(1_000)
+    await cluster.pause(10_000)
+    expect(partition.on(1).replica.id).toBe(old) // the other replicas are no majority
+    await partition.append('needs the vote of the damaged replica')
 
-      await cluster.start(3)
-      await cluster.until(() => partition.isReplaced(1, old))
-      await partition.settle()
-      expect((await entriesOf(partition.on(1))).at(-1)).toMatchObject({ offset: END })
-      expect(partition.on(1).log.damagedSegments.isEmpty).toBe(true)
-    }, COMPACTED),
-)
+    await cluster.start(3)
+    await cluster.until(() => partition.isReplaced(1, old))
+    await partition.settle()
+    expect((await entriesOf(partition.on(1))).at(-1)).toMatchObject({ offset: END })
+    expect(partition.on(1).log.damagedSegments.isEmpty).toBe(true)
+  }, COMPACTED))
 
-test('a replica that no patch fits is replaced although it leads, and nobody reads', { tags: 'system' }, () =>
+test('a replica that no patch fits is replaced although it leads, and nobody reads', () =>
   SimulatedCluster.play(
     async cluster => {
       const partition = await DamagedPartition.create(cluster, END, 20)
@@ -248,8 +245,7 @@ test('a replica that no patch fits is replaced although it leads, and nobody rea
       await cluster.until(() => partition.isReplaced(1, old))
     },
     { ...COMPACTED, 'leader.imbalance.check.interval.seconds': 1 },
-  ),
-)
+  ))
 
 test('damage in the metadata log is found and repaired', () =>
   SimulatedCluster.play(
@@ -266,7 +262,7 @@ test('damage in the metadata log is found and repaired', () =>
     { 'loggerhead.scrub.interval.ms': 1_000 },
   ))
 
-test('a metadata log with damage in a compacted segment is replaced', { tags: 'system' }, () =>
+test('a metadata log with damage in a compacted segment is replaced', () =>
   SimulatedCluster.play(
     async cluster => {
       const replicaOn = (id: number) => cluster.brokers.get(id)!.context.cluster.metadataLog.replica
@@ -281,5 +277,4 @@ test('a metadata log with damage in a compacted segment is replaced', { tags: 's
       expect(await cluster.brokers.get(2)!.metrics()).toContain('loggerhead_logs_damaged 0\n')
     },
     { 'loggerhead.scrub.interval.ms': 1_000, 'log.cleaner.backoff.ms': 500 },
-  ),
-)
+  ))

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 import { createCluster } from '../../index.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { afterEach, describe, expect, expectTypeOf, test } from 'vitest'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
 import {
@@ -276,7 +279,7 @@ describe('a watch', () => {
 })
 
 describe('a lease', () => {
-  test('is renewed until it is revoked', { tags: 'system', timeout: 10_000 }, async () => {
+  test('is renewed until it is revoked', { timeout: 10_000 }, async () => {
     const { kv } = await start()
     const changes = kv.watch({ prefix: '' })
     const kept = await kv.lease(2)
@@ -308,7 +311,7 @@ describe('the store of a cluster', () => {
   let cluster: EmbeddedCluster
   afterEach(() => cluster.close())
 
-  test('goes on when its leader is killed, and watches miss nothing', { tags: 'system' }, async () => {
+  test('goes on when its leader is killed, and watches miss nothing', async () => {
     cluster = await createCluster()
     const { kv } = cluster
     const changes = kv.watch({ prefix: '' })
@@ -383,7 +386,7 @@ describe('the store of a cluster', () => {
     expect([...seen, ...(await next(changes, 4))]).toEqual([...keys.map(key => `-k/${key}`), 'k/last='])
   })
 
-  test('does not use a broker that is cut off', { tags: 'system' }, async () => {
+  test('does not use a broker that is cut off', async () => {
     cluster = await createCluster()
     const { kv } = cluster
     await kv.put('k', 'old')

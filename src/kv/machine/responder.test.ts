@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
 import { StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'

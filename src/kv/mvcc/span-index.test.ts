@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
 import { isIn, type Span } from './keys.ts'

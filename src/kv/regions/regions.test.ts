@@ -1,4 +1,8 @@
-/** Stories of a store with regions on simulated brokers. test/simulation/regions has the random ones. */
+/**
+ * Stories of a store with regions on simulated brokers. test/simulation/regions has the random ones.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
 import { MemoryRegions } from '../../../test/support/memory-regions.ts'

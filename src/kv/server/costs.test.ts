@@ -1,6 +1,8 @@
 /**
  * Runs every operation in a small store and in a large one, and compares the work of their engines. A new
  * operation needs a line here.
+ *
+ * @module-tag system
  */
 import { beforeAll, expect, test } from 'vitest'
 import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'

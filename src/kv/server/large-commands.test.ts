@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
 import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
@@ -16,9 +19,7 @@ describe.each([
   { level: LEGACY, name: 'an older' },
   { level: FeatureLevel.LARGE_KV_TRANSACTIONS, name: 'the newest' },
 ])('at $name feature level', ({ level }) => {
-  test('a session goes on after a response with 20,000 keys, also from the log', {
-    tags: 'system',
-  }, async () => {
+  test('a session goes on after a response with 20,000 keys, also from the log', async () => {
     const one = await MemoryStore.open({ level })
     await one.fill(20_000, { value: Buffer.from('job') })
     await one.store.propose({ grant: { lease: 1n, ttl: 60 } })
@@ -129,9 +130,7 @@ describe('work that the size of a request does not show is refused before anythi
     await expect(compare(86)).rejects.toThrow('a transaction can compare')
   })
 
-  test('if an older feature level has to write it in a batch that no engine takes', {
-    tags: 'system',
-  }, async () => {
+  test('if an older feature level has to write it in a batch that no engine takes', async () => {
     const one = await MemoryStore.open({ level: LEGACY, limits: { operations: 1_000 } })
     await one.fill(70, { value: Buffer.alloc(8_000_000) })
     const success = keysOf(70).map(key => ({ put: { key, ignoreValue: true } }))

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { byEffort } from '../../../test/support/effort.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
@@ -99,7 +102,7 @@ test('frees its pages when all keys are deleted', async () => {
   expect((await readWhole(disk, FILE)).length).toBeLessThanOrEqual(diskBytes)
 })
 
-test('makes the file shorter while it is written', { tags: 'system' }, async () => {
+test('makes the file shorter while it is written', async () => {
   const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
   const engine = await open(disk, 512)
   const random = new SeededRandom(seed)
@@ -157,7 +160,7 @@ test('fills pages completely when keys are inserted in ascending order', async (
   expect((await readWhole(disk, FILE)).length).toBeLessThan(20_000 * 112 * 1.2)
 })
 
-test('finds a flipped bit in any page of the tree', { tags: 'system' }, async () => {
+test('finds a flipped bit in any page of the tree', async () => {
   const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
   const engine = await open(disk, 512)
   const random = new SeededRandom(3)

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { append, FOLDER, openOneLog, ROOT, rollWith, writeIdentity } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'

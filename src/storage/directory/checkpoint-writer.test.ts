@@ -1,4 +1,8 @@
-/** Tests of checkpoints that are written while other work changes the same files. */
+/**
+ * Tests of checkpoints that are written while other work changes the same files.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import {
   append,

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { append, openOneLog } from '../../../test/support/one-log.ts'
 import { DeadDiskError } from '../../base/memory-disk.ts'

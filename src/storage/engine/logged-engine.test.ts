@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { openLoggedMemoryEngine } from '../../../test/support/logged-memory-engine.ts'
 import { describeDurableEngine } from './crash.contract.ts'
 

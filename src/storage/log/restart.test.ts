@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
 import {

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError, readWhole, replaceFile } from '../../base/disk.ts'
@@ -284,9 +287,7 @@ test('a read of a damaged block is refused, and all others are served', async ()
   await engine.close()
 })
 
-test('a check finds every flipped byte in a table, and nothing in a healthy tree', {
-  tags: 'system',
-}, async () => {
+test('a check finds every flipped byte in a table, and nothing in a healthy tree', async () => {
   const disk = emptyDisk()
   const engine = await open(disk)
   await fill(engine, 'value')

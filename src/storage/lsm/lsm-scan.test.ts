@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { seed } from '../../../test/support/seeds.ts'

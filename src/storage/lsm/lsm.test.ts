@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { durableBySync } from '../../../test/support/durable-by-sync.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import type { MemoryDisk } from '../../base/memory-disk.ts'

@@ -2,6 +2,8 @@
  * Sends the same random requests to a store with one region and to one with eight. Answers, errors and
  * watches must be the same, once each revision is replaced by its rank: the number of the last change at or
  * below it.
+ *
+ * @module-tag system
  */
 import { expect, test } from 'vitest'
 import { type Random, SeededRandom } from '../../../src/base/random.ts'

@@ -1,6 +1,8 @@
 /**
  * Runs five whole brokers whose store splits and merges under faults, and shows that the judge of these runs
  * finds a history that was falsified. `npm run simulate:regions` runs many more seeds.
+ *
+ * @module-tag system
  */
 import { beforeAll, describe, expect, test } from 'vitest'
 import { byEffort } from '../../support/effort.ts'
