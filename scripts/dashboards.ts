@@ -176,7 +176,7 @@ const groups: Dashboard = {
     ),
     graph(
       'Generation',
-      'Each step is a rebalance, during which the group reads nothing.',
+      'Each step is a rebalance. Meanwhile, a classic group may read nothing.',
       'short',
       ofGroup(`loggerhead_group_generation{${chosenGroup}}`),
     ),
@@ -194,6 +194,12 @@ const groups: Dashboard = {
         '{{consumergroup}} {{topic}}-{{partition}}': `topk(10, kafka_consumergroup_lag{${chosenGroup}})`,
       },
     ),
+    graph('Groups by state', 'All groups. One that does not become stable waits for a member.', 'short', {
+      '{{type}} {{state}}': sumBy('type, state', 'loggerhead_groups_by_state'),
+    }),
+    graph('Duration of rebalances', '99 of 100 rebalances of all groups take less than this.', 's', {
+      '{{type}}': `histogram_quantile(0.99, ${sumBy('le, type', perSecond('loggerhead_group_rebalance_seconds_bucket'))})`,
+    }),
   ],
 }
 

@@ -78,6 +78,7 @@ import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-dir
 import { createFirstUsers } from './logins/first-users.ts'
 import { Logins } from './logins/logins.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
+import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { type HealthCheck, healthOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopWatch } from './metrics/loop-watch.ts'
@@ -192,6 +193,7 @@ interface Start extends StartOptions {
   reportFailure: (error: Error) => void
   topicTable: TopicTable
   limitHits: LimitHits
+  rebalances: RebalanceTimes
   limiter: ConnectionLimiter
   /** Undefined until they are open. */
   directories: readonly LogDirectory[] | undefined
@@ -219,6 +221,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     stops: [() => certificates.close()],
     reportFailure,
     limitHits,
+    rebalances: new RebalanceTimes(),
     limiter: new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors }),
     directories: undefined,
     serviceListeners: [],
@@ -368,7 +371,7 @@ function openGroups(
     random,
     logger: withEvent(logger, 'groups'),
     topics: new ClusterTopics(metadata),
-    settings: coordinatorSettingsOf({ config, settings, metadata, limitHits }),
+    settings: coordinatorSettingsOf({ ...start, settings, metadata }),
   })
   stops.push(() => groups.close())
   const parts = { config, clock, time, limitHits, cluster, groups, askController: askAsBroker }
@@ -526,6 +529,7 @@ function registerMetrics(
     ...open,
     host,
     limiter: start.limiter,
+    rebalances: start.rebalances,
     pool,
     cache,
     producers: producers.limit,

@@ -2,6 +2,7 @@
  * Members of consumer groups and streams groups that send a heartbeat only when a test says so. They use our
  * own client, so they work with Apache Kafka too.
  */
+import { onTestFinished } from 'vitest'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { parseAddress } from '../../src/client/address.ts'
 import { errorOf } from '../../src/client/error-response.ts'
@@ -13,8 +14,16 @@ const REBALANCE_TIMEOUT_MS = 60_000
 const PAUSE_MS = 10
 const PATIENCE_MS = 30_000
 
-export function clientFor(address: string): KafkaClient {
-  return new KafkaClient({ bootstrap: [parseAddress(address)!], world: nodeWorld(), timeoutMs: PATIENCE_MS })
+/** Returns a client that is closed when the test ends. */
+export function testClientFor(address: string): KafkaClient {
+  const client = new KafkaClient({
+    bootstrap: [parseAddress(address)!],
+    world: nodeWorld(),
+    clientId: 'test',
+    timeoutMs: PATIENCE_MS,
+  })
+  onTestFinished(() => client.close())
+  return client
 }
 
 export abstract class HeartbeatMember {

@@ -40,6 +40,7 @@ import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import { registerAccessMetrics } from './access-metrics.ts'
 import { registerEngineMetrics } from './engine-metrics.ts'
 import { registerExporterMetrics } from './exporter-metrics.ts'
+import { type RebalanceTimes, registerGroupMetrics } from './group-metrics.ts'
 import { registerHousekeepingMetrics } from './housekeeping-metrics.ts'
 import { registerKafkaMetrics } from './kafka-metrics.ts'
 import { registerLimitMetrics } from './limit-metrics.ts'
@@ -69,6 +70,7 @@ export interface MeasuredParts {
   authorizer: Authorizer | undefined
   engines: StateEngines
   groups: GroupCoordinator
+  rebalances: RebalanceTimes
   fetchSessions: FetchSessions
   throttle: Throttle
   telemetry: ClientTelemetry
@@ -92,6 +94,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
     address: () => addressOf(config, server),
     seriesMax: config.value('loggerhead.metrics.series.max'),
   })
+  registerGroupMetrics(metrics, parts)
   registerConnections(metrics, parts)
   registerLoginMetrics(metrics, parts.logins)
   registerRequests(metrics, parts)
@@ -305,7 +308,7 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
       return damaged
     },
   )
-  metrics.gauge('loggerhead_groups', 'Consumer groups.', () => groups.size)
+  metrics.gauge('loggerhead_groups', 'Groups of all types.', () => groups.size)
   metrics.gauge('loggerhead_groups_max', 'The setting loggerhead.groups.max.', () =>
     config.value('loggerhead.groups.max'),
   )

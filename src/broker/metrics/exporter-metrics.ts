@@ -108,7 +108,7 @@ function registerGroups(metrics: Metrics, parts: ExporterParts): void {
   metrics.gauge('kafka_consumergroup_members', 'Members of a group.', () => samples.members)
   metrics.gauge(
     'loggerhead_group_generation',
-    'Generation of a group. It grows by 1 with each rebalance.',
+    'Generation of a classic group, or epoch of any other. It grows with each rebalance.',
     () => samples.generations,
   )
   metrics.gauge(
@@ -204,7 +204,7 @@ function loadedPartitions(groups: GroupCoordinator) {
       consumergroup: id,
       size,
       generation,
-      subscribes: protocolType === 'consumer',
+      subscribes: protocolType === 'consumer' || protocolType === 'streams',
     })),
   }))
 }

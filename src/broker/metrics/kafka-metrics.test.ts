@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { ConsumerMember, StreamsMember, testClientFor } from '../../../test/support/heartbeat-member.ts'
 import {
   createTopic,
   fetchOnce,
@@ -156,6 +157,29 @@ test('all records of a partition without a committed offset are lag, unless it i
   ]
   expect(lagsOf('subscribed')).toEqual([2, 3])
   expect(lagsOf('by-hand')).toEqual([undefined, 1])
+})
+
+test.each([
+  ['consumer', ConsumerMember],
+  ['streams', StreamsMember],
+])('a %s group has members, lag, a state and the duration of its rebalance', async (type, Member) => {
+  const live = await startLiveBroker({ topics: [{ name: 'orders', partitions: 2 }] })
+  await produce(live.client, 'orders', ['1'])
+  await produce(live.client, 'orders', ['2', '3'], { partition: 1 })
+  await commit(live.client, 'g', 0)
+  await new Member(testClientFor(live.broker.address), 'g', 'ann', ['orders']).settle(2)
+  const read = await scrape(live)
+  expect(read('kafka_consumergroup_members', { consumergroup: 'g' })).toBe(1)
+  expect(read('kafka_consumergroup_lag_sum', { consumergroup: 'g', topic: 'orders' })).toBe(3)
+  expect(read('loggerhead_groups_by_state', { type, state: 'Stable' })).toBe(1)
+  expect(read('loggerhead_groups_by_state', { type: 'classic', state: 'Empty' })).toBeUndefined()
+  expect(await live.broker.metrics()).toMatch(new RegExp(`rebalance_seconds_count\\{type="${type}"\\} [1-9]`))
+})
+
+test('the duration of the rebalance of a classic group is counted', async () => {
+  const { broker, client } = await startLiveBroker()
+  await joinGroup(client, 'g')
+  expect(await broker.metrics()).toContain('loggerhead_group_rebalance_seconds_count{type="classic"} 1')
 })
 
 test('deleted records do not count as lag', async () => {

@@ -128,8 +128,9 @@ export function coordinatorSettingsOf(parts: {
   settings: SettingsReader
   metadata: Metadata
   limitHits: { note: GroupSettings['onLimit'] }
+  rebalances: { note: GroupSettings['onRebalanced'] }
 }): Partial<GroupSettings> {
-  const { config, settings, metadata, limitHits } = parts
+  const { config, settings, metadata, limitHits, rebalances } = parts
   const assignors = config.value('group.consumer.assignors')
   const ownOf = (groupId: string) => metadata.configsOf(ConfigResource.GROUP, groupId)
   const straggler = config.value('loggerhead.group.straggler.delay.ms')
@@ -146,6 +147,7 @@ export function coordinatorSettingsOf(parts: {
     batchBytesMax: config.value('message.max.bytes'),
     groupsMax: config.value('loggerhead.groups.max'),
     onLimit: limit => limitHits.note(limit),
+    onRebalanced: (type, ms) => rebalances.note(type, ms),
     hasNewProtocols: () => metadata.featureLevel >= FeatureLevel.GROUP_PROTOCOLS,
     consumerAssignors: assignors.length > 0 ? assignors : GROUP_SETTINGS.consumerAssignors,
     migrationPolicy: config
