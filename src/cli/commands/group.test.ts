@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
+import { ConsumerMember, StreamsMember, testClientFor } from '../../../test/support/heartbeat-member.ts'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 
 test('does not count deleted records in the lag of a group', async () => {
@@ -85,4 +86,53 @@ test('delete-offsets fails if there is no such offset', async () => {
     code: 1,
     notes: [expect.stringMatching(/^group billing has no offsets for these partitions/)],
   })
+})
+
+test('describe names the member for which the rebalance of a consumer group waits', async () => {
+  const { broker, cli, json } = await startWithOneOffset()
+  const client = testClientFor(broker.address)
+  const ann = await new ConsumerMember(client, 'billing', 'ann', ['orders']).settle(2)
+  const bob = new ConsumerMember(client, 'billing', 'bob', ['orders'])
+  await bob.heartbeat()
+  await expect
+    .poll(() => json('describe billing'))
+    .toMatchObject([{ state: 'Reconciling', waitsFor: ['ann'] }])
+  const { lines } = await cli('describe billing')
+  expect(lines).toContain('WAITS FOR     ann')
+  expect(lines.find(line => line.startsWith('ann'))).toMatch(/ orders-0, orders-1 +orders-\d$/)
+  await ann.settle(1)
+  expect(await json('describe billing')).toMatchObject([{ waitsFor: ['bob'] }])
+  await bob.settle(1)
+  expect(await json('describe billing')).toMatchObject([
+    { type: 'consumer', state: 'Stable', balancer: 'uniform', waitsFor: [], totalLag: 3 },
+  ])
+})
+
+test('describe shows the tasks of a streams group, and the partitions that they read', async () => {
+  const { broker, json } = await startWithOneOffset()
+  await broker.createTopic('rates', { partitions: 1 })
+  await new StreamsMember(testClientFor(broker.address), 'billing', 'ann', ['orders', 'rates']).settle(2)
+  const partitions = [
+    { topic: 'orders', partition: 0, lag: 1, memberId: 'ann' },
+    { topic: 'orders', partition: 1, lag: 2, memberId: 'ann' },
+    { topic: 'rates', partition: 0, lag: 0, memberId: 'ann' },
+  ]
+  expect(await json('describe billing')).toMatchObject([
+    { type: 'streams', members: [{ tasks: { active: ['0_0', '0_1'], standby: [] } }], partitions },
+  ])
+})
+
+test.each([
+  ['consumer', ConsumerMember],
+  ['streams', StreamsMember],
+])('a %s group is listed, and can be moved and deleted when its members have left', async (type, Member) => {
+  const { broker, cli, json } = await startWithOneOffset()
+  const ann = await new Member(testClientFor(broker.address), 'billing', 'ann', ['orders']).settle(2)
+  expect(await json('list')).toMatchObject([{ group: 'billing', type, state: 'Stable' }])
+  expect((await cli('seek billing --to end')).notes).toEqual([expect.stringContaining('has 1 member')])
+  expect((await cli('delete billing')).code).toBe(1)
+  await ann.leave()
+  expect(await json('seek billing --to end')).toMatchObject([{ offset: 2 }, { offset: 2 }])
+  expect((await cli('delete billing')).code).toBe(0)
+  expect((await cli('describe billing')).notes).toEqual(['there is no group billing'])
 })
