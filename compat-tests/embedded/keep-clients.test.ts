@@ -9,7 +9,7 @@ const POLL = { timeout: 10_000, interval: 10 }
 
 for (const [client, start] of Object.entries(applications)) {
   for (const place of ['a broker', 'a cluster']) {
-    describe.skipIf(client === 'confluent' && confluentMissing)(`${client} on ${place}`, () => {
+    describe.skipIf(client.startsWith('confluent') && confluentMissing)(`${client} on ${place}`, () => {
       let kafka: EmbeddedBroker | EmbeddedCluster
       let nodes: EmbeddedBroker[]
       let application: Application

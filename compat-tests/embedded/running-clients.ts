@@ -70,32 +70,40 @@ const platformatic: Start = async (bootstrapBrokers, onValue) => {
   }
 }
 
-const confluents: Start = async (brokers, onValue) => {
-  const { Kafka, logLevel } = confluent.KafkaJS
-  const kafka = new Kafka({ kafkaJS: { brokers, logLevel: logLevel.NOTHING } })
-  const consumer = kafka.consumer({
-    'group.id': groupId,
-    'auto.commit.interval.ms': 50,
-    'fetch.wait.max.ms': 200,
-  })
-  const plain = kafka.producer({ 'enable.idempotence': true })
-  const transactional = kafka.producer({ 'transactional.id': transactionalId })
-  const clients = [consumer, plain, transactional]
-  await Promise.all(clients.map(client => client.connect()))
-  await consumer.subscribe({ topics: [topic] })
-  await consumer.run({ eachMessage: async ({ message }) => onValue(String(message.value)) })
-  return {
-    send: value => plain.send(batchOf(value)),
-    async begin() {
-      const open = await transactional.transaction()
-      return {
-        send: value => open.send(batchOf(value)),
-        commit: () => open.commit(),
-        abort: () => open.abort(),
-      }
-    },
-    stop: () => Promise.all(clients.map(client => client.disconnect())),
+const confluentWith =
+  (protocol: 'classic' | 'consumer'): Start =>
+  async (brokers, onValue) => {
+    const { Kafka, logLevel } = confluent.KafkaJS
+    const kafka = new Kafka({ kafkaJS: { brokers, logLevel: logLevel.NOTHING } })
+    const consumer = kafka.consumer({
+      'group.id': groupId,
+      'group.protocol': protocol,
+      'auto.commit.interval.ms': 50,
+      'fetch.wait.max.ms': 200,
+    })
+    const plain = kafka.producer({ 'enable.idempotence': true })
+    const transactional = kafka.producer({ 'transactional.id': transactionalId })
+    const clients = [consumer, plain, transactional]
+    await Promise.all(clients.map(client => client.connect()))
+    await consumer.subscribe({ topics: [topic] })
+    await consumer.run({ eachMessage: async ({ message }) => onValue(String(message.value)) })
+    return {
+      send: value => plain.send(batchOf(value)),
+      async begin() {
+        const open = await transactional.transaction()
+        return {
+          send: value => open.send(batchOf(value)),
+          commit: () => open.commit(),
+          abort: () => open.abort(),
+        }
+      },
+      stop: () => Promise.all(clients.map(client => client.disconnect())),
+    }
   }
-}
 
-export const applications = { kafkajs, platformatic, confluent: confluents }
+export const applications = {
+  kafkajs,
+  platformatic,
+  confluent: confluentWith('classic'),
+  'confluent with group.protocol=consumer': confluentWith('consumer'),
+}

@@ -14,6 +14,22 @@ const LONG = { timeoutMs: 20_000 }
 /** Starts a consumer of `orders` that begins at the end. Returns the function that stops it. */
 type Start = (address: string, receive: (value: string) => void) => Promise<() => Promise<void>>
 
+const confluentWith =
+  (settings: object): Start =>
+  async (address, receive) => {
+    const consumer = new confluent.KafkaJS.Kafka().consumer({
+      'bootstrap.servers': address,
+      'group.id': 'billing',
+      log_level: 0,
+      'auto.commit.interval.ms': 50,
+      ...settings,
+    })
+    await consumer.connect()
+    await consumer.subscribe({ topic: 'orders' })
+    await consumer.run({ eachMessage: async ({ message }) => receive(String(message.value)) })
+    return () => consumer.disconnect()
+  }
+
 const clients: Record<string, Start> = {
   async kafkajs(address, receive) {
     const kafka = new kafkajs.Kafka({ brokers: [address], logLevel: kafkajs.logLevel.NOTHING })
@@ -38,23 +54,12 @@ const clients: Record<string, Start> = {
     return () => consumer.close(true)
   },
 
-  async confluent(address, receive) {
-    const consumer = new confluent.KafkaJS.Kafka().consumer({
-      'bootstrap.servers': address,
-      'group.id': 'billing',
-      log_level: 0,
-      'auto.commit.interval.ms': 50,
-      'heartbeat.interval.ms': 100,
-    })
-    await consumer.connect()
-    await consumer.subscribe({ topic: 'orders' })
-    await consumer.run({ eachMessage: async ({ message }) => receive(String(message.value)) })
-    return () => consumer.disconnect()
-  },
+  confluent: confluentWith({ 'heartbeat.interval.ms': 100 }),
+  'confluent with group.protocol=consumer': confluentWith({ 'group.protocol': 'consumer' }),
 }
 
 describe.for(Object.entries(clients))('%s', ([name, start]) => {
-  test.skipIf(name === 'confluent' && confluentMissing).for([1, 2])(
+  test.skipIf(name.startsWith('confluent') && confluentMissing).for([1, 2])(
     'misses no record that is written when its group of %i is ready',
     async (members, { broker, onTestFinished }) => {
       // The group is then stable long before its members know where the partitions end.
@@ -70,6 +75,21 @@ describe.for(Object.entries(clients))('%s', ([name, start]) => {
     },
   )
 })
+
+test.skipIf(confluentMissing)(
+  'an expired member of a consumer group joins again, and reads on',
+  async ({ broker, onTestFinished }) => {
+    const received: string[] = []
+    const start = confluentWith({ 'group.protocol': 'consumer' })
+    onTestFinished(await start(broker.address, value => received.push(value)))
+    const { type, members } = await broker.waitForGroup('billing', LONG)
+    expect(type).toBe('consumer')
+    await broker.expireMember('billing', members[0]!.id)
+    await broker.waitForGroup('billing', LONG)
+    await broker.produce('orders', { value: 'tea' })
+    await expect.poll(() => received, { timeout: LONG.timeoutMs }).toEqual(['tea'])
+  },
+)
 
 test('a broker in a thread serves kcat while the test blocks', async ({ broker }) => {
   execFileSync('kcat', ['-b', broker.address, '-P', '-t', 'orders'], { input: 'tea' })

@@ -199,6 +199,8 @@ export interface Call {
 /** Sees what consumers do. With it, an embedded broker can tell a test that they have begun to read. */
 export interface ConsumerObserver {
   onJoin(context: RequestContext, groupId: string): void
+  /** Receives the partitions or the active tasks that a member says it owns. Null means "as before". */
+  onHeartbeat(context: RequestContext, groupId: string, owned: object | null): void
   /** Receives all partitions of a fetch, also those that only its session names. */
   onFetch(context: RequestContext, partitions: readonly SessionPartition[]): void
 }

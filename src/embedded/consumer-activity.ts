@@ -4,13 +4,15 @@
  * moment. Its first fetch shows that it has its place.
  *
  * A fetch does not name its group, so it counts for the members with its client id. This file keeps the last
- * fetch and the last join of each connection, as long as the connection is open.
+ * fetch and the last join of each connection, as long as the connection is open. Where the broker assigns, a
+ * member joins in this sense whenever it reports other partitions than before.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { ConsumerObserver, RequestContext, Session } from '../broker/context.ts'
 import type { SessionPartition } from '../broker/fetching/fetch-sessions.ts'
 
 interface Activity {
-  join?: { readonly groupId: string; readonly at: number }
+  join?: { readonly groupId: string; readonly owned?: object; readonly at: number }
   fetch?: { readonly clientId: string; readonly partitions: readonly SessionPartition[]; readonly at: number }
 }
 
@@ -21,6 +23,15 @@ export class ConsumerActivity implements ConsumerObserver {
 
   onJoin({ session }: RequestContext, groupId: string): void {
     this.#activityOf(session).join = { groupId, at: ++this.#sequence }
+  }
+
+  onHeartbeat({ session }: RequestContext, groupId: string, owned: object | null): void {
+    if (owned === null) return
+    const activity = this.#activityOf(session)
+    const { join } = activity
+    // Some clients list their partitions in each heartbeat.
+    if (join?.groupId === groupId && isDeepStrictEqual(join.owned, owned)) return
+    activity.join = { groupId, owned, at: ++this.#sequence }
   }
 
   onFetch({ session, clientId }: RequestContext, partitions: readonly SessionPartition[]): void {

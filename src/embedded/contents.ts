@@ -3,7 +3,7 @@
  * that the program has injected do not affect these operations.
  */
 
-import { findGroup, type GroupView, viewGroups } from './groups.ts'
+import { expireMember, findGroup, type GroupView, viewGroups } from './groups.ts'
 import { type KeyValues, LiveKeyValues } from './kv/key-values.ts'
 import type { NewRecord } from './new-record.ts'
 import type { Nodes } from './nodes.ts'
@@ -91,6 +91,17 @@ export interface Contents extends Waits {
   groups(): Promise<GroupView[]>
   /** Returns one group with its members, committed offsets and lag, or undefined if it does not exist. */
   group(id: string): Promise<GroupView | undefined>
+  /**
+   * Removes a member from its group as if its session had timed out, so that a test of a crash need not wait
+   * for that. Throws a `KafkaError` if there is no such member.
+   *
+   * @example
+   * ```ts
+   * const { members } = await broker.waitForGroup('billing')
+   * for (const { id } of members) await broker.expireMember('billing', id)
+   * ```
+   */
+  expireMember(group: string, id: string): Promise<void>
 }
 
 /** The contents of the brokers that run now. */
@@ -154,5 +165,9 @@ export class LiveContents implements Contents {
 
   group(id: string): Promise<GroupView | undefined> {
     return findGroup(this.nodes, id)
+  }
+
+  expireMember(group: string, id: string): Promise<void> {
+    return expireMember(this.nodes, group, id)
   }
 }

@@ -1,26 +1,29 @@
-/** Reads the consumer groups of the brokers in this process. */
+/** Reads the groups of the brokers in this process, and removes their members. */
 
 import type { BrokerContext } from '../broker/context.ts'
 import { requireSuccess } from '../client/error-response.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { coordinatorPartition, GROUP_TOPIC } from '../coordinator/group-coordinator.ts'
-import { decode } from '../protocol/codec.ts'
-import { ErrorCode } from '../protocol/errors.ts'
-import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protocol.ts'
-import type { DescribedGroup } from '../protocol/messages/describe-groups.ts'
-import { DecodeError } from '../protocol/reader.ts'
+import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import { describeAnyGroup } from './group-description.ts'
 import type { Nodes } from './nodes.ts'
 import { awaitMarkers, countUnread } from './visible-records.ts'
 
-/** A consumer group at the time of the call. */
+/** A group at the time of the call. */
 export interface GroupView {
   readonly id: string
-  /** Kafka's name for the state: `Empty`, `PreparingRebalance`, `CompletingRebalance` or `Stable`. */
+  /** `consumer` or `streams` if the members have this `group.protocol`, and otherwise `classic`. */
+  readonly type: 'classic' | 'consumer' | 'streams'
+  /**
+   * Kafka's name for the state: `Empty`, `Stable`, or one of a rebalance. These are `PreparingRebalance` and
+   * `CompletingRebalance` in a classic group, and `Assigning` and `Reconciling` in the others. A streams
+   * group is `NotReady` while topics are missing.
+   */
   readonly state: string
-  /** The protocol type, which is `consumer` for groups of consumers. */
+  /** The protocol type, which is `consumer` for groups of consumers, and `streams` for streams groups. */
   readonly protocolType: string
-  /** The assignor that the members have agreed on. Empty while the group is not stable. */
+  /** The name of the assignor. Empty while a classic group is not stable. */
   readonly assignor: string
   readonly members: readonly GroupMemberView[]
   /** The committed offsets, sorted by topic and partition. */
@@ -34,7 +37,7 @@ export interface GroupView {
   readonly lag: number
 }
 
-/** A member of a consumer group. */
+/** A member of a group. */
 export interface GroupMemberView {
   readonly id: string
   readonly clientId: string
@@ -42,10 +45,12 @@ export interface GroupMemberView {
   /** The `group.instance.id` of a static member. */
   readonly instanceId: string | undefined
   /**
-   * The assigned partitions. Empty if the protocol type is not `consumer`, because only the clients of the
-   * group can then decode the assignment.
+   * The assigned partitions; in a streams group, those that the active tasks read. Empty in a classic group
+   * whose protocol type is not `consumer`, because only its clients can decode the assignment.
    */
   readonly assignment: readonly { readonly topic: string; readonly partition: number }[]
+  /** In a streams group, the member's tasks. They are named as in Kafka Streams, such as `0_3`. */
+  readonly tasks?: { readonly active: readonly string[]; readonly standby: readonly string[] }
   /**
    * Whether the member knows where it reads: each of its partitions has a committed offset, or has been
    * fetched with its client id since the last rebalance. An offset outside of the log does not count.
@@ -64,8 +69,6 @@ export interface GroupOffset {
   readonly lag: number
 }
 
-/** The first version of DescribeGroups that distinguishes an unknown group from a dead one. */
-const DESCRIBE_VERSION = 6
 /** The first version of OffsetFetch that can request several groups. */
 const FETCH_VERSION = 8
 
@@ -90,31 +93,20 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
   if (!topic) return undefined
   const index = coordinatorPartition(id, topic.partitions.length)
   const found = await nodes.onLeader(topic, index, async ({ context }) => {
-    const request = { groups: [id], includeAuthorizedOperations: false }
-    const { groups } = await context.groups.describe(request, { version: DESCRIBE_VERSION })
-    const group = groups[0]!
-    if (group.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return undefined
-    requireSuccess(group.errorCode)
-    return { group, offsets: await offsetsOf(context, id) }
+    const group = await describeAnyGroup(context, id)
+    return group && { group, offsets: await offsetsOf(context, id) }
   })
   if (!found) return undefined
   const { group } = found
   const committed = new Set(found.offsets.map(keyOf))
   const placed = new Set(found.offsets.filter(one => isInLog(nodes, one)).map(keyOf))
-  const members = group.members.map(
-    ({ memberId, clientId, clientHost, groupInstanceId, memberAssignment }) => {
-      const assignment = assignmentOf(group, memberAssignment)
-      const unplaced = assignment.filter(place => !placed.has(keyOf(place)))
-      return {
-        id: memberId,
-        clientId,
-        clientHost: clientHost.replace(/^\//, ''),
-        instanceId: groupInstanceId ?? undefined,
-        assignment,
-        isReading: group.groupState === 'Stable' && areFetched(nodes, unplaced, clientId, id),
-      }
-    },
-  )
+  const members = group.members.map(member => {
+    const unplaced = member.assignment.filter(place => !placed.has(keyOf(place)))
+    return {
+      ...member,
+      isReading: group.state === 'Stable' && areFetched(nodes, unplaced, member.clientId, id),
+    }
+  })
   const assigned = members.flatMap(({ assignment }) => assignment)
   const topics = new Set([...found.offsets, ...assigned].map(({ topic }) => topic))
   const offsets = await withLags(nodes, found.offsets)
@@ -127,14 +119,24 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
   )
   return {
     id,
-    state: group.groupState,
-    protocolType: group.protocolType,
-    assignor: group.protocolData,
+    ...group,
     members,
     offsets,
     uncommitted,
     lag: [...offsets, ...uncommitted].reduce((sum, { lag }) => sum + lag, 0),
   }
+}
+
+/** Removes a member as if its session had timed out. */
+export async function expireMember(nodes: Nodes, groupId: string, memberId: string): Promise<void> {
+  const topic = nodes.newest.cluster.metadata.findTopic(GROUP_TOPIC)
+  if (!topic) throw new KafkaError('UNKNOWN_MEMBER_ID', `there is no group ${groupId}`)
+  const index = coordinatorPartition(groupId, topic.partitions.length)
+  await nodes.onLeader(topic, index, async ({ context }) => {
+    const code = await context.groups.expireMember(groupId, memberId)
+    const isUnknown = code === ErrorCode.UNKNOWN_MEMBER_ID
+    requireSuccess(code, isUnknown ? `the group ${groupId} has no member ${memberId}` : null)
+  })
 }
 
 function areFetched(
@@ -209,20 +211,4 @@ async function withLags<Place extends TopicPartition & { offset?: number }>(
     counted.push({ ...place, lag: await countUnread(partition, place.offset ?? 0) })
   }
   return counted
-}
-
-/** Decodes an assignment. Its bytes come from clients, so an unreadable assignment is shown as empty. */
-function assignmentOf({ protocolType }: DescribedGroup, bytes: Buffer): GroupMemberView['assignment'] {
-  if (protocolType !== 'consumer' || bytes.length < 2) return []
-  const [, newest] = ConsumerProtocolAssignment.versions
-  const version = Math.max(0, Math.min(bytes.readInt16BE(0), newest))
-  try {
-    const { assignedPartitions } = decode(ConsumerProtocolAssignment, version, bytes.subarray(2))
-    return assignedPartitions.flatMap(({ topic, partitions }) =>
-      [...partitions].sort((a, b) => a - b).map(partition => ({ topic, partition })),
-    )
-  } catch (error) {
-    if (error instanceof DecodeError) return []
-    throw error
-  }
 }

@@ -271,9 +271,11 @@ async function lookAtGroup(
 }
 
 function whyNotReady(group: GroupView, wanted: number | undefined): string | undefined {
-  const { state, members, protocolType } = group
+  const { type, state, members, protocolType } = group
+  if (state === 'NotReady') return `${stateOf(group)}: do the source topics of its topology exist?`
   if (state !== 'Stable' || members.length !== (wanted ?? members.length)) return stateOf(group)
-  if (protocolType === 'consumer' && members.every(({ assignment }) => assignment.length === 0))
+  const readsTopics = protocolType === 'consumer' || type === 'streams'
+  if (readsTopics && members.every(({ assignment }) => assignment.length === 0))
     return 'its members have no partitions: do the topics exist that they have subscribed to?'
   const late = members.find(({ isReading }) => !isReading)
   return late && `its member ${late.id} has not begun to fetch ${namePartitions(late.assignment)}`

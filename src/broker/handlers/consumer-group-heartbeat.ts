@@ -16,7 +16,7 @@ export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
     const { broker } = context
     try {
       requireHeartbeatRights(context, 'consumer', request.subscribedTopicNames ?? [])
-      if (request.memberEpoch === 0) broker.consumerObserver?.onJoin(context, request.groupId)
+      broker.consumerObserver?.onHeartbeat(context, request.groupId, request.topicPartitions)
       const client = { ...groupContextOf(context), viewer: () => viewerOf(context) }
       return await broker.groups.consumerHeartbeat(request, client)
     } catch (error) {

@@ -18,7 +18,7 @@ export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
     const { broker } = context
     try {
       requireHeartbeatRights(context, 'streams', request.topology ? topicsOf(request.topology) : [])
-      if (request.memberEpoch === 0) broker.consumerObserver?.onJoin(context, request.groupId)
+      broker.consumerObserver?.onHeartbeat(context, request.groupId, request.activeTasks)
       return await broker.groups.streamsHeartbeat(request, {
         ...groupContextOf(context),
         createTopics: (topics: readonly InternalTopic[]) => createInternalTopics(context, topics),

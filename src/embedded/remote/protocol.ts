@@ -59,6 +59,7 @@ const CONTENTS: Members<Contents> = {
   produce: ['async'],
   groups: ['async'],
   group: ['async'],
+  expireMember: ['async'],
 }
 
 export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member>>>> = {

@@ -1,0 +1,119 @@
+/** Asks a coordinator for a group of any type, and gives the three kinds of answers one form. */
+import type { BrokerContext } from '../broker/context.ts'
+import { requireSuccess } from '../client/error-response.ts'
+import { inputsOf, partitionsRead, tasksOf } from '../client/streams-tasks.ts'
+import { inOrder } from '../client/topic-partition.ts'
+import { decode } from '../protocol/codec.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protocol.ts'
+import { DecodeError } from '../protocol/reader.ts'
+import type { GroupMemberView, GroupView } from './groups.ts'
+
+export interface GroupDescription extends Pick<GroupView, 'type' | 'state' | 'protocolType' | 'assignor'> {
+  readonly members: readonly Omit<GroupMemberView, 'isReading'>[]
+}
+
+/** The first version of DescribeGroups that distinguishes an unknown group from a dead one. */
+const DESCRIBE_VERSION = 6
+
+/** Returns undefined if the group does not exist. */
+export async function describeAnyGroup(
+  context: BrokerContext,
+  id: string,
+): Promise<GroupDescription | undefined> {
+  // All three look in the same turn of the event loop, because a group can change its type.
+  const found = await Promise.all(
+    [describeClassic, describeConsumer, describeStreams].map(one => one(context, id)),
+  )
+  return found.find(description => description !== undefined)
+}
+
+async function describeClassic({ groups }: BrokerContext, id: string): Promise<GroupDescription | undefined> {
+  const request = { groups: [id], includeAuthorizedOperations: false }
+  const group = foundIn((await groups.describe(request, { version: DESCRIBE_VERSION })).groups)
+  if (!group) return undefined
+  const { groupState: state, protocolType, protocolData: assignor } = group
+  const members = group.members.map(member => ({
+    ...identityOf({ ...member, instanceId: member.groupInstanceId }),
+    assignment: protocolType === 'consumer' ? decodeAssignment(member.memberAssignment) : [],
+  }))
+  return { type: 'classic', state, protocolType, assignor, members }
+}
+
+async function describeConsumer(
+  { groups }: BrokerContext,
+  id: string,
+): Promise<GroupDescription | undefined> {
+  const group = foundIn(await groups.describeConsumerGroups([id]))
+  if (!group) return undefined
+  const members = group.members.map(member => ({
+    ...identityOf(member),
+    assignment: inOrder(
+      member.assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
+        partitions.map(partition => ({ topic: topicName, partition })),
+      ),
+    ),
+  }))
+  return {
+    type: 'consumer',
+    state: group.groupState,
+    protocolType: 'consumer',
+    assignor: group.assignorName,
+    members,
+  }
+}
+
+async function describeStreams(
+  { groups, cluster }: BrokerContext,
+  id: string,
+): Promise<GroupDescription | undefined> {
+  const group = foundIn(await groups.describeStreamsGroups([id]))
+  if (!group) return undefined
+  const inputs = inputsOf(group)
+  const countOf = (topic: string) => cluster.metadata.findTopic(topic)?.partitions.length ?? 0
+  const members = group.members.map(member => {
+    const { active, standby } = tasksOf(member.assignment)
+    const assignment = inOrder(partitionsRead(member.assignment, inputs, countOf))
+    return { ...identityOf(member), assignment, tasks: { active, standby } }
+  })
+  const assignor = 'assignorName' in group ? group.assignorName : ''
+  return { type: 'streams', state: group.groupState, protocolType: 'streams', assignor, members }
+}
+
+function foundIn<Group extends { errorCode: number }>(groups: readonly Group[]) {
+  const group = groups[0]!
+  if (group.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return undefined
+  requireSuccess(group.errorCode)
+  return group
+}
+
+function identityOf(member: {
+  memberId: string
+  clientId: string
+  clientHost: string
+  instanceId?: string | null | undefined
+}) {
+  const { memberId, clientId, clientHost, instanceId } = member
+  return {
+    id: memberId,
+    clientId,
+    clientHost: clientHost.replace(/^\//, ''),
+    instanceId: instanceId ?? undefined,
+  }
+}
+
+/** Decodes an assignment. Its bytes come from clients, so an unreadable assignment is shown as empty. */
+function decodeAssignment(bytes: Buffer): GroupMemberView['assignment'] {
+  if (bytes.length < 2) return []
+  const [, newest] = ConsumerProtocolAssignment.versions
+  const version = Math.max(0, Math.min(bytes.readInt16BE(0), newest))
+  try {
+    const { assignedPartitions } = decode(ConsumerProtocolAssignment, version, bytes.subarray(2))
+    return assignedPartitions.flatMap(({ topic, partitions }) =>
+      [...partitions].sort((a, b) => a - b).map(partition => ({ topic, partition })),
+    )
+  } catch (error) {
+    if (error instanceof DecodeError) return []
+    throw error
+  }
+}
