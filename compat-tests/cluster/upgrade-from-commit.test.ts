@@ -4,7 +4,7 @@
  * In the old cluster, all four brokers vote. `UPGRADE_FROM` names another commit from before feature level
  * 10. The test needs the history of the repository, and installs the dependencies of that commit.
  */
-import { mkdir, mkdtemp, rm, symlink, unlink } from 'node:fs/promises'
+import { mkdtemp, rm, symlink, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -12,6 +12,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { kcatRead } from '../kcat/client.ts'
 import { type BrokerProcess, brokerNode, createBroker } from '../support/broker.ts'
+import { checkOut } from '../support/check-out.ts'
 import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { freePort, runOrThrow, sleep, until } from '../support/process.ts'
 import { producers, type Writing } from './producers.ts'
@@ -25,13 +26,6 @@ const PUT_MS = 10_000
 const PAUSE_MS = 20
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
-
-async function checkOut(folder: string): Promise<void> {
-  await mkdir(folder)
-  await runOrThrow('git', ['archive', '--output', `${folder}.tar`, COMMIT], { cwd: repository })
-  await runOrThrow('tar', ['-xf', `${folder}.tar`], { cwd: folder })
-  await runOrThrow('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: folder, timeoutMs: 300_000 })
-}
 
 async function callStore(url: string, path: string, message: object) {
   const options = { method: 'POST', body: JSON.stringify(message), signal: AbortSignal.timeout(PUT_MS) }
@@ -116,7 +110,7 @@ test(`a cluster of ${COMMIT} is upgraded while clients write, keeps three voters
 }, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-upgrade-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  await checkOut(join(folder, 'old'))
+  await checkOut(COMMIT, join(folder, 'old'))
   const linkOf = (nodeId: number) => join(folder, `build-${nodeId}`)
   for (const nodeId of OLD_IDS) await symlink(join(folder, 'old'), linkOf(nodeId))
   const urls = await Promise.all([...OLD_IDS, NEW_ID].map(async () => `http://127.0.0.1:${await freePort()}`))

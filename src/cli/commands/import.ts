@@ -24,8 +24,8 @@ interface ImportCommandOptions {
 
 const examples = `
 Kafka must be stopped. Topics keep their ids, partitions, settings and records, and
-groups keep their offsets. Kafka's own metadata stays in the folder, so that --undo
-can return everything to Kafka. docs/guides/import.md describes the whole procedure.
+groups keep their offsets and members. Kafka's own metadata stays in the folder, so
+that --undo can return everything to Kafka. docs/guides/import.md has the procedure.
 
 Examples:
   loggerhead import --config server.properties      all log.dirs in this file
