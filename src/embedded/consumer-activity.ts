@@ -7,12 +7,11 @@
  * fetch and the last join of each connection, as long as the connection is open. Where the broker assigns, a
  * member joins in this sense whenever it reports other partitions than before.
  */
-import { isDeepStrictEqual } from 'node:util'
 import type { ConsumerObserver, RequestContext, Session } from '../broker/context.ts'
 import type { SessionPartition } from '../broker/fetching/fetch-sessions.ts'
 
 interface Activity {
-  join?: { readonly groupId: string; readonly owned?: object; readonly at: number }
+  join?: { readonly groupId: string; readonly owned?: string; readonly at: number }
   fetch?: { readonly clientId: string; readonly partitions: readonly SessionPartition[]; readonly at: number }
 }
 
@@ -29,9 +28,10 @@ export class ConsumerActivity implements ConsumerObserver {
     if (owned === null) return
     const activity = this.#activityOf(session)
     const { join } = activity
+    const text = JSON.stringify(owned)
     // Some clients list their partitions in each heartbeat.
-    if (join?.groupId === groupId && isDeepStrictEqual(join.owned, owned)) return
-    activity.join = { groupId, owned, at: ++this.#sequence }
+    if (join?.groupId === groupId && join.owned === text) return
+    activity.join = { groupId, owned: text, at: ++this.#sequence }
   }
 
   onFetch({ session, clientId }: RequestContext, partitions: readonly SessionPartition[]): void {

@@ -302,6 +302,7 @@ describe('groups', () => {
     await commit(client, 'audit', 1)
     expect(await broker.group('billing')).toEqual({
       id: 'billing',
+      type: 'classic',
       state: 'Stable',
       protocolType: 'consumer',
       assignor: 'range',

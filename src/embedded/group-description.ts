@@ -1,16 +1,23 @@
-/** Asks a coordinator for a group of any type, and gives the three kinds of answers one form. */
+/** Asks a coordinator for a group of any type, and returns the three kinds of answers in one form. */
 import type { BrokerContext } from '../broker/context.ts'
 import { requireSuccess } from '../client/error-response.ts'
-import { inputsOf, partitionsRead, tasksOf } from '../client/streams-tasks.ts'
-import { inOrder } from '../client/topic-partition.ts'
+import { inputsOf, partitionsRead, type Tasks, tasksOf } from '../client/streams-tasks.ts'
+import { inOrder, type TopicPartition } from '../client/topic-partition.ts'
+import type { GroupType } from '../coordinator/groups/group.ts'
 import { decode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protocol.ts'
 import { DecodeError } from '../protocol/reader.ts'
-import type { GroupMemberView, GroupView } from './groups.ts'
 
-export interface GroupDescription extends Pick<GroupView, 'type' | 'state' | 'protocolType' | 'assignor'> {
-  readonly members: readonly Omit<GroupMemberView, 'isReading'>[]
+interface GroupDescription {
+  readonly type: GroupType
+  readonly state: string
+  readonly protocolType: string
+  readonly assignor: string
+  readonly members: readonly (ReturnType<typeof identityOf> & {
+    readonly assignment: readonly TopicPartition[]
+    readonly tasks?: Pick<Tasks, 'active' | 'standby'>
+  })[]
 }
 
 /** The first version of DescribeGroups that distinguishes an unknown group from a dead one. */
@@ -103,7 +110,7 @@ function identityOf(member: {
 }
 
 /** Decodes an assignment. Its bytes come from clients, so an unreadable assignment is shown as empty. */
-function decodeAssignment(bytes: Buffer): GroupMemberView['assignment'] {
+function decodeAssignment(bytes: Buffer): TopicPartition[] {
   if (bytes.length < 2) return []
   const [, newest] = ConsumerProtocolAssignment.versions
   const version = Math.max(0, Math.min(bytes.readInt16BE(0), newest))

@@ -38,7 +38,7 @@ describe.each([
     expect(await broker.waitForGroup('billing', NOW)).toMatchObject({ members: [{ isReading: true }] })
   })
 
-  test('gives the partition of an expired member to another one', async () => {
+  test('moves the partition of an expired member to another one', async () => {
     const { broker, join } = await start()
     const ann = await join('ann')
     const bob = await join('bob', 0)

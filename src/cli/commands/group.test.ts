@@ -93,10 +93,9 @@ test('describe names the member for which the rebalance of a consumer group wait
   const client = testClientFor(broker.address)
   const ann = await new ConsumerMember(client, 'billing', 'ann', ['orders']).settle(2)
   const bob = new ConsumerMember(client, 'billing', 'bob', ['orders'])
-  await bob.heartbeat()
-  await expect
-    .poll(() => json('describe billing'))
-    .toMatchObject([{ state: 'Reconciling', waitsFor: ['ann'] }])
+  // The coordinator may compute the new target only after it has answered the join.
+  while (bob.epoch <= ann.epoch) await bob.heartbeat()
+  expect(await json('describe billing')).toMatchObject([{ state: 'Reconciling', waitsFor: ['ann'] }])
   const { lines } = await cli('describe billing')
   expect(lines).toContain('WAITS FOR     ann')
   expect(lines.find(line => line.startsWith('ann'))).toMatch(/ orders-0, orders-1 +orders-\d$/)
