@@ -152,6 +152,13 @@ const topics: Dashboard = {
 const ofGroup = (query: string) => ({ '{{consumergroup}}': sumBy('consumergroup', query) })
 const chosenGroup = 'consumergroup=~"$consumergroup"'
 
+/** Returns the query for a quantile. Without rebalances it is not a number, so their rate replaces it. */
+function rebalanceTime(): string {
+  const buckets = sumBy('le, type', perSecond('loggerhead_group_rebalance_seconds_bucket'))
+  const rate = sumBy('type', perSecond('loggerhead_group_rebalance_seconds_count'))
+  return `histogram_quantile(0.99, ${buckets}) >= 0 or ${rate}`
+}
+
 const groups: Dashboard = {
   title: 'Groups',
   choice: { label: 'consumergroup', metric: 'kafka_consumergroup_members' },
@@ -197,9 +204,14 @@ const groups: Dashboard = {
     graph('Groups by state', 'All groups. One that does not become stable waits for a member.', 'short', {
       '{{type}} {{state}}': sumBy('type, state', 'loggerhead_groups_by_state'),
     }),
-    graph('Duration of rebalances', '99 of 100 rebalances of all groups take less than this.', 's', {
-      '{{type}}': `histogram_quantile(0.99, ${sumBy('le, type', perSecond('loggerhead_group_rebalance_seconds_bucket'))})`,
-    }),
+    graph(
+      'Duration of rebalances',
+      '99 of 100 rebalances of all groups take less than this; 0 if there is none.',
+      's',
+      {
+        '{{type}}': rebalanceTime(),
+      },
+    ),
   ],
 }
 
