@@ -5,6 +5,7 @@
  * All types share one namespace of group ids. A group without members can change its type, and keeps its
  * offsets.
  */
+import { KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 
 /**
@@ -84,6 +85,16 @@ export interface ClassicDescription {
     memberMetadata: Buffer
     memberAssignment: Buffer
   }[]
+}
+
+/**
+ * Throws UNKNOWN_MEMBER_ID for a member whose group has been deleted or has become classic, so that it joins
+ * again. Kafka's GROUP_ID_NOT_FOUND ends the client, although it has only been away for longer than its
+ * session.
+ */
+export function requireGroupOfMember(memberEpoch: number, found: Group | undefined): void {
+  if (memberEpoch > 0 && (found?.type ?? 'classic') === 'classic')
+    throw new KafkaError('UNKNOWN_MEMBER_ID', 'The group of this member is gone.')
 }
 
 /** Returns the message of GROUP_ID_NOT_FOUND, for a request that needs a group of one type. */

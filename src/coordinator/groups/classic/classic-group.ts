@@ -497,11 +497,8 @@ export class ClassicGroup implements Group {
     this.#transition('PreparingRebalance')
     this.#note(`rebalance after generation ${this.#generation}: ${reason}`)
     if (isFirst) {
-      this.#initialDelay = new InitialRebalanceDelay(
-        this.#settings,
-        this.#members.rebalanceTimeoutMs,
-        this.#now.mono,
-      )
+      const { rebalanceTimeoutMs } = this.#members
+      this.#initialDelay = new InitialRebalanceDelay(this.#settings, rebalanceTimeoutMs, this.#now.mono)
       this.#followInitialDelay()
     } else if (this.#members.haveAllJoined) this.#completeJoin()
     else this.#setJoinDeadline(this.#now.mono + this.#members.rebalanceTimeoutMs)
@@ -552,9 +549,7 @@ export class ClassicGroup implements Group {
     this.#protocolName = this.#members.selectProtocol()
     this.#learnTopics()
     this.#transition('CompletingRebalance')
-    this.#note(
-      `generation ${this.#generation}, members: ${this.#members.size}, protocol: ${this.#protocolName}`,
-    )
+    this.#note(`generation ${this.#generation}, members: ${this.size}, protocol: ${this.#protocolName}`)
     for (const member of this.#members.all()) {
       const parked = this.#members.unpark(member)
       if (parked !== null) this.#answerJoin(parked, this.#generationFor(member))
@@ -646,11 +641,8 @@ export class ClassicGroup implements Group {
   }
 
   #learnTopics(): void {
-    this.#topics = null
-    if (this.#protocolType !== 'consumer') return
-    const members = this.#membership?.all() ?? []
-    const metadata = Array.from(members, member => metadataOf(member, this.#protocolName))
-    this.#topics = subscribedTopics(metadata)
+    const metadata = Array.from(this.#membership?.all() ?? [], one => metadataOf(one, this.#protocolName))
+    this.#topics = this.#protocolType === 'consumer' ? subscribedTopics(metadata) : null
   }
 
   #store(): void {

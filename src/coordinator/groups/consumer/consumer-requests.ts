@@ -4,7 +4,7 @@
  */
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { ClassicGroup } from '../classic/classic-group.ts'
-import { notFoundText } from '../group.ts'
+import { notFoundText, requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
 import { type Client, requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
@@ -41,6 +41,7 @@ export async function serveConsumerHeartbeat(
 ) {
   const { groupId, memberId, memberEpoch } = request
   if (request.subscribedTopicNames || request.subscribedTopicRegex) partition.requireRoom()
+  requireGroupOfMember(memberEpoch, partition.find(groupId)?.group)
   const group =
     memberEpoch === JOIN_EPOCH ? groupToJoin(partition, groupId) : requireConsumerGroup(partition, groupId)
   if (memberEpoch >= 0)

@@ -54,7 +54,7 @@ export interface Goal {
   roleChangeOf(key: string, number: number): RoleChange | undefined
 }
 
-/** The same task of a streams group in another role. Its state stays open if both change in one response. */
+/** A task of a streams group in its next role. Its state stays open if both change in one response. */
 export interface RoleChange {
   readonly key: string
   /** Whether a standby task becomes active. It stays until the active task is free. */

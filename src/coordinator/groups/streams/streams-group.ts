@@ -337,7 +337,9 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     return status
   }
 
-  /** Returns the shortest interval for a response with a status. Kafka Streams logs a warning for each one. */
+  /**
+   * Returns the shortest interval for a response with a status. Kafka Streams logs a warning for each one.
+   */
   #intervalWith({ statusCode }: GroupStatus): number {
     const { heartbeatIntervalMs, sessionTimeoutMs } = this.settings
     const intervalsMs: Record<number, number> = {

@@ -3,7 +3,7 @@ import { encode } from '../../../protocol/codec.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { notFoundText } from '../group.ts'
+import { notFoundText, requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
 import { requireStorable } from '../heartbeat/record-format.ts'
@@ -49,6 +49,7 @@ export async function serveStreamsHeartbeat(
 ) {
   const { groupId, memberId, memberEpoch } = request
   const present = partition.find(groupId)?.group
+  requireGroupOfMember(memberEpoch, present)
   const isFree = !present || (present.type === 'classic' && present.state === 'Empty')
   if (memberEpoch === JOIN_EPOCH) partition.requireRoom(groupId)
   const isNew = memberEpoch === JOIN_EPOCH && isFree
