@@ -2,9 +2,9 @@
  * The assignor `sticky` of streams groups (KIP-1071). Pure. A member is a thread, and the threads of a
  * process share their state on disk.
  *
- * Active tasks are balanced first: two members differ by one at most, and so they do for stateful tasks where
- * no task has to move for it. Then a task stays with its member. If it must move, it goes to a process that
- * has its state: as an active task, as a standby task, or on disk.
+ * Active tasks are balanced first: two members differ by one at most. Then a task stays with its member. If
+ * it must move, it goes to a process that has its state: as an active task, as a standby task, or on disk.
+ * The rest is dealt out in turn, the stateful tasks first.
  *
  * A standby task goes to a process without a copy of the task. Among those, the assignor prefers one that
  * differs from the other copies in most tags, then one that has the state, then the one with the least load.

@@ -128,8 +128,9 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     const pattern = source === null || regexes.has(source) ? undefined : this.#compile(source)
     const member = this.register(heartbeat, known)
     const regex = regexes.get(member.metadata.subscribedTopicRegex ?? '')
-    // A new coordinator has the topics of an expression, but needs the rights of a member to follow them.
-    if (regex && (source !== null || !regex.hasViewer)) regex.matchFor(viewer(), pattern)
+    // A new coordinator has the topics of an expression, but needs the rights of its members to follow them.
+    const name = member.metadata.instanceId ?? memberId
+    if (regex && (source !== null || !regex.knows(name))) regex.addMember(name, viewer(), pattern)
     const hasChanged = this.progress(member, heartbeat)
     const hasSubscription = subscribedTopicNames !== null || request.subscribedTopicRegex !== null
     const isComplete = request.rebalanceTimeoutMs !== -1 && hasSubscription && topicPartitions !== null
@@ -256,6 +257,8 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   protected onMetadata(memberId: string, before?: ConsumerMetadata, after?: ConsumerMetadata): void {
     this.#classicMembers += Number(!!after?.classicMemberMetadata) - Number(!!before?.classicMemberMetadata)
+    const regex = this.#subscriptions.regexes.get(before?.subscribedTopicRegex ?? '')
+    regex?.removeMember(before!.instanceId ?? memberId)
     const added = after && this.#subscriptions.add(after)
     const removed = before && this.#subscriptions.remove(before)
     if (before?.rackId !== after?.rackId || before?.serverAssignor !== after?.serverAssignor)

@@ -111,6 +111,9 @@ export function downgrade(
   const policy = settings.migrationPolicy
   if (!group.hasOnlyClassicMembers || (policy !== 'bidirectional' && policy !== 'downgrade')) return undefined
   const consumers = [...group.members.all()]
+  const generation = consumers[0]!.current.epoch
+  // A classic group has one generation, and would fence the members with another. They are about to rejoin.
+  if (consumers.some(({ current }) => current.epoch !== generation)) return undefined
   const protocol = group.commonProtocolOf(consumers[0]!.metadata.classicMemberMetadata!.supportedProtocols)
   if (protocol === undefined || group.size > settings.groupMaxSize) return undefined
   const members = consumers.map(({ id, metadata, current }) => {
@@ -131,11 +134,11 @@ export function downgrade(
   if (bytes > settings.batchBytesMax) return undefined
   return {
     protocolType: 'consumer',
-    generation: Math.max(...consumers.map(({ current }) => current.epoch)),
+    generation,
     protocol,
     leader: members[0]!.memberId,
     currentStateTimestamp: clock.wall(),
-    // A group is stable here if a classic static member has taken the place of the last other one.
+    // A group is stable here if all partitions were dealt out before it could be converted.
     members: group.state === 'Stable' ? members : [...members, DEPARTED],
   }
 }

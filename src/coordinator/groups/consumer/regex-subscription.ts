@@ -1,5 +1,6 @@
 /**
- * The topics that one regular expression of a consumer group matches, among those that its sender may see.
+ * The topics that one regular expression of a consumer group matches, among those that all its members may
+ * see.
  *
  * The expression is matched against all topics once, and later only against those that have changed. This
  * happens in slices, because a cluster may have many topics, and a client may send a costly expression.
@@ -41,7 +42,9 @@ export class RegexSubscription {
    * Null if the expression is beyond our limits. Kafka has then accepted it, and its topics stay as they are.
    */
   #pattern: LinearPattern | null | undefined
-  #viewer: Viewer | undefined
+  /** The name of each member's viewer, and the viewers by name. */
+  readonly #members = new Map<string, string>()
+  readonly #viewers = new Map<string, { readonly viewer: Viewer; members: number }>()
   /** The revision of the topics that `topics` is true for. */
   #revision: number | undefined
   #scan: Scan | undefined
@@ -50,32 +53,44 @@ export class RegexSubscription {
     this.#source = source
   }
 
-  /** False after the group was restored, until `matchFor` is called. */
-  get hasViewer(): boolean {
-    return this.#viewer !== undefined
-  }
-
   /** Whether `advance` has work left. */
   get isScanning(): boolean {
     return this.#scan !== undefined
   }
 
-  /** From now on, matches with the rights of `viewer`. `pattern` is the expression, if it is compiled. */
-  matchFor(viewer: Viewer, pattern?: LinearPattern): void {
-    if (this.#viewer?.name === viewer.name) return
-    this.#viewer = viewer
-    this.#revision = this.#scan = undefined
+  /** Returns whether the rights of a member are known. After the group was restored, they are not. */
+  knows(member: string): boolean {
+    return this.#members.has(member)
+  }
+
+  /** From now on, matches only what this member may see. `pattern` is the expression, if it is compiled. */
+  addMember(member: string, viewer: Viewer, pattern?: LinearPattern): void {
+    if (this.#members.get(member) === viewer.name) return
+    this.removeMember(member)
+    this.#members.set(member, viewer.name)
+    const known = this.#viewers.get(viewer.name) ?? { viewer, members: 0 }
+    this.#viewers.set(viewer.name, known)
+    if (known.members++ === 0) this.#revision = this.#scan = undefined
     try {
-      this.#pattern ??= pattern ?? compileRegex(this.#source)
+      if (this.#pattern === undefined) this.#pattern = pattern ?? compileRegex(this.#source)
     } catch {
       this.#pattern = null
     }
   }
 
+  removeMember(member: string): void {
+    const name = this.#members.get(member)
+    this.#members.delete(member)
+    if (name === undefined || --this.#viewers.get(name)!.members > 0) return
+    this.#viewers.delete(name)
+    this.#revision = this.#scan = undefined
+  }
+
   /** Scans for as long as the broker's time for that allows. Returns whether `topics` has changed. */
   advance({ topics, clock, regexTime }: GroupWorld): boolean {
-    const [pattern, viewer] = [this.#pattern, this.#viewer]
-    if (!pattern || !viewer || (!this.#scan && this.#revision === topics.revision)) return false
+    const pattern = this.#pattern
+    if (!pattern || this.#viewers.size === 0 || (!this.#scan && this.#revision === topics.revision))
+      return false
     if (!this.#scan) {
       const changed = this.#revision === undefined ? undefined : topics.changedSince(this.#revision)
       const names = (changed ?? everyName(this.topics, topics))[Symbol.iterator]()
@@ -90,7 +105,10 @@ export class RegexSubscription {
         this.#revision = revision
         return flipped.size > 0
       }
-      const isMatch = topics.findTopic(name) !== undefined && pattern.matches(name) && viewer.maySee(name)
+      const isMatch =
+        topics.findTopic(name) !== undefined &&
+        pattern.matches(name) &&
+        this.#viewers.values().every(({ viewer }) => viewer.maySee(name))
       if (isMatch !== this.topics.has(name)) flipped.add(name)
       const begun = now
       now = clock.mono()

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { NamedPartitions } from '../consumer/embedded-protocol.ts'
+import { listsOf, targetFrom } from '../heartbeat/assignment.ts'
 import type { Member } from '../heartbeat/members.ts'
 import { hashOf, type TopicDirectory, TopicWatch } from '../topic-directory.ts'
 import { type StreamsMetadata, type TaskLists, taskListsOf } from './streams-records.ts'
@@ -128,16 +129,22 @@ export class PlannedTopology {
     )
   }
 
-  /** Returns where the state of each partition is, for interactive queries. */
+  /**
+   * Returns where the state of each partition is, for interactive queries. Kafka has one entry for each
+   * thread, but Kafka Streams before 4.4 keeps only the last one of an endpoint (KAFKA-20782).
+   */
   endpointsOf(members: Iterable<Member<StreamsMetadata>>) {
-    return [...members].flatMap(({ metadata: { userEndpoint }, current }) => {
-      if (!userEndpoint) return []
-      const { activeTasks, standbyTasks } = taskListsOf(current.assigned)
-      const [activePartitions, standbyPartitions] = [
-        this.partitionsOf(activeTasks),
-        this.partitionsOf(standbyTasks),
-      ]
-      return { userEndpoint, activePartitions, standbyPartitions }
+    const reachable = [...members].filter(({ metadata }) => metadata.userEndpoint)
+    const byEndpoint = Map.groupBy(reachable, ({ metadata }) => JSON.stringify(metadata.userEndpoint))
+    return Array.from(byEndpoint.values(), threads => {
+      const { activeTasks, standbyTasks } = taskListsOf(
+        targetFrom(threads.flatMap(({ current }) => listsOf(current.assigned))),
+      )
+      return {
+        userEndpoint: threads[0]!.metadata.userEndpoint!,
+        activePartitions: this.partitionsOf(activeTasks),
+        standbyPartitions: this.partitionsOf(standbyTasks),
+      }
     })
   }
 
