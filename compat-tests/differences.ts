@@ -421,7 +421,7 @@ export const differences: readonly Difference[] = [
   },
   {
     scenario: 'kafka-python > describes and alters settings',
-    path: 'all.7.1',
+    path: 'all.8.1',
     kafka: '9223372036854775807',
     loggerhead: '1',
     reason: synced,

@@ -70,7 +70,9 @@ function batchesIn(lines: readonly string[]): string[] {
 async function fill({ bootstrap }: BrokerProcess): Promise<void> {
   const client = connectClient(bootstrap)
   for (const [name, compression] of Object.entries(compressions)) {
-    await createTopic(client, name, 1, { 'segment.bytes': '1048576', 'index.interval.bytes': '4096' })
+    // The timestamps are old, so on a slow machine retention would delete segments before they are read.
+    const settings = { 'segment.bytes': '1048576', 'index.interval.bytes': '4096', 'retention.ms': '-1' }
+    await createTopic(client, name, 1, settings)
     await withProducer(
       client,
       async producer => {

@@ -60,7 +60,7 @@ export const toolClasses = {
   'kafka-streams-groups': 'org.apache.kafka.tools.streams.StreamsGroupCommand',
   'kafka-transactions': 'org.apache.kafka.tools.TransactionsCommand',
   'kafka-topics': 'org.apache.kafka.tools.TopicCommand',
-  'kafka-configs': 'kafka.admin.ConfigCommand',
+  'kafka-configs': 'org.apache.kafka.tools.ConfigCommand',
   'kafka-console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   'kafka-console-producer': 'org.apache.kafka.tools.ConsoleProducer',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
@@ -82,6 +82,13 @@ export const toolArguments = (tool: Tool, args: readonly string[]) => javaArgume
  * Runs one of Kafka's command-line tools in its own Java process, as Apache Kafka's script `bin/TOOL.sh`
  * does.
  */
-export function kafkaTool(tool: Tool, args: readonly string[], options?: RunOptions): Promise<Finished> {
-  return run('java', toolArguments(tool, args), options)
+export async function kafkaTool(
+  tool: Tool,
+  args: readonly string[],
+  options?: RunOptions,
+): Promise<Finished> {
+  const finished = await run('java', toolArguments(tool, args), options)
+  // A tool that Kafka has moved fails in the same way against every broker, so no comparison would notice it.
+  if (finished.stderr.includes('Could not find or load main class')) throw new Error(finished.stderr)
+  return finished
 }
