@@ -7,6 +7,8 @@ import {
   temporaryFolder,
 } from '../../../test/support/live-broker.ts'
 import type { RawClient } from '../../../test/support/raw-client.ts'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
@@ -22,6 +24,7 @@ import { Operation, PatternType, Permission, ResourceType } from '../../security
 const SECURITY_DISABLED = 54
 const TOPIC_AUTHORIZATION_FAILED = 29
 const CLUSTER_AUTHORIZATION_FAILED = 31
+const UNSUPPORTED_VERSION = 35
 const withRules = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
 } as const
@@ -55,6 +58,34 @@ async function namesOf(client: RawClient) {
   const { errorCode, resources } = await client.request(DescribeAcls, 3, everything)
   return errorCode === 0 ? resources.map(({ resourceName }) => resourceName).sort() : errorCode
 }
+
+/** Returns a request that lets clients in a range of addresses write to a topic. */
+function writersIn(host: string, resourceName: string) {
+  const topic = { resourceType: ResourceType.TOPIC, resourceName, resourcePatternType: PatternType.LITERAL }
+  const right = { principal: 'User:*', host, operation: Operation.WRITE, permissionType: Permission.ALLOW }
+  return { creations: [{ ...topic, ...right }] }
+}
+
+test('a rule for a range of addresses applies to the clients in it', async () => {
+  const config = { ...withRules, 'allow.everyone.if.no.acl.found': true }
+  const { client } = await startLiveBroker({ config, topics: ['near', 'far'] })
+  await client.request(CreateAcls, 3, writersIn('127.0.0.0/8', 'near'))
+  await client.request(CreateAcls, 3, writersIn('10.0.0.0/8', 'far'))
+  expect((await produce(client, 'near', ['x'])).errorCode).toBe(0)
+  expect((await produce(client, 'far', ['x'])).errorCode).toBe(TOPIC_AUTHORIZATION_FAILED)
+})
+
+test('a rule for a range of addresses is refused while a broker might ignore it', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const codeFor = async (host: string) =>
+        (await cluster.ask(1, CreateAcls, writersIn(host, 't'))).results[0]!.errorCode
+      expect([await codeFor('10.0.0.1'), await codeFor('10.0.0.0/8')]).toEqual([0, UNSUPPORTED_VERSION])
+    },
+    { ...withRules, 'super.users': 'User:ANONYMOUS' },
+    1,
+    { oldest: 1, newest: FeatureLevel.ADDRESS_RANGES - 1 },
+  ))
 
 test('rules are created, listed and deleted, and survive a restart', async () => {
   const dataDir = await temporaryFolder()

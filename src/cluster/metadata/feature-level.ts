@@ -60,6 +60,8 @@ export const FeatureLevel = {
   REGIONS: 11,
   /** Consumer groups and streams groups. An older coordinator would take them for empty classic groups. */
   GROUP_PROTOCOLS: 12,
+  /** Access rules for ranges of addresses. An older broker would let in the clients that they deny. */
+  ADDRESS_RANGES: 12,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -75,7 +77,7 @@ export const levelNotes: Readonly<Record<number, string>> = {
   9: 'services can reach the partitions and internal topics on other brokers',
   10: 'large clusters: few brokers vote on the metadata, new ones join by one address, all gossip, and the cluster can balance itself',
   11: 'the key-value store can be split into regions',
-  12: 'consumer groups (KIP-848) and streams groups (KIP-1071)',
+  12: 'consumer groups (KIP-848), streams groups (KIP-1071), and access rules for ranges of addresses',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
