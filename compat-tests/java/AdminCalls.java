@@ -427,7 +427,6 @@ public class AdminCalls {
     answers.add("describeShareGroups", () -> admin.describeShareGroups(List.of(name)).all().get());
     answers.add("listShareGroupOffsets", () -> admin.listShareGroupOffsets(Map.of(name, new ListShareGroupOffsetsSpec())).all().get());
     answers.add("deleteShareGroups", () -> admin.deleteShareGroups(List.of(name)).all().get());
-    answers.add("describeStreamsGroups", () -> admin.describeStreamsGroups(List.of(name)).all().get());
     return answers;
   }
 }

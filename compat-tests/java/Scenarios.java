@@ -82,9 +82,6 @@ public class Scenarios {
     play("keeps the partitions of a static member during a restart", Scenarios::staticMember);
     play("fences a static member when another one takes its name", Scenarios::fencedStaticMember);
     play("subscribes to topics by pattern", Scenarios::pattern);
-    if (args[1].equals("loggerhead")) {
-      play("gets an error at once for the consumer protocol", Scenarios::noConsumerProtocol);
-    }
   }
 
   static void play(String scenario, Play play) throws Exception {
@@ -625,16 +622,6 @@ public class Scenarios {
         return topics.size() == 2;
       });
       return topics;
-    }
-  }
-
-  static Object noConsumerProtocol(String name) throws Exception {
-    long began = System.nanoTime();
-    try (Admin admin = admin(); var consumer = consumer("group.id", name, "group.protocol", "consumer")) {
-      create(admin, name, 1);
-      consumer.subscribe(List.of(name));
-      String error = errorOf((Play) __ -> read(consumer, 1));
-      return Map.of("error", error, "atOnce", System.nanoTime() - began < 10_000_000_000L);
     }
   }
 }

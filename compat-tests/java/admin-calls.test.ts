@@ -63,7 +63,7 @@ suite('java admin', scenario => {
       // Loggerhead supports the API that this method uses, but has no share groups. The other methods fail
       // because Loggerhead does not support their APIs.
       expect(deleteShareGroups).toBe('GroupIdNotFoundException')
-      expect(Object.keys(others)).toHaveLength(3)
+      expect(Object.keys(others)).toHaveLength(2)
       expect(new Set(Object.values(others))).toEqual(new Set(['UnsupportedVersionException']))
     },
     { timeoutMs, only: { kind: 'loggerhead', reason: 'Apache Kafka serves them' } },

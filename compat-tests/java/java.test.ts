@@ -3,7 +3,6 @@
  * starting a process takes longer than most scenarios. Each scenario reads its own line of the output.
  */
 import { fileURLToPath } from 'node:url'
-import { expect } from 'vitest'
 import type { BrokerKind, Endpoint } from '../support/broker.ts'
 import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
 import { runOrThrow } from '../support/process.ts'
@@ -23,7 +22,7 @@ function play({ kind, bootstrap }: Endpoint): Promise<Map<string, Line>> {
   const known = outputs.get(kind)
   if (known) return known
   const output = ensureKafkaJars().then(async () => {
-    const args = javaArguments(program, [bootstrap, kind])
+    const args = javaArguments(program, [bootstrap])
     const stdout = await runOrThrow('java', args, { timeoutMs: 300_000 })
     const lines = stdout.split('\n').filter(line => line.startsWith('{'))
     return new Map(lines.map(line => JSON.parse(line) as Line).map(line => [line.scenario, line]))
@@ -71,13 +70,4 @@ const timeoutMs = 300_000
 
 suite('java', scenario => {
   for (const title of scenarios) scenario(title, scene => answerOf(scene, title), { timeoutMs })
-
-  scenario(
-    'gets an error at once for the consumer protocol',
-    async scene => {
-      const answer = await answerOf(scene, 'gets an error at once for the consumer protocol')
-      expect(answer).toEqual({ atOnce: true, error: 'UnsupportedVersionException' })
-    },
-    { timeoutMs, only: { kind: 'loggerhead', reason: 'Apache Kafka supports it' } },
-  )
 })

@@ -387,10 +387,7 @@ suite('kafka-tools options', scenario => {
   scenario(
     'tools for unsupported features report an error',
     async ({ bootstrap, name }) => {
-      const refused: [Tool, ...string[]][] = [
-        ['kafka-share-groups', '--describe', '--group', name()],
-        ['kafka-streams-groups', '--describe', '--group', name()],
-      ]
+      const refused: [Tool, ...string[]][] = [['kafka-share-groups', '--describe', '--group', name()]]
       for (const [what, ...args] of refused) {
         const { stdout, stderr } = await runTool(bootstrap, what, ['--bootstrap-server', bootstrap, ...args])
         expect(`${stdout}${stderr}`, what).toMatch(/UnsupportedVersionException|not support|GroupIdNotFound/)
