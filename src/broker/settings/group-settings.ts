@@ -64,7 +64,7 @@ export function findGroupSetting(name: string): Setting | undefined {
  * there is none.
  */
 export function findGroupDefault(name: string): string | undefined {
-  const broker = `group.${name}`
+  const broker = name === 'streams.assignor.name' ? 'group.streams.assignors' : `group.${name}`
   return settingsTable.has(broker) ? broker : undefined
 }
 

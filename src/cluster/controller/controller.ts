@@ -148,6 +148,7 @@ export class Controller {
     if (count === present) {
       throw new KafkaError('INVALID_PARTITIONS', `Topic already has ${present} partition(s).`)
     }
+    requireSmallTopic(count, this.#settings.partitionsMax)
     const added = count - present
     if (assignments && assignments.length !== added) {
       throw new KafkaError(
@@ -155,7 +156,6 @@ export class Controller {
         `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
       )
     }
-    requireSmallTopic(count, this.#settings.partitionsMax)
     const factor = goalOf(topic.partitions[0]!).length
     const nodes = assignments ?? this.#placeAutomatically(added, factor, place)
     for (const replicas of nodes) {
