@@ -373,17 +373,37 @@ const oddValues: readonly Difference[] = [
     loggerhead: '42!',
     reason: reasoned,
   },
-  {
-    scenario: odd('AlterClientQuotas'),
-    path: 'entries.ops.value = NaN',
-    kafka: '0',
-    loggerhead: '42!',
-    reason: 'NaN is not a valid limit',
-  },
 ]
+
+/** The settings of a group whose defaults differ, each with its place in the sorted list of all. */
+const groupDefaults: readonly Difference[] = [
+  { index: 0, name: 'consumer.assignment.interval.ms', kafka: '1000', loggerhead: '0' },
+  { index: 1, name: 'consumer.heartbeat.interval.ms', kafka: '5000', loggerhead: '1000' },
+  { index: 14, name: 'streams.assignment.interval.ms', kafka: '1000', loggerhead: '0' },
+  { index: 16, name: 'streams.heartbeat.interval.ms', kafka: '5000', loggerhead: '1000' },
+].flatMap(({ index, name, kafka, loggerhead }) => {
+  const scenario = 'raw configs > changes settings of groups and client metrics'
+  const reason = 'groups rebalance sooner by default'
+  const synonym = (value: string) => `group.${name}=${value} 5`
+  // The scenario sets this one, so that the default becomes its second synonym.
+  const isSet = name === 'consumer.heartbeat.interval.ms'
+  const values = ['fresh', ...(isSet ? [] : ['shown'])].map(list => `${list}.${index}.value`)
+  const synonyms = [`fresh.${index}.synonyms.0`, `shown.${index}.synonyms.${isSet ? 1 : 0}`]
+  return [
+    ...values.map(path => ({ scenario, path, kafka, loggerhead, reason })),
+    ...synonyms.map(path => ({
+      scenario,
+      path,
+      kafka: synonym(kafka),
+      loggerhead: synonym(loggerhead),
+      reason,
+    })),
+  ]
+})
 
 export const differences: readonly Difference[] = [
   ...oddValues,
+  ...groupDefaults,
   ...['none', 'gzip', 'snappy', 'lz4', 'zstd'].map(codec => ({
     scenario: `cli > records compressed with ${codec} come back with keys, headers, times and nulls`,
     path: 'keys.counted',
@@ -397,13 +417,6 @@ export const differences: readonly Difference[] = [
     kafka: 40,
     loggerhead: 0,
     reason: noElr,
-  },
-  {
-    scenario: 'raw configs > changes levels of loggers',
-    path: 'unknownOperation',
-    kafka: -1,
-    loggerhead: 42,
-    reason: reasoned,
   },
   {
     scenario: kafkajsSettings,
