@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the records of `__consumer_offsets`. The encoded bytes are the same as those of Kafka
- * 4.3.
+ * 4.4.
  *
  * A key begins with an int16 type, and a value with an int16 version. Groups are written in version 3, and
  * offsets in version 4. An offset with its own expiry time is written in version 1, because later versions
