@@ -22,6 +22,15 @@ test('never matches a text above the length limit', () => {
   expect(new LinearPattern('a*').matches('a'.repeat(513))).toBe(false)
 })
 
+test.each(['a{1000}'.repeat(9), `(?:${'ab'.repeat(9)}){1000}`, '\\Q[\\Ea{999}b{999}c{999}d{999}]'])(
+  'refuses %s before it is compiled, and so before its syntax is checked',
+  source => expect(() => new LinearPattern(`${source}(?=`)).toThrow(/steps/),
+)
+
+test('accepts long repetitions that stay within the limit', () => {
+  expect(new LinearPattern('(?i)orders-[a-z.{}()]{1,249}').matches('Orders-eu')).toBe(true)
+})
+
 test('finishes quickly with a pattern that takes exponential time by backtracking', () => {
   expect(new LinearPattern('(a*)*(a|aa)+(a+)+b').matches('a'.repeat(512))).toBe(false)
 })
@@ -34,7 +43,10 @@ test.each([
   ['(?=a)', /\(\?=/],
   ['(a)\\1', /\\1/],
   ['((a?){500}){2}', /steps/],
-  ['(((){1000}){0,1000}){0,1000}', /too large/],
+  ['(((){1000}){0,1000}){0,1000}', /steps/],
+  ['\\pL'.repeat(9), /Unicode classes/],
+  ['(?i)[B-\u{1e942}]', /ignores case/],
+  ['(?i:[a-\\x{1e900}])', /ignores case/],
   ['a'.repeat(1_001), /longer than/],
 ])('refuses %s with a reason', (source, why) => {
   expect(() => new LinearPattern(source)).toThrow(PatternError)

@@ -38,6 +38,7 @@ export class LinearPattern {
     if (source.length > PATTERN_LENGTH_MAX) {
       throw new PatternError(`is longer than ${PATTERN_LENGTH_MAX} characters`)
     }
+    requireCheapToCompile(source)
     this.#expression = compile(source)
     if (this.#expression.programSize() > STEPS_MAX)
       throw new PatternError(`takes more than ${STEPS_MAX} steps`)
@@ -46,6 +47,36 @@ export class LinearPattern {
   /** Returns whether the pattern matches the whole text. */
   matches(text: string): boolean {
     return text.length <= TEXT_LENGTH_MAX && this.#expression.matches(text)
+  }
+}
+
+/** A quoted text, an escape, a class of characters, a repetition with its counts, or any other character. */
+const TOKEN = /\\Q.*?(?:\\E|$)|\\.|\[\^?\]?(?:\\.|\[:\^?\w+:\]|[^\]\\])*\]?|\{(\d+)(?:,(\d*))?\}|./gsy
+const UNICODE_CLASSES_MAX = 8
+
+/**
+ * Refuses what would take the library up to seconds, before it could tell the number of steps. It writes each
+ * repetition out, merges tables for each Unicode class, and folds the case of a range letter by letter.
+ */
+function requireCheapToCompile(source: string): void {
+  if ((source.match(/\\p/gi)?.length ?? 0) > UNICODE_CLASSES_MAX)
+    throw new PatternError(`has more than ${UNICODE_CLASSES_MAX} Unicode classes`)
+  if (/\(\?[a-zA-Z]*i/.test(source) && /-(?:\\x\{|\\?[\u0100-\uffff])/.test(source))
+    throw new PatternError('ignores case in a range of characters beyond Latin-1')
+  const sizes = [0]
+  let last = 0
+  for (const [token, min, max] of source.matchAll(TOKEN)) {
+    if (token === '(') sizes.push(1)
+    else {
+      const repeats = min === undefined ? undefined : Math.max(Number(min), Number(max || 0), 1)
+      const own =
+        token === ')' && sizes.length > 1 ? sizes.pop()! : token.startsWith('\\Q') ? token.length : 1
+      const added = repeats ? last * (repeats - 1) : own
+      last = repeats ? last * repeats : added
+      sizes.push(sizes.pop()! + added)
+      // The estimate is rough, so the exact check decides all cases near the limit.
+      if (sizes.at(-1)! > 3 * STEPS_MAX) throw new PatternError(`takes more than ${STEPS_MAX} steps`)
+    }
   }
 }
 

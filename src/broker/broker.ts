@@ -59,6 +59,7 @@ import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { ClusterTopics } from './groups/cluster-topics.ts'
 import { CoordinatorOwners } from './groups/coordinator-owners.ts'
 import { withEvent } from './groups/event-logger.ts'
+import { warnOfLevel } from './groups/group-access.ts'
 import { StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
 import { startHousekeeping } from './housekeeping.ts'
@@ -385,6 +386,7 @@ function openGroups(
   coordinators.add(transactionsTopic, transactions)
   cluster.onTopicDeleted.subscribe(topic => void groups.onTopicDeleted(topic))
   cluster.onLevelRaised.subscribe(() => groups.onLevelRaised())
+  if (!config.isInCluster) warnOfLevel(metadata, logger)
   return { groups, transactions, participants }
 }
 

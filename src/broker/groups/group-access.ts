@@ -1,12 +1,15 @@
-/** The rights that members of consumer groups and streams groups need, beyond those on the group itself. */
+/** The parts that the handlers of consumer groups and streams groups share: rights on topics, and errors. */
+import type { Logger } from '../../base/logger.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { Metadata } from '../../cluster/metadata/metadata.ts'
 import type { Viewer } from '../../coordinator/groups/consumer/regex-subscription.ts'
 import type { InternalTopic } from '../../coordinator/groups/streams/topology.ts'
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, errorName, KafkaError, shortened } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
 import type { BrokerContext, RequestContext } from '../context.ts'
 import { hasRules, isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { groupOperations } from '../requests/authorized-operations.ts'
+import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 
 type Protocol = 'consumer' | 'streams'
 
@@ -14,6 +17,13 @@ type Protocol = 'consumer' | 'streams'
 export function offersProtocol({ cluster, config }: BrokerContext, protocol: Protocol): boolean {
   const isEnabled = config.value('group.coordinator.rebalance.protocols').includes(protocol)
   return isEnabled && cluster.metadata.featureLevel >= FeatureLevel.GROUP_PROTOCOLS
+}
+
+/** Warns of a data folder from an older version, because librdkafka waits for the protocol without a word. */
+export function warnOfLevel({ featureLevel: level }: Metadata, logger: Logger): void {
+  if (level >= FeatureLevel.GROUP_PROTOCOLS) return
+  const text = `clients cannot use group.protocol=consumer or streams, because the data folder has feature level ${level}. Run: loggerhead cluster upgrade`
+  logger.warn({ event: 'level-too-low', level }, text)
 }
 
 /** Throws unless the broker offers a protocol, and the client may describe all topics of its heartbeat. */
@@ -30,6 +40,40 @@ export function requireHeartbeatRights(
     if (!isGrantedOnTopic(context, Operation.DESCRIBE, topic))
       throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `The client may not describe the topic ${topic}.`)
   }
+}
+
+/**
+ * The errors with which a client gives up. librdkafka does not tell its user why, so the broker logs them.
+ */
+const FATAL: ReadonlySet<number> = new Set([
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.GROUP_MAX_SIZE_REACHED,
+  ErrorCode.INVALID_REGULAR_EXPRESSION,
+  ErrorCode.UNRELEASED_INSTANCE_ID,
+  ErrorCode.UNSUPPORTED_ASSIGNOR,
+])
+
+/** Returns the error of a heartbeat for its response. */
+export function heartbeatErrorOf(
+  error: unknown,
+  { groupId, memberEpoch }: { groupId: string; memberEpoch: number },
+  { broker, session, clientId }: RequestContext,
+): WireError {
+  const refusal = wireErrorOf(error, broker)
+  if (memberEpoch >= 0 && FATAL.has(refusal.errorCode)) {
+    const fields = {
+      event: 'member-refused',
+      group: shortened(groupId),
+      clientId,
+      error: errorName(refusal.errorCode),
+    }
+    broker.logger.limited('member refused', fields, `a member is refused: ${refusal.errorMessage}`)
+  }
+  // Other clients join again after both errors. Version 2.12 of this one goes on reading after the first.
+  const isLost = refusal.errorCode === ErrorCode.UNKNOWN_MEMBER_ID && memberEpoch > 0
+  return isLost && session.software.name === 'platformatic-kafka'
+    ? { ...refusal, errorCode: ErrorCode.FENCED_MEMBER_EPOCH }
+    : refusal
 }
 
 /** Returns the rights of a client, in a form that does not keep its connection in memory. */

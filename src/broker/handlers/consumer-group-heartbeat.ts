@@ -3,10 +3,9 @@
  * partitions (KIP-848). The broker assigns them (`coordinator/groups/consumer/consumer-group`).
  */
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
-import { offersProtocol, requireHeartbeatRights, viewerOf } from '../groups/group-access.ts'
+import { heartbeatErrorOf, offersProtocol, requireHeartbeatRights, viewerOf } from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
   versions: [0, 1],
@@ -20,7 +19,7 @@ export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
       const client = { ...groupContextOf(context), viewer: () => viewerOf(context) }
       return await broker.groups.consumerHeartbeat(request, client)
     } catch (error) {
-      return { memberEpoch: 0, heartbeatIntervalMs: 0, ...wireErrorOf(error, broker) }
+      return { memberEpoch: 0, heartbeatIntervalMs: 0, ...heartbeatErrorOf(error, request, context) }
     }
   },
 })

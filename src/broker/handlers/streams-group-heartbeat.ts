@@ -5,10 +5,14 @@
 import { BLANK_STREAMS_RESPONSE } from '../../coordinator/groups/streams/streams-requests.ts'
 import { type InternalTopic, topicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
-import { createInternalTopics, offersProtocol, requireHeartbeatRights } from '../groups/group-access.ts'
+import {
+  createInternalTopics,
+  heartbeatErrorOf,
+  offersProtocol,
+  requireHeartbeatRights,
+} from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
   versions: [0, 1],
@@ -25,7 +29,7 @@ export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
         isReserved: (topic: string) => broker.internalTopics.find(topic) !== undefined,
       })
     } catch (error) {
-      return { ...BLANK_STREAMS_RESPONSE, ...wireErrorOf(error, broker) }
+      return { ...BLANK_STREAMS_RESPONSE, ...heartbeatErrorOf(error, request, context) }
     }
   },
 })

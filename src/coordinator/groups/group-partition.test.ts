@@ -85,6 +85,11 @@ describe('loading', () => {
     expect(await coordinator.describeConsumerGroups(['g'])).toMatchObject([{ members: [{ memberId: 'a' }] }])
   })
 
+  test('reads an assignment with more partitions than a request may have', async () => {
+    const script = await scriptAfter('topic t 51000', 'consumer a topics=t', 'failover')
+    expect([script.warnings, script.group?.state]).toEqual([[], 'Stable'])
+  })
+
   test('ignores the records of share groups, and leaves them in the log', async () => {
     const script = await scriptAfter()
     await script.log.append([
@@ -145,7 +150,7 @@ describe('offsets', () => {
 
 describe('the work', () => {
   test('on a large target is done in slices, and a member that leaves meanwhile gets nothing', async () => {
-    const script = await scriptAfter('topic t 300', 'consumer a topics=t', 'consumer b topics=t')
+    const script = await scriptAfter('topic t 900', 'consumer a topics=t', 'consumer b topics=t')
     script.clock.msPerReading = 1
     expect(await script.run('consumer c topics=t', 'beat b')).toEqual(['c: epoch 3, []', 'b: epoch 3'])
     await script.run('leave b')
@@ -155,7 +160,7 @@ describe('the work', () => {
     expect([script.group?.state, script.group?.size, script.members.get('c')!.owned.length]).toEqual([
       'Stable',
       2,
-      150,
+      450,
     ])
   })
 

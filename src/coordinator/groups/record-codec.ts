@@ -8,7 +8,7 @@
  */
 import { decode, encoderOf } from '../../protocol/codec.ts'
 import { GroupMetadataKey, GroupMetadataValue } from '../../protocol/internal/classic-group-records.ts'
-import { groupRecords } from '../../protocol/internal/coordinator-records.ts'
+import { groupRecords, readRecordValue } from '../../protocol/internal/coordinator-records.ts'
 import { OffsetCommitKey, OffsetCommitValue } from '../../protocol/internal/offset-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Encodable, Fields, Message } from '../../protocol/schema.ts'
@@ -85,7 +85,7 @@ export function readKey(key: Buffer): RecordKey {
 }
 
 export function readGroup(value: Buffer): GroupRecord {
-  return decode(GroupMetadataValue, value.readInt16BE(0), value.subarray(2))
+  return readRecordValue(groupRecords.groupMetadata, value)
 }
 
 export function readOffset(value: Buffer): CommittedOffset {

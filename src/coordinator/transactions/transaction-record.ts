@@ -5,6 +5,7 @@
  * A key begins with an int16 type, which is 0, and a value with an int16 version.
  */
 import { decode, encode } from '../../protocol/codec.ts'
+import { readRecordValue, transactionRecords } from '../../protocol/internal/coordinator-records.ts'
 import { TransactionLogKey, TransactionLogValue } from '../../protocol/internal/transaction-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { NO_PRODUCER_EPOCH } from '../../protocol/record-batch.ts'
@@ -45,7 +46,7 @@ function encodeState(state: TransactionState): Buffer {
 }
 
 export function readState(bytes: Buffer): TransactionState {
-  const value = decode(TransactionLogValue, bytes.readInt16BE(0), bytes.subarray(2))
+  const value = readRecordValue(transactionRecords.transactionLog, bytes)
   const partitions = value.transactionPartitions ?? []
   return {
     producerId: value.producerId,

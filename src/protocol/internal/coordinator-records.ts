@@ -153,12 +153,20 @@ export function readRecordKey<T extends RecordTypes>(types: T, bytes: Buffer): R
   return null
 }
 
+/**
+ * Returns a reader without the limits for requests. A coordinator must be able to read all that it has
+ * written, or its whole partition would never load again.
+ */
+function recordReader(bytes: Buffer): Reader {
+  return new Reader(bytes, 0, bytes.length, { elementsMax: Infinity, heapRatio: Infinity })
+}
+
 /** Decodes a value. Throws a `DecodeError` if its version is not supported. */
 export function readRecordValue<Key extends Fields, Value extends Fields>(
   type: RecordType<Key, Value>,
   bytes: Buffer,
 ): Decoded<Value> {
-  const reader = new Reader(bytes)
+  const reader = recordReader(bytes)
   const version = reader.int16('record value version')
   const [first, last] = type.value.versions
   if (version < first || version > last) {

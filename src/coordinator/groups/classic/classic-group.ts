@@ -358,7 +358,7 @@ export class ClassicGroup implements Group {
     const reason = `static member ${input.groupInstanceId} joins as ${member.id}`
     if (this.#state === 'Stable' && this.#members.selectProtocol() === this.#protocolName) {
       this.#members.unpark(member)
-      this.#store()
+      this.#output.record = this.toRecord()
       this.#note(`${reason}; no rebalance`)
       // A restarted leader must not assign partitions again. The response cannot say this below version 9 of
       // JoinGroup. It therefore names the old member id as the leader, so that the restarted member does not
@@ -424,7 +424,7 @@ export class ClassicGroup implements Group {
       this.#prepareRebalance(`an assignment of ${bytes} bytes is too large to be stored`)
       return
     }
-    this.#store()
+    this.#output.record = this.toRecord()
     this.#transition('Stable')
     for (const member of this.#members.all()) this.#answerSync(member, ErrorCode.NONE)
   }
@@ -542,7 +542,7 @@ export class ClassicGroup implements Group {
     this.#learnTopics()
     this.#transition('Empty')
     this.#note(`generation ${this.#generation} is empty`)
-    this.#store()
+    this.#output.record = this.toRecord()
   }
 
   #startSync(): void {
@@ -643,10 +643,6 @@ export class ClassicGroup implements Group {
   #learnTopics(): void {
     const metadata = Array.from(this.#membership?.all() ?? [], one => metadataOf(one, this.#protocolName))
     this.#topics = this.#protocolType === 'consumer' ? subscribedTopics(metadata) : null
-  }
-
-  #store(): void {
-    this.#output.record = this.toRecord()
   }
 
   #note(text: string): void {

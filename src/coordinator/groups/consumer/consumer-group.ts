@@ -215,7 +215,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   describe(): ClassicDescription {
     return classicDescriptionOf(this, this.assignorName, ({ metadata, current }) => ({
-      topics: [...this.#subscriptions.topicsOf(this.#subscriptions.of(metadata))],
+      topics: metadata.subscribedTopicNames,
       partitions: namesOf(unionOf(current.assigned, current.revoking), this.world.topics),
     }))
   }

@@ -52,7 +52,11 @@ const CLASSIC_STATES: Readonly<Record<HeartbeatGroupState, string>> = {
   Stable: 'Stable',
 }
 
-/** Describes a group as if it were classic. Kafka says `Dead` instead, and so hides it from older tools. */
+/**
+ * Describes a group as if it were classic. Kafka says `Dead` instead, and so hides it from older tools. A
+ * subscription has the topics that the member names or reads. All topics of an expression or a topology, once
+ * for each member, could be far more than the group itself.
+ */
 export function classicDescriptionOf<M extends MemberMetadata>(
   group: HeartbeatGroup<M>,
   protocol: string,
@@ -70,7 +74,7 @@ export function classicDescriptionOf<M extends MemberMetadata>(
         groupInstanceId: instanceId,
         clientId,
         clientHost,
-        memberMetadata: writeSubscription(topics),
+        memberMetadata: writeSubscription([...new Set([...topics, ...partitions.map(({ topic }) => topic)])]),
         memberAssignment: writeAssignment(partitions),
       }
     }),

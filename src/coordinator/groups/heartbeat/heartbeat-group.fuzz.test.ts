@@ -61,9 +61,11 @@ class Run {
   }
 
   async play(): Promise<void> {
-    await this.#do('topic t 4', 'topic u 1', 'topic changelog 4', 'set standbyReplicas=1')
+    const isSlow = this.#random.below(2) === 0
+    const count = isSlow ? 70 : 4
+    await this.#do(`topic t ${count}`, 'topic u 1', `topic changelog ${count}`, 'set standbyReplicas=1')
     // In half of the runs, a target takes several slices, and members come and go meanwhile.
-    this.script.clock.msPerReading = this.#random.below(2) * 2
+    this.script.clock.msPerReading = isSlow ? 2 : 0
     for (let step = 0; step < 120; step++) await this.#step()
     this.script.clock.msPerReading = 0
     await this.#start('z', 0)
@@ -73,7 +75,7 @@ class Run {
     const { group, members, topics, log } = this.script
     expect([group?.state, group?.size]).toEqual(['Stable', members.size])
     const owned = [...members.values()].flatMap(member => member.owned).filter(item => !item.startsWith('s'))
-    expect(owned.length).toBe(4 + (this.#isStreams ? 0 : topics.findTopic('u')!.partitions))
+    expect(owned.length).toBe(count + (this.#isStreams ? 0 : topics.findTopic('u')!.partitions))
     expect(this.script.warnings).toEqual([])
     if (!this.#isCompacted) requireKafkasOrder(log.records)
   }

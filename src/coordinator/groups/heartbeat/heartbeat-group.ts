@@ -73,8 +73,8 @@ const NEVER = Number.POSITIVE_INFINITY
 /** Part of the time that a group may spend on computing targets. */
 const ASSIGNOR_SHARE = 0.1
 const SLICE_MS = 5
-/** Most steps take less time than a look at the clock. */
-const STEPS_PER_CHECK = 4
+/** A small computation is not timed. If it takes long, the code is cold or the machine is busy. */
+const SMALL = { members: 10, steps: 100 }
 
 export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> implements Group {
   readonly id: string
@@ -470,11 +470,13 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     const { clock } = this.world
     const begun = clock.mono()
     this.#assigning ??= this.#computeTarget()
-    for (let steps = 1; this.#assigning; steps++) {
+    const freeSteps = this.size <= SMALL.members ? SMALL.steps : 0
+    let steps = 0
+    while (this.#assigning) {
       if (this.#assigning.next().done) this.#assigning = undefined
-      else if (steps % STEPS_PER_CHECK === 0 && clock.mono() - begun >= SLICE_MS) break
+      if (++steps > freeSteps && clock.mono() - begun >= SLICE_MS) break
     }
-    this.#assignorTime.charge(begun, clock.mono())
+    if (steps > freeSteps) this.#assignorTime.charge(begun, clock.mono())
     if (this.#assigning) this.wake(begun)
     else if (this.#targetEpoch < this.#epoch) this.wake(this.targetDueAt)
   }

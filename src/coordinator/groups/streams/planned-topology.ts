@@ -36,7 +36,9 @@ export class PlannedTopology {
   description: Description | undefined
   readonly #directory: TopicDirectory
   readonly #watch: TopicWatch
-  /** The input topics by subtopology id, and the other way round. */
+  /**
+   * The input topics by subtopology id, and the other way round. Each counts once, however often it is named.
+   */
   readonly #inputs: ReadonlyMap<string, readonly string[]>
   readonly #readers = new Map<string, string>()
   #planned!: { readonly plan: TopologyPlan; readonly hash: number }
@@ -49,8 +51,9 @@ export class PlannedTopology {
     this.topics = topicsOf(sent)
     this.#directory = directory
     this.#watch = new TopicWatch(directory)
-    this.#inputs = new Map(sent.subtopologies.map(one => [one.subtopologyId, inputsOf(one)]))
-    for (const [id, names] of this.#inputs) for (const name of names) this.#readers.set(name, id)
+    for (const one of sent.subtopologies)
+      for (const name of inputsOf(one)) this.#readers.set(name, one.subtopologyId)
+    this.#inputs = Map.groupBy(this.#readers.keys(), name => this.#readers.get(name)!)
   }
 
   get epoch(): number {
@@ -74,10 +77,6 @@ export class PlannedTopology {
 
   get hasCreationFailed(): boolean {
     return this.#creationFailure !== undefined
-  }
-
-  get inputs(): string[] {
-    return [...this.#readers.keys()]
   }
 
   /** The input of the assignor. Empty while the plan has a problem. */

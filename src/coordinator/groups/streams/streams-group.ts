@@ -178,7 +178,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
 
   describe(): ClassicDescription {
     return classicDescriptionOf(this, 'stream', ({ current }) => ({
-      topics: this.#topology.inputs,
+      topics: [],
       partitions: this.#topology.partitionsOf(taskListsOf(current.assigned).activeTasks),
     }))
   }
