@@ -91,7 +91,7 @@ function take(items: Target, taken: Map<string, Set<number>>): Target {
  * their partitions out.
  */
 const DEPARTED: MemberRecord = {
-  memberId: 'departed',
+  memberId: 'member-that-left',
   groupInstanceId: null,
   clientId: '',
   clientHost: '',
