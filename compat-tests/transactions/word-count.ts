@@ -1,6 +1,6 @@
 /**
- * Kills an application of Kafka Streams again and again while it counts words exactly once (WordCount.java),
- * and checks every count that a read_committed consumer finds.
+ * Runs an application of Kafka Streams that counts words exactly once (WordCount.java), while a test starts,
+ * closes and kills its instances. Checks every count that a read_committed consumer finds.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,7 +10,7 @@ import { expect } from 'vitest'
 import { type Client, connectClient, createTopic, withProducer } from '../kafkajs/client.ts'
 import { ensureKafkaJars, javaArguments, kafkaVersion } from '../support/kafka-jars.ts'
 import { ensureJars, type JarSet, jarPath } from '../support/maven-jars.ts'
-import { type Launched, lastLines, launch, sleep, until } from '../support/process.ts'
+import { type Launched, lastLines, launchLines, sleep, until } from '../support/process.ts'
 
 const program = fileURLToPath(new URL('WordCount.java', import.meta.url))
 const streams: JarSet = {
@@ -20,80 +20,172 @@ const streams: JarSet = {
 
 const PARTITIONS = 3
 const WORDS = 40
-/** Number of records that have to be counted between two kills. */
+/** Number of counted words that make progress. */
 const COUNTED = 200
 const START_MS = 90_000
 /** The key of a record that the test itself writes after the last count. */
 const END = 'end'
 
-/** Counts words while the application is killed `kills` times. Resolves with the number of counted words. */
-export async function countWhileKilled(bootstrap: string, name: string, kills: number): Promise<void> {
+/** What an instance knows, as its interactive queries say it. */
+export interface View {
+  /** The partitions of the store in all instances, by the host of their `application.server`. */
+  instances: Record<string, { active: number[]; standby: number[] }>
+  /** The instance that has the count of the first word, and whether this one can read that count. */
+  owner: string
+  hasCount: boolean
+}
+
+export interface Instance {
+  /** Returns what the instance knows, or undefined while it has no tasks or rebalances. */
+  view(): Promise<View | undefined>
+  close(): Promise<void>
+  kill(): Promise<void>
+}
+
+export interface Application {
+  /** Starts an instance with more settings. Instances of the same name share the folder of their state. */
+  start(instance: string, settings: Record<string, string>): Instance
+  /** Waits until more words have been counted. */
+  progress(): Promise<void>
+}
+
+/** Counts words while the application is killed `kills` times. */
+export function countWhileKilled(
+  bootstrap: string,
+  name: string,
+  kills: number,
+  // A static member of a classic group gets its partitions back at once when it starts again.
+  settings: Record<string, string> = { 'group.instance.id': 'one' },
+): Promise<void> {
+  return countWords(bootstrap, name, async ({ start, progress }) => {
+    for (let kill = 0; kill < kills; kill++) {
+      const instance = start('one', settings)
+      await progress()
+      await instance.kill()
+    }
+    start('one', settings)
+  })
+}
+
+/**
+ * Writes words while `play` runs, which must leave an instance running. Then checks that each word was
+ * counted once, and returns the result of `play`.
+ */
+export async function countWords<T>(
+  bootstrap: string,
+  name: string,
+  play: (application: Application) => Promise<T>,
+): Promise<T> {
   await Promise.all([ensureKafkaJars(), ensureJars(streams)])
   const client = connectClient(bootstrap)
   await createTopic(client, name, PARTITIONS)
   await createTopic(client, `${name}-counts`, PARTITIONS)
-  const folder = await mkdtemp(join(tmpdir(), 'loggerhead-compat-streams-'))
-  const log = join(folder, 'streams.log')
-  const start = () => {
-    const args = javaArguments(program, [bootstrap, name, join(folder, 'state')], jarPath(streams))
-    return launch('java', args, log)
-  }
+  const instances = new Instances(
+    bootstrap,
+    name,
+    await mkdtemp(join(tmpdir(), 'loggerhead-compat-streams-')),
+  )
   const reader = await Reader.open(client, `${name}-counts`)
-  let application: Launched | undefined
-  const isFed = { until: false }
-  const feeding = feed(client, name, () => isFed.until)
+  const whenCounted = (words: number) => instances.until(() => reader.counted >= words)
+  let isFed = false
+  const feeding = feed(client, name, () => isFed)
+  feeding.catch(() => {}) // it is awaited below
   try {
-    for (let kill = 0; kill < kills; kill++) {
-      application = start()
-      const enough = reader.counted + COUNTED
-      await whileRunning(application, log, () => reader.counted >= enough)
-      application.kill('SIGKILL')
-      await application.ended
-    }
-    isFed.until = true
+    const result = await play({
+      start: instances.start,
+      progress: () => whenCounted(reader.counted + COUNTED),
+    })
+    isFed = true
     const sent = await feeding
-    application = start()
-    await whileRunning(application, log, () => reader.counted >= sent)
-    application.kill('SIGTERM')
-    await application.ended
+    await whenCounted(sent)
+    await instances.end('SIGTERM')
     await reader.finish()
     expect(reader.counted).toBe(sent)
     for (const [word, counts] of reader.counts)
       expect(counts, word).toEqual(Array.from(counts, (_, index) => index + 1))
+    return result
   } finally {
-    isFed.until = true
-    application?.kill('SIGKILL')
-    await Promise.allSettled([feeding, reader.close()])
-    await rm(folder, { recursive: true, force: true })
+    isFed = true
+    await Promise.allSettled([instances.end('SIGKILL'), feeding, reader.close()])
+    await rm(instances.folder, { recursive: true, force: true })
   }
 }
 
-/** Waits for a condition while the application runs. */
-function whileRunning(application: Launched, log: string, condition: () => boolean): Promise<unknown> {
-  const isMet = () => {
-    if (!application.isRunning) throw new Error(`the application ended\n${lastLines(log, 40)}`)
-    return condition()
+/** The processes of an application. */
+class Instances {
+  readonly folder: string
+  readonly #args: string[]
+  readonly #log: string
+  /** The processes that have not been told to end. */
+  readonly #running = new Set<Launched>()
+
+  constructor(bootstrap: string, name: string, folder: string) {
+    this.folder = folder
+    this.#args = [bootstrap, name]
+    this.#log = join(folder, 'streams.log')
   }
-  return until('the application to count', isMet, START_MS).catch(error => {
-    throw new Error(`${error instanceof Error ? error.message : error}\n${lastLines(log, 40)}`)
-  })
+
+  start: Application['start'] = (instance, settings) => {
+    const more = Object.entries(settings).map(setting => setting.join('='))
+    const args = javaArguments(
+      program,
+      [...this.#args, join(this.folder, instance), ...more],
+      jarPath(streams),
+    )
+    const lines: string[] = []
+    const launched = launchLines('java', args, this.#log, line => lines.push(line))
+    this.#running.add(launched)
+    const end = async (how: () => void) => {
+      this.#running.delete(launched)
+      how()
+      await launched.ended
+    }
+    return {
+      view: async () => {
+        launched.write('\n')
+        await this.until(() => lines.length > 0)
+        return JSON.parse(lines.shift()!) ?? undefined
+      },
+      close: () => end(launched.end),
+      kill: () => end(() => launched.kill('SIGKILL')),
+    }
+  }
+
+  async end(signal: NodeJS.Signals): Promise<void> {
+    for (const launched of this.#running) launched.kill(signal)
+    await Promise.all([...this.#running].map(({ ended }) => ended))
+  }
+
+  /** Waits for a condition, during which no instance may end by itself. */
+  async until(condition: () => boolean): Promise<void> {
+    const isMet = () => {
+      if ([...this.#running].some(({ isRunning }) => !isRunning)) throw new Error('the application ended')
+      return condition()
+    }
+    await until('the application', isMet, START_MS).catch(error => {
+      throw new Error(`${error instanceof Error ? error.message : error}\n${lastLines(this.#log, 40)}`)
+    })
+  }
 }
 
 /** Writes lines of two words until `isEnough` returns true. Returns the number of words. */
 function feed(client: Client, topic: string, isEnough: () => boolean): Promise<number> {
-  return withProducer(client, async producer => {
+  const write = async (producer: ReturnType<Client['producer']>) => {
     let words = 0
     while (!isEnough()) {
+      const partition = (words / 10) % PARTITIONS
       const messages = Array.from({ length: 5 }, () => {
         const line = `word-${words % WORDS} word-${(words * 7 + 3) % WORDS}`
         words += 2
-        return { value: line, partition: words % PARTITIONS }
+        return { value: line, partition }
       })
       await producer.send({ topic, messages })
       await sleep(20)
     }
     return words
-  })
+  }
+  // No line may be written twice if a broker dies.
+  return withProducer(client, write, { idempotent: true, retry: { retries: 60, maxRetryTime: 500 } })
 }
 
 /** Reads all counts that are committed. */
