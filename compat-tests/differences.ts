@@ -56,6 +56,57 @@ const untrusted = (client: string, error: string): Difference => ({
   reason: 'sends the certificate of its authority too, if it knows it',
 })
 
+const consumerGroups = 'raw consumer groups'
+const streamsGroups = 'raw streams groups'
+const asClassic = 'older tools can describe a consumer group; Apache Kafka tells them that it is dead'
+
+/** Differences in consumer groups and streams groups. */
+const groupProtocols: readonly Difference[] = [
+  {
+    scenario: `${consumerGroups} > refuses invalid heartbeats`,
+    path: 'noTopics',
+    kafka: 'epoch 1: nothing',
+    loggerhead: 'epoch 2: nothing',
+    reason: 'each new member raises the epoch, also one without topics',
+  },
+  {
+    scenario: `${consumerGroups} > describes and lists a group`,
+    path: 'asClassic.version5.state',
+    kafka: 'Dead',
+    loggerhead: 'Stable',
+    reason: asClassic,
+  },
+  {
+    scenario: `${consumerGroups} > describes and lists a group`,
+    path: 'asClassic.version5.members',
+    kafka: 0,
+    loggerhead: 1,
+    reason: asClassic,
+  },
+  {
+    scenario: `${streamsGroups} > joins, keeps and removes a single member`,
+    path: 'joined.1.partitionsByUserEndpoint',
+    kafka: null,
+    loggerhead: '(empty list)',
+    reason:
+      'a member that joins always gets the endpoints, because its epoch may be that of another coordinator',
+  },
+  {
+    scenario: `${streamsGroups} > moves an active task only after its owner has given it up`,
+    path: 'stillOwns',
+    kafka: 'epoch 2',
+    loggerhead: 'epoch 2: active s×2, standby nothing',
+    reason: 'a member that owns other tasks than it should may have missed the response that had them',
+  },
+  {
+    scenario: `${streamsGroups} > refuses another topology, and tells a member that its topology is stale`,
+    path: 'whenEmpty',
+    kafka: 'INVALID_REQUEST',
+    loggerhead: 'accepted: active s×1, standby nothing',
+    reason: 'an empty group accepts a new topology, so that a changed application keeps its offsets',
+  },
+]
+
 /** Differences on listeners with TLS and logins. */
 const secured: readonly Difference[] = [
   untrusted('kafkajs', 'KafkaJSConnectionError: Connection error'),
@@ -491,4 +542,5 @@ export const differences: readonly Difference[] = [
     reason: 'an offset above 2^53 is refused, because a number cannot represent it exactly',
   },
   ...secured,
+  ...groupProtocols,
 ]

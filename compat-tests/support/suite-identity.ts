@@ -9,7 +9,7 @@
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { listFiles, root, SourceFile } from '../../test/support/source-files.ts'
 import { kafkaVersion } from './kafka-jars.ts'
 
@@ -43,11 +43,12 @@ export function identityOf(suite: string): SuiteIdentity {
   const code = texts.join('\n')
   const has = (name: string) => files.some(({ path }) => path === `compat-tests/support/${name}`)
   const names = (text: string) => new RegExp(`['"/]${text}\\b`).test(code)
+  const goFolders = ['go', 'etcd/go', `${dirname(suite)}/go`].map(folder => `compat-tests/${folder}/`)
   for (const path of listFiles('compat-tests')) {
     const isProgram =
-      (/\.(?:java|ts)$/.test(path) && names(basename(path))) ||
+      (/\.(?:java|py|ts)$/.test(path) && names(basename(path))) ||
       (has('python.ts') && /^compat-tests\/python\/.*\.(?:py|txt)$/.test(path)) ||
-      (has('go.ts') && /^compat-tests\/(?:etcd\/)?go\/.*\.(?:go|mod)$/.test(path))
+      (has('go.ts') && /\.(?:go|mod)$/.test(path) && goFolders.some(folder => path.startsWith(folder)))
     if (isProgram) texts.push(read(path))
   }
   if (has('scenario.ts')) texts.push(significantText(new SourceFile('compat-tests/support/global-setup.ts')))

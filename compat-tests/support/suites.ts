@@ -32,6 +32,7 @@ export const isOfImage = oneOf('docker/**')
 export const isLong = oneOf(
   'cluster/{securing,upgrade,upgrade-from-commit}.test.ts',
   'etcd/{h2spec,kube-apiserver,kubernetes,regions}.test.ts',
+  'group-protocols/cluster.test.ts',
   'helm/chart.test.ts',
   'mirror-maker/**',
   'security/{rights,rules,tools}.test.ts',
@@ -42,6 +43,7 @@ export const isLong = oneOf(
 export const needsOneBroker = oneOf(
   'cli/**',
   'exchange/**',
+  'group-protocols/**',
   'kafka-tools/admin.test.ts',
   'raw-frames/**',
   'transactions/{epochs,raw-*,tools}.test.ts',

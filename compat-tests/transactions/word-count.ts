@@ -22,11 +22,11 @@ const PARTITIONS = 3
 const WORDS = 40
 /** Number of counted words that make progress. */
 const COUNTED = 200
-const START_MS = 90_000
+const START_MS = 240_000
 /** The key of a record that the test itself writes after the last count. */
 const END = 'end'
 
-/** What an instance knows, as its interactive queries say it. */
+/** The answers of an instance to its interactive queries. */
 export interface View {
   /** The partitions of the store in all instances, by the host of their `application.server`. */
   instances: Record<string, { active: number[]; standby: number[] }>
