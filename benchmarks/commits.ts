@@ -22,7 +22,7 @@ import { chooseLoads } from './loads.ts'
 import { settleDisk } from './machine.ts'
 
 const usage = `npm run bench -- commits --base REF [options]
-  --loads a,b     small, wide, batches, bulk, fetch, tail (small,wide,batches,bulk,tail)
+  --loads a,b     small, wide, batches, bulk, fetch, tail, classic (all but fetch)
   --rounds N      pairs of runs (10)
   --starts N      repeats all rounds this often, each time with new processes (1)
   --seconds N     seconds of a run (3)
@@ -35,7 +35,7 @@ const { values } = parseArgs({
   args: process.argv.slice(3),
   options: {
     base: { type: 'string' },
-    loads: { type: 'string', default: 'small,wide,batches,bulk,tail' },
+    loads: { type: 'string', default: 'small,wide,batches,bulk,tail,classic' },
     rounds: { type: 'string', default: '10' },
     starts: { type: 'string', default: '1' },
     seconds: { type: 'string', default: '3' },
@@ -52,7 +52,7 @@ type Loads = ReturnType<typeof chooseLoads>
 type Samples = [now: number[], base: number[]]
 
 async function startBuild(parent: string): Promise<Broker> {
-  const settings = values.unsynced ? unsynced : {}
+  const settings = { 'group.initial.rebalance.delay.ms': '0', ...(values.unsynced && unsynced) }
   const broker = await prepareBroker(
     'broker',
     { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 },

@@ -41,6 +41,7 @@ export type Mode =
   | 'ready'
   | 'delete'
   | 'group'
+  | 'commits'
   | 'usage'
   | 'disk'
   | 'syncs'

@@ -13,6 +13,7 @@ export const loads: Record<string, { mode: Mode; shape: Shape }> = {
   bulk: { mode: 'produce', shape: { records: 1_000, bytes: 1_000, 'bytes-max': 6e9 } },
   fetch: { mode: 'fetch', shape: { records: 100, bytes: 1_000 } },
   tail: { mode: 'fetch', shape: { records: 100, bytes: 1_000, tail: 64 * 2 ** 20 } },
+  classic: { mode: 'commits', shape: { connections: 20 } },
 }
 
 /** Returns the loads with these names, in the same order. Throws if a name is unknown. */

@@ -2,6 +2,9 @@ package main
 
 import (
 	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -117,4 +120,74 @@ func (m *member) sync(j joined) (code int16, err error) {
 	a.int32() // throttle time
 	code = a.int16()
 	return code, a.err
+}
+
+// runCommits gives each connection a group with one member, which sends a heartbeat and an offset commit in turn.
+func runCommits(o options) (r report, err error) {
+	// A thread that blocks in a read keeps its processor, as in runGroup.
+	runtime.GOMAXPROCS(o.connections + 1)
+	members := make([]*member, o.connections)
+	for i := range members {
+		s, err := dial(o.broker)
+		if err != nil {
+			return r, err
+		}
+		m := &member{socket: s, group: fmt.Sprintf("%s-%d", o.group, i), topic: o.topic}
+		if err := awaitCoordinator(s, m.group); err != nil {
+			return r, err
+		}
+		members[i] = m
+	}
+	together(members, (*member).enter)
+	var requests atomic.Int64
+	before, start := usageOf(o.pids), time.Now()
+	together(members, func(m *member) {
+		for offset := int64(0); m.err == nil && time.Since(start) < o.duration(); offset++ {
+			m.ask(m.frame(apiHeartbeat))
+			m.ask(m.frame(apiOffsetCommit).int32(1).string(m.topic).int32(1).int32(0).int64(offset).int32(-1).null())
+			requests.Add(2)
+		}
+	})
+	r.Requests, r.Seconds = int(requests.Load()), time.Since(start).Seconds()
+	r.rates()
+	r.charge(o.pids, before)
+	for _, m := range members {
+		if m.ask(newFrame(apiLeaveGroup).string(m.group).string(m.id)); m.err != nil {
+			return r, m.err
+		}
+	}
+	return r, nil
+}
+
+// together runs a function for all members at once, and waits for them.
+func together(members []*member, run func(*member)) {
+	var finished sync.WaitGroup
+	for _, m := range members {
+		finished.Add(1)
+		go func() {
+			defer finished.Done()
+			run(m)
+		}()
+	}
+	finished.Wait()
+}
+
+// frame begins a request that names the group, the generation and the member.
+func (m *member) frame(api int16) *frame {
+	return newFrame(api).string(m.group).int32(m.generations[len(m.generations)-1]).string(m.id).null()
+}
+
+// ask sends a request whose response ends with its error code, unless an earlier one has failed.
+func (m *member) ask(f *frame) {
+	if m.err != nil {
+		return
+	}
+	var body []byte
+	if body, m.err = m.socket.call(f.done()); m.err != nil {
+		return
+	}
+	last := &answer{b: body, at: len(body) - 2}
+	if code := last.int16(); code != errorNone {
+		m.err = fmt.Errorf("a member of group %s got error %d", m.group, code)
+	}
 }

@@ -25,6 +25,7 @@ var modes = map[string]func(options) (report, error){
 	"ready":        runReady,
 	"delete":       runDelete,
 	"group":        runGroup,
+	"commits":      runCommits,
 	"usage":        runUsage,
 	"disk":         runDisk,
 	"syncs":        runSyncs,

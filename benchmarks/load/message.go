@@ -2,8 +2,8 @@ package main
 
 // Encodes the few requests that the load generator needs, each in one fixed version: Produce v7, Fetch v11,
 // Metadata v4, CreateTopics v4, CreatePartitions v1, DeleteTopics v1, ListOffsets v2, FindCoordinator v1,
-// InitProducerId v1, JoinGroup v5, SyncGroup v3, and DescribeGroups v0. None of these versions is a flexible
-// one, so a frame consists of plain big-endian fields.
+// InitProducerId v1, JoinGroup v5, SyncGroup v3, Heartbeat v3, OffsetCommit v7, LeaveGroup v1, and
+// DescribeGroups v0. None of these versions is a flexible one, so a frame consists of plain big-endian fields.
 
 import (
 	"encoding/binary"
@@ -16,8 +16,11 @@ const (
 	apiFetch            = 1
 	apiListOffsets      = 2
 	apiMetadata         = 3
+	apiOffsetCommit     = 8
 	apiFindCoordinator  = 10
 	apiJoinGroup        = 11
+	apiHeartbeat        = 12
+	apiLeaveGroup       = 13
 	apiSyncGroup        = 14
 	apiDescribeGroups   = 15
 	apiCreateTopics     = 19
@@ -28,7 +31,7 @@ const (
 var versionOf = map[int16]int16{
 	apiProduce: 7, apiFetch: 11, apiListOffsets: 2, apiMetadata: 4, apiFindCoordinator: 1,
 	apiInitProducerID: 1, apiJoinGroup: 5, apiSyncGroup: 3, apiDescribeGroups: 0, apiCreateTopics: 4,
-	apiDeleteTopics: 1, apiCreatePartitions: 1,
+	apiDeleteTopics: 1, apiCreatePartitions: 1, apiOffsetCommit: 7, apiHeartbeat: 3, apiLeaveGroup: 1,
 }
 
 // frame builds one request: its length, its header (version 1) and its body.

@@ -114,20 +114,22 @@ export const endToEnd: Row = {
   },
 }
 
+/** Runs a program of the folder `clients`, and returns the JSON that it prints. */
+export async function runNodeClient<T>(program: string, ...args: string[]): Promise<T> {
+  const folder = join(repository, 'benchmarks/kafka/clients')
+  if (!installLocked(folder, 'bench: installing the clients (once)', ['--ignore-scripts']))
+    throw new Error('`npm ci` failed; its message is above')
+  return JSON.parse(await runOrThrow(node, [join(folder, program), ...args], { timeoutMs }))
+}
+
 const nodeClient = (id: string, name: string): Row => ({
   id,
   title: `${name} from producer to consumer: 4 × 100 records of 100 B in flight, and then one record at a time`,
   async measure(bench) {
-    const folder = join(repository, 'benchmarks/kafka/clients')
-    if (!installLocked(folder, 'bench: installing the clients (once)', ['--ignore-scripts']))
-      throw new Error('`npm ci` failed; its message is above')
-    const samples = await compareWith(bench, 1, async broker => {
-      const args = [join(folder, 'pipeline.mjs'), id, broker.address, topic, `${bench.options.seconds}`]
-      return JSON.parse(await runOrThrow(node, args, { timeoutMs })) as Outcome & {
-        p50Ms: number
-        p99Ms: number
-      }
-    })
+    type Pipelined = Outcome & { p50Ms: number; p99Ms: number }
+    const samples = await compareWith(bench, 1, broker =>
+      runNodeClient<Pipelined>('pipeline.mjs', id, broker.address, topic, `${bench.options.seconds}`),
+    )
     return [
       finding(samples, 'requestsPerSecond', recordsPerSecond),
       finding(samples, 'p50Ms', { what: 'p50 of one record' }),

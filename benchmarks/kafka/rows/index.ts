@@ -4,6 +4,7 @@ import { compressed, group, transactions } from './features.ts'
 import { cached, catchUp, firstRead } from './fetch.ts'
 import { curve, latency } from './latency.ts'
 import { batches, bulk, memory, partitionRows, small, wide } from './produce.ts'
+import { largeGroup, rebalance, twoConsumers } from './rebalances.ts'
 import type { Row } from './row.ts'
 import { idle, ready, recovery, reopen } from './start.ts'
 import { failover, takeover, threeNodeRows } from './three-nodes.ts'
@@ -19,6 +20,7 @@ export const groups: Readonly<Record<string, readonly Row[]>> = {
     ...partitionRows,
   ],
   restarts: [failover, recovery, reopen],
+  rebalances: [rebalance, twoConsumers, largeGroup],
   // The logins come last, because they lower the priority of this process.
   more: [encrypted, group, takeover, logins],
 }
