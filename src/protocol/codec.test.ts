@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { decode, decoderOf, encode } from './codec.ts'
 import { KafkaError } from './errors.ts'
-import { Fetch, Metadata, Produce } from './messages/index.ts'
+import { Fetch, Metadata, Produce, StreamsGroupHeartbeat } from './messages/index.ts'
 import { DecodeError } from './reader.ts'
 import { arrayOf, int32, int64, MAX_INT64, message, string, struct, ZERO_UUID } from './schema.ts'
 import { EncodeError } from './writer.ts'
@@ -103,6 +103,15 @@ test('only the high watermark of Fetch may be 2^63−1', () => {
   const offset = { ...partition, fetchOffset: MAX_INT64 }
   const wrong = { ...request(), topics: [{ partitions: [offset] }] }
   expect(() => encode(Fetch.request, 18, wrong)).toThrow(EncodeError)
+})
+
+test('the end offset of a task may be the largest int64, which Kafka Streams sends if it is unknown', () => {
+  const { request } = StreamsGroupHeartbeat
+  const member = { groupId: 'g', memberId: 'm', memberEpoch: 1, endpointInformationEpoch: 0 }
+  const taskEndOffsets = [{ subtopologyId: '0', partition: 0, offset: MAX_INT64 }]
+  const bytes = encode(request, 1, { ...member, taskEndOffsets })
+  expect(bytes.includes(hex('7fffffffffffffff'))).toBe(true)
+  expect(decode(request, 1, bytes).taskEndOffsets).toEqual(taskEndOffsets)
 })
 
 test('topics may have the names of built-in object properties', () => {

@@ -5,7 +5,7 @@
  * object literal, with the fields in the order in which they are encoded. Tagged fields have their default
  * values in this literal. If a tagged field occurs in the message, its value replaces the default.
  */
-import { type AnyField, type AnyMessage, type Fields, hasVersion, MAX_INT64 } from './schema.ts'
+import { type AnyField, type AnyMessage, type Fields, hasVersion, mayBeMax } from './schema.ts'
 
 export interface DecoderSource {
   source: string
@@ -97,7 +97,7 @@ class DecoderBuilder {
         return `reader.${this.#variant(field, field.kind)}(${label})`
       case 'int64':
         if (field.isHash) return `reader.hash64(${label})`
-        return `reader.${field.fallback === MAX_INT64 ? 'int64OrMax' : 'int64'}(${label})`
+        return `reader.${mayBeMax(field) ? 'int64OrMax' : 'int64'}(${label})`
       default:
         return `reader.${field.kind}(${label})`
     }

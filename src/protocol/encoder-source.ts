@@ -5,7 +5,7 @@
  * of the schema. Then it writes the tagged fields in the order of their tags. It leaves out tagged fields
  * that have their default values.
  */
-import { type AnyField, type AnyMessage, type Fields, hasVersion, MAX_INT64 } from './schema.ts'
+import { type AnyField, type AnyMessage, type Fields, hasVersion, mayBeMax } from './schema.ts'
 
 export function encoderSource(message: AnyMessage, version: number): string {
   const builder = new EncoderBuilder(message, version)
@@ -84,7 +84,7 @@ class EncoderBuilder {
       case 'records':
         return `writer.${this.#variant(field)}(${value}, ${label})`
       case 'int64':
-        return `writer.${field.fallback === MAX_INT64 ? 'int64OrMax' : 'int64'}(${value}, ${label})`
+        return `writer.${mayBeMax(field) ? 'int64OrMax' : 'int64'}(${value}, ${label})`
       default:
         return `writer.${field.kind}(${value}, ${label})`
     }

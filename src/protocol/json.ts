@@ -7,7 +7,7 @@
  * - An int64 is a number. A float that JSON cannot represent is a string, such as "NaN".
  */
 
-import { type AnyField, type AnyMessage, type Fields, hasVersion, MAX_INT64 } from './schema.ts'
+import { type AnyField, type AnyMessage, type Fields, hasVersion, MAX_INT64, mayBeMax } from './schema.ts'
 import { isUuid } from './uuid.ts'
 import { EncodeError } from './writer.ts'
 
@@ -146,7 +146,7 @@ function numberFromJson(field: AnyField, json: Json, path: string): number {
   }
   const [low, high] = ranges[kind]!
   if (typeof json !== 'number' || !Number.isInteger(json)) fail(path, 'a whole number', json)
-  if ((json < low || json > high) && !(json === MAX_INT64 && field.fallback === MAX_INT64)) {
+  if ((json < low || json > high) && !(json === MAX_INT64 && mayBeMax(field))) {
     throw new EncodeError(`${path}: ${json} is outside ${kind} (${low} to ${high})`)
   }
   return json

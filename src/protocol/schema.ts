@@ -20,7 +20,8 @@ import type { RecordsPart, Writer } from './writer.ts'
 
 /**
  * The number 2^63−1, which means "no limit" in Kafka, as the nearest JavaScript number. A field can contain
- * this number only if its default is `MAX_INT64`. All other int64 values must be within ±(2^53−1).
+ * this number only if that is its default, or if it is an `int64OrMax`. All other int64 values must be within
+ * ±(2^53−1).
  */
 export const MAX_INT64 = 2 ** 63
 
@@ -72,6 +73,8 @@ interface Shape {
   readonly takesEncoded: boolean
   /** Whether this int64 is a hash, of which only the low 53 bits are decoded. */
   readonly isHash: boolean
+  /** Whether this int64 may be `MAX_INT64`, although that is not its default. */
+  readonly allowsMax: boolean
 }
 
 /** The elements of an array, already encoded in the version of their message. */
@@ -91,6 +94,7 @@ const plain = {
   omittable: false,
   takesEncoded: false,
   isHash: false,
+  allowsMax: false,
 }
 
 /** The type and the modifiers of a field. A field never changes: each modifier returns a new field. */
@@ -112,6 +116,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   readonly omittable: boolean
   readonly takesEncoded: boolean
   readonly isHash: boolean
+  readonly allowsMax: boolean
 
   constructor(shape: Shape) {
     this.kind = shape.kind
@@ -126,6 +131,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     this.omittable = shape.omittable
     this.takesEncoded = shape.takesEncoded
     this.isHash = shape.isHash
+    this.allowsMax = shape.allowsMax
   }
 
   since(version: number): Field<Read, Write, Optional> {
@@ -188,6 +194,8 @@ export const uint32 = new Field<number>({ ...plain, kind: 'uint32', fallback: 0 
 export const int64 = new Field<number>({ ...plain, kind: 'int64', fallback: 0 })
 /** An int64 that is only compared. Of a value outside ±(2^53−1), the low 53 bits are kept. */
 export const hash64 = new Field<number>({ ...plain, kind: 'int64', fallback: 0, isHash: true })
+/** An int64 in which a client may send `MAX_INT64` for a value that it does not know. */
+export const int64OrMax = new Field<number>({ ...plain, kind: 'int64', fallback: 0, allowsMax: true })
 export const float64 = new Field<number>({ ...plain, kind: 'float64', fallback: 0 })
 export const bool = new Field<boolean>({ ...plain, kind: 'bool', fallback: false })
 export const string = new Field<string>({ ...plain, kind: 'string', fallback: '' })
@@ -311,6 +319,8 @@ export type DecodedResponseOf<A extends AnyApi> = Decoded<A['response']['fields'
 
 export type DecodedOf<M extends AnyMessage> = Decoded<M['fields']>
 export type EncodableOf<M extends AnyMessage> = Encodable<M['fields']>
+
+export const mayBeMax = (field: AnyField) => field.allowsMax || field.fallback === MAX_INT64
 
 export function hasVersion(field: AnyField, version: number): boolean {
   return version >= field.firstVersion && version <= field.lastVersion

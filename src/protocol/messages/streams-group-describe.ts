@@ -2,7 +2,7 @@
  * StreamsGroupDescribe: returns the state, the topology and the members of Kafka Streams groups. v1 adds the
  * description of the topology (KIP-1331) and the name of the assignor (KIP-1357).
  */
-import { api, arrayOf, bool, int8, int16, int32, int64, string, struct, uint16 } from '../schema.ts'
+import { api, arrayOf, bool, int8, int16, int32, int64OrMax, string, struct, uint16 } from '../schema.ts'
 import { topologyDescription } from './streams-group-topology-description-update.ts'
 
 const keyValue = {
@@ -20,7 +20,7 @@ const topicInfo = {
 const taskOffset = {
   subtopologyId: string,
   partition: int32,
-  offset: int64,
+  offset: int64OrMax,
 }
 
 const taskIds = {

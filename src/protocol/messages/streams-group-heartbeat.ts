@@ -5,7 +5,19 @@
  * In v1, the acceptable lag has 64 bits, the broker can ask for a description of the topology (KIP-1331), and
  * it can report the status MISSING_CLIENT_TAGS.
  */
-import { api, arrayOf, bool, int8, int16, int32, int64, string, struct, uint16 } from '../schema.ts'
+import {
+  api,
+  arrayOf,
+  bool,
+  int8,
+  int16,
+  int32,
+  int64,
+  int64OrMax,
+  string,
+  struct,
+  uint16,
+} from '../schema.ts'
 
 const keyValue = {
   key: string,
@@ -27,7 +39,7 @@ const taskIds = {
 const taskOffset = {
   subtopologyId: string,
   partition: int32,
-  offset: int64,
+  offset: int64OrMax,
 }
 
 const topicPartition = {
