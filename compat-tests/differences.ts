@@ -62,6 +62,13 @@ const asClassic = 'older tools can describe a consumer group; Apache Kafka tells
 
 /** Differences in consumer groups and streams groups. */
 const groupProtocols: readonly Difference[] = [
+  ...[consumerGroups, streamsGroups].map(suite => ({
+    scenario: `${suite} > refuses invalid heartbeats`,
+    path: 'unknownGroup',
+    kafka: 'GROUP_ID_NOT_FOUND',
+    loggerhead: 'UNKNOWN_MEMBER_ID',
+    reason: 'with this error, a member whose group is gone joins again',
+  })),
   {
     scenario: `${consumerGroups} > refuses invalid heartbeats`,
     path: 'noTopics',
