@@ -182,6 +182,11 @@ describe('the work', () => {
   })
 })
 
+test('refuses more task offsets than a record could have, although they stay in memory', async () => {
+  const script = await scriptAfter('topic changelog 2', 'thread a topics=t')
+  expect(await script.run(`beat a stored=${Array(90_000).fill(0)}`)).toEqual(['a: INVALID_REQUEST'])
+})
+
 test('refuses a member that cannot be stored, and nobody else notices', async () => {
   const script = await scriptAfter('consumer a topics=t')
   const topics = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(30_000, 'x'))

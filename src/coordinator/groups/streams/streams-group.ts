@@ -64,6 +64,8 @@ const WARMUP_SETTINGS = {
   acceptableRecoveryLag: 10_000,
   taskOffsetIntervalMs: 60_000,
 }
+/** A partition and an offset. */
+const TASK_OFFSET_BYTES = 12
 const NO_TOPOLOGY: Topology = { epoch: -1, subtopologies: [] }
 
 export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
@@ -126,6 +128,12 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     const known = this.admit(heartbeat)
     const topology = request.topology && this.#newTopologyOf(request.topology)
     if (heartbeat.owned && known) this.#requireKnownTasks(known, heartbeat.owned)
+    const offsets = [...(request.taskOffsets ?? []), ...(request.taskEndOffsets ?? [])]
+    const offsetBytes = offsets.reduce(
+      (sum, { subtopologyId }) => sum + subtopologyId.length + TASK_OFFSET_BYTES,
+      0,
+    )
+    requireStorable('list of task offsets', [], offsetBytes, this.world.settings.batchBytesMax)
     const wasEmpty = this.size === 0
     const member = this.register(heartbeat, known)
     if (wasEmpty) this.#firstTargetAt = this.world.clock.mono() + this.settings.initialRebalanceDelayMs
