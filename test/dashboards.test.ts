@@ -11,5 +11,9 @@ test('dashboards and alerts use only metrics that exist', () => {
   expect(used.size).toBeGreaterThan(40)
   const page = readFileSync(join(root, 'docs/reference/metrics.md'), 'utf8')
   const known = new Set(Array.from(page.matchAll(/^\| `(\w+)` \|/gm), ([, name]) => name))
-  expect([...used].filter(name => !known.has(name.replace(/_bucket$/, '')))).toEqual([])
+  expect(
+    [...used].filter(
+      name => !known.has(name.replace(/_bucket$/, '')) && !known.has(name.replace(/_count$/, '')),
+    ),
+  ).toEqual([])
 })

@@ -192,7 +192,7 @@ describe('a connection', () => {
       })
     })
     const connection = await BrokerConnection.open(addressOf(port), settings)
-    expect(asked).toEqual([4, 0])
+    expect(asked).toEqual([5, 0])
     expect(connection.versionFor(Fetch)).toBe(11)
     expect(connection.supports(ListGroups)).toBe(false)
     await expect(connection.request(ListGroups, {})).rejects.toThrow(/does not serve ListGroups/)

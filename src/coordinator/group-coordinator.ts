@@ -382,7 +382,13 @@ export class GroupCoordinator {
   ): Promise<ResponseOf<typeof OffsetFetch>> {
     const { version } = context
     if (version >= 8) {
-      const groups = request.groups.map(group => this.#fetchGroup(group, context, request.requireStable))
+      // As in `describe`: all offsets of a group are listed once, however often a request asks for them.
+      const listed = new Set<string>()
+      const isNew = ({ groupId, topics }: OffsetFetchGroup) =>
+        topics !== null || listed.size < listed.add(groupId).size
+      const groups = request.groups
+        .filter(isNew)
+        .map(group => this.#fetchGroup(group, context, request.requireStable))
       return { groups: await Promise.all(groups) }
     }
     const { groupId } = request
@@ -409,8 +415,13 @@ export class GroupCoordinator {
     { version }: Pick<GroupRequestContext, 'version'>,
   ): Promise<ResponseOf<typeof DescribeGroups>> {
     const groups = []
+    // A small request that repeats a large group would have a huge response, so its members are listed once.
+    const listed = new Set<string>()
     for (const groupId of request.groups) {
-      groups.push(this.#describeGroup(groupId, version))
+      if (listed.has(groupId)) continue
+      const group = this.#describeGroup(groupId, version)
+      groups.push(group)
+      if (group.members.length > 0) listed.add(groupId)
       if (request.groups.length > 1) await this.#budget.pause()
     }
     return { groups }

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { CoordinatorScript } from '../../../test/support/coordinator-script.ts'
-import { committed, openCoordinator } from '../../../test/support/group-client.ts'
+import { committed, fetchRequest, openCoordinator } from '../../../test/support/group-client.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { openStateEngine } from '../../../test/support/state-engine.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -182,6 +182,20 @@ describe('the work', () => {
   })
 })
 
+test('lists the members and the offsets of a group once, however often a request names it', async () => {
+  const { coordinator } = await scriptAfter('consumer a topics=t', 'commit a t0')
+  const described = await coordinator.describe(
+    { groups: ['g', 'g'], includeAuthorizedOperations: false },
+    { version: 5 },
+  )
+  const request = fetchRequest('g')
+  const fetched = await coordinator.fetchOffsets(
+    { ...request, groups: [...request.groups, ...request.groups] },
+    { version: 9 },
+  )
+  expect([described.groups.length, fetched.groups?.length]).toEqual([1, 1])
+})
+
 test('refuses more task offsets than a record could have, although they stay in memory', async () => {
   const script = await scriptAfter('topic changelog 2', 'thread a topics=t')
   expect(await script.run(`beat a stored=${Array(90_000).fill(0)}`)).toEqual(['a: INVALID_REQUEST'])
@@ -190,7 +204,7 @@ test('refuses more task offsets than a record could have, although they stay in 
 test('refuses a member that cannot be stored, and nobody else notices', async () => {
   const script = await scriptAfter('consumer a topics=t')
   const topics = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(30_000, 'x'))
-  const id = 'x'.repeat(32_767)
+  const id = 'x'.repeat(2_048)
   expect(await script.run(`consumer b topics=${topics}`, `consumer ${id} topics=t`, 'beat a')).toEqual([
     'b: INVALID_REQUEST',
     `${id}: INVALID_REQUEST`,

@@ -60,8 +60,8 @@ function keyBytesOf(ids: readonly string[]): number {
   return ids.reduce((bytes, id) => bytes + 2 + Buffer.byteLength(id), 2)
 }
 
-/** Kafka's strings have an int16 length. Half of an engine's longest key leaves room for its prefix, too. */
-const KEY_BYTES_MAX = 32_767
+/** Each record repeats the ids, and one decision can have three records for each member. */
+const KEY_BYTES_MAX = 2_048
 
 /** Throws the client's error if a record of its making cannot be stored. Call it before anything changes. */
 export function requireStorable(what: string, ids: readonly string[], bytes = 0, bytesMax = 0): void {
