@@ -284,12 +284,14 @@ export class GroupCoordinator {
     const needsId = client.version === 0 && sent.memberId === '' && sent.memberEpoch === 0
     const request = needsId ? { ...sent, memberId: memberUuid(this.#random) } : sent
     requireValidConsumerHeartbeat(request, this.#settings.consumerAssignors)
-    return await serveConsumerHeartbeat(this.#require(request.groupId), request, client).catch(forMembers)
+    return await this.#inTurn(request.groupId, partition =>
+      serveConsumerHeartbeat(partition, request, client),
+    )
   }
 
   async streamsHeartbeat(request: StreamsHeartbeat, client: StreamsClient) {
     requireValidStreamsHeartbeat(request, client)
-    return await serveStreamsHeartbeat(this.#require(request.groupId), request, client).catch(forMembers)
+    return await this.#inTurn(request.groupId, partition => serveStreamsHeartbeat(partition, request, client))
   }
 
   describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): void {
@@ -499,6 +501,15 @@ export class GroupCoordinator {
 
   #require(groupId: string): GroupPartition {
     return this.#runtime.require(this.coordinatorPartition(groupId))
+  }
+
+  /**
+   * Serves a heartbeat in the first turn of the event loop that has time left. In a rebalance, hundreds of
+   * members get their responses together, and so their next heartbeats arrive together.
+   */
+  async #inTurn<T>(groupId: string, serve: (partition: GroupPartition) => Promise<T>): Promise<T> {
+    for (let next = this.#budget.pause(); next; next = this.#budget.pause()) await next
+    return await serve(this.#require(groupId)).catch(forMembers)
   }
 
   /** Describes groups one after another, and lets other work run in between. */
