@@ -3,6 +3,7 @@ import { ErrorCode } from '../../src/protocol/errors.ts'
 import { encodeRequest } from '../../src/protocol/header.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
+import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
@@ -107,6 +108,13 @@ test('stops reading a connection with too many waiting bytes, and serves all req
   const offsets = (await Promise.all(sent)).map(({ baseOffset }) => baseOffset)
   expect(offsets).toEqual([0, 1, 2, 3, 4])
   expect(await hitsOf(broker, 'loggerhead.connection.request.bytes')).toBeGreaterThan(0)
+})
+
+test('reads on after a request that was too large for the pool of buffers', async () => {
+  const { client } = await startLiveBroker({ config: { 'loggerhead.connection.request.bytes': 20_000 } })
+  const statesFilter = Array.from({ length: 100 }, () => 'x'.repeat(32_000))
+  await client.request(ListGroups, 4, { statesFilter })
+  expect((await ask(client)).errorCode).toBe(0)
 })
 
 test("stops reading clients while their requests fill the broker's memory", async () => {

@@ -57,6 +57,8 @@ const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 /** A request, from its arrival until its response is sent. */
 interface Slot extends Held {
   frame: Buffer
+  /** Size of the frame. A very large one has length 0 after its memory has been released. */
+  bytes: number
   /**
    * The reference to the frame's memory. Null if the reference has been released, or if the frame never had
    * one.
@@ -242,6 +244,7 @@ export class ClientConnection implements Session, WatchedConnection {
     const handler = this.#options.dispatcher.handlerOf(frame)
     this.#slots.push({
       frame,
+      bytes: frame.length,
       ref,
       handler,
       answer: null,
@@ -342,7 +345,7 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #release(slot: Slot): void {
-    this.#requests.remove(slot.frame.length)
+    this.#requests.remove(slot.bytes)
     releaseFrame(slot)
     this.#responses.drop(slot)
   }
@@ -383,11 +386,11 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   /** Logs that a request blocked the event loop, and thereby all clients, for `ms` milliseconds. */
-  #noteBlock({ handler, frame }: Slot, ms: number): void {
+  #noteBlock({ handler, bytes }: Slot, ms: number): void {
     const { logger, limitHits } = this.#options
     limitHits.note('loggerhead.request.block.ms')
     const api = handler?.api.name ?? 'unknown'
-    const fields = { event: 'request-blocked', api, ms, bytes: frame.length, client: this.clientHost }
+    const fields = { event: 'request-blocked', api, ms, bytes, client: this.clientHost }
     logger.limited(`block ${api}`, fields, `one ${api} request blocked the event loop for ${ms} ms`)
   }
 
