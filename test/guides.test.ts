@@ -1,6 +1,6 @@
 /**
  * Runs the program with which each guide begins, in an empty folder, and compares what it prints. Only the
- * ports are replaced. `compat-tests/embedded/guides.test.ts` runs the programs that need kafkajs,
+ * ports are replaced. `compat-tests/embedded/guides.test.ts` runs the programs that need a client,
  * `compat-tests/docker/run.test.ts` the one that needs Docker, `compat-tests/helm` the one that needs Helm,
  * and `compat-tests/mirror-maker` the one that needs Java.
  *
@@ -20,14 +20,15 @@ import {
   needsDocker,
   needsHelm,
   needsJava,
-  needsKafkajs,
+  needsNodeClient,
 } from './support/guides.ts'
 import { listKafkaFiles, readKafkaFile } from './support/kafka-log.ts'
 import { root } from './support/source-files.ts'
 
 const IMPORT = 'import.md'
 const standalone = guides.filter(
-  one => !needsKafkajs(one) && !needsDocker(one) && !needsHelm(one) && !needsJava(one) && one.name !== IMPORT,
+  one =>
+    !needsNodeClient(one) && !needsDocker(one) && !needsHelm(one) && !needsJava(one) && one.name !== IMPORT,
 )
 
 test.each(standalone)('the first program of $name prints what the guide says', async guide => {

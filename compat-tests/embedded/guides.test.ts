@@ -1,10 +1,10 @@
-/** Runs the first programs of the guides that need kafkajs. `test/guides.test.ts` runs the others. */
+/** Runs the first programs of the guides that need a client. `test/guides.test.ts` runs the others. */
 import { expect, test } from 'vitest'
-import { guides, missingLines, needsKafkajs } from '../../test/support/guides.ts'
+import { guides, missingLines, needsNodeClient } from '../../test/support/guides.ts'
 import { brokerNode } from '../support/broker.ts'
 import { run } from '../support/process.ts'
 
-test.each(guides.filter(needsKafkajs))(
+test.each(guides.filter(needsNodeClient))(
   'the first program of $name prints what the guide says',
   async guide => {
     expect(guide.printed).not.toEqual([])

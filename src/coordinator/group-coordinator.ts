@@ -18,7 +18,7 @@ import { ErrorCode, errorName, KafkaError, shortened } from '../protocol/errors.
 import type { DeleteGroups } from '../protocol/messages/delete-groups.ts'
 import type { DescribedGroup, DescribeGroups } from '../protocol/messages/describe-groups.ts'
 import type { Heartbeat } from '../protocol/messages/heartbeat.ts'
-import type { JoinGroup, JoinGroupProtocol } from '../protocol/messages/join-group.ts'
+import type { JoinGroup } from '../protocol/messages/join-group.ts'
 import type { LeaveGroup } from '../protocol/messages/leave-group.ts'
 import type { ListGroups } from '../protocol/messages/list-groups.ts'
 import type { OffsetCommit } from '../protocol/messages/offset-commit.ts'
@@ -36,6 +36,7 @@ import { type RequestOf, type ResponseOf, ZERO_UUID } from '../protocol/schema.t
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import {
+  firstOfEachName,
   memberUuid,
   serveHeartbeat,
   serveJoin,
@@ -57,9 +58,15 @@ import { GroupStore } from './groups/group-store.ts'
 import { HeartbeatGroup } from './groups/heartbeat/heartbeat-group.ts'
 import { DutyCycle } from './groups/heartbeat/pace.ts'
 import { requireValid } from './groups/heartbeat/request-checks.ts'
-import { commitAnswer, hasPartition, planCommit } from './groups/offset-commit.ts'
+import { commitAnswer, commitErrorCode, planCommit } from './groups/offset-commit.ts'
 import { fetchOffsets, refusedOffsets } from './groups/offset-fetch.ts'
-import { deleteGroup, deleteOffsets, expireOffsets, forgetTopic, inParts } from './groups/offset-removal.ts'
+import {
+  deleteGroup,
+  expireOffsets,
+  forgetTopic,
+  inParts,
+  serveOffsetDelete,
+} from './groups/offset-removal.ts'
 import { openGroupPartition } from './groups/open-partition.ts'
 import type { StreamsHeartbeat } from './groups/streams/streams-group.ts'
 import {
@@ -457,24 +464,9 @@ export class GroupCoordinator {
   }
 
   async deleteOffsets(request: RequestOf<typeof OffsetDelete>): Promise<ResponseOf<typeof OffsetDelete>> {
-    const { groupId } = request
-    if (groupId === '') return { errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] }
-    const asked = request.topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partitionIndex }) => ({ topic: name, partitionIndex })),
-    )
-    const wanted = asked.filter(({ topic, partitionIndex }) =>
-      hasPartition(this.#topics, topic, partitionIndex),
-    )
+    if (request.groupId === '') return { errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] }
     try {
-      const errorCodes = await deleteOffsets(this.#require(groupId), groupId, wanted)
-      const codes = new Map(wanted.map((offset, i) => [offset, errorCodes[i]!]))
-      const all = asked.map(offset => codes.get(offset) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-      let next = 0
-      const topics = request.topics.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: all[next++]! })),
-      }))
-      return { errorCode: ErrorCode.NONE, topics }
+      return await serveOffsetDelete(this.#require(request.groupId), request)
     } catch (error) {
       return { errorCode: appendErrorCode(error), topics: [] }
     }
@@ -602,32 +594,10 @@ export function coordinatorPartition(groupId: string, partitions: number): numbe
   return (hash === -0x8000_0000 ? 0 : Math.abs(hash)) % partitions
 }
 
-/**
- * Keeps only the first protocol of each name. Otherwise, the member would be counted several times among the
- * supporters of the protocol.
- */
-function firstOfEachName(protocols: readonly JoinGroupProtocol[]): readonly JoinGroupProtocol[] {
-  const names = new Set(protocols.map(({ name }) => name))
-  if (names.size === protocols.length) return protocols
-  return protocols.filter(({ name }) => names.delete(name))
-}
-
 /** Rethrows the error of a failed append as the error that group members know how to handle. */
 function forMembers(error: unknown): never {
   const code = appendErrorCode(error)
   throw code === errorCodeOf(error) ? error : new KafkaError(errorName(code)!, (error as Error).message)
-}
-
-function commitErrorCode(error: unknown): number {
-  return isSizeError(errorCodeOf(error)) ? ErrorCode.INVALID_COMMIT_OFFSET_SIZE : appendErrorCode(error)
-}
-
-function isSizeError(code: number): boolean {
-  return (
-    code === ErrorCode.RECORD_LIST_TOO_LARGE ||
-    code === ErrorCode.MESSAGE_TOO_LARGE ||
-    code === ErrorCode.INVALID_FETCH_SIZE
-  )
 }
 
 function named({ name = '', partitions }: OffsetFetchGroupResult['topics'][number]) {

@@ -25,8 +25,8 @@ export const guides: readonly Guide[] = listFiles('docs/guides').map(path => {
   return { name: basename(path), introduction, language, program, printed: printed?.split('\n') ?? [] }
 })
 
-/** Returns whether the program needs kafkajs, which only `compat-tests` installs. */
-export const needsKafkajs = ({ program }: Guide) => program.includes("from 'kafkajs'")
+/** Returns whether the program needs a client for Kafka, which only `compat-tests` installs. */
+export const needsNodeClient = ({ program }: Guide) => /from '(kafkajs|@confluentinc)/.test(program)
 
 export const needsDocker = ({ program }: Guide) => program.startsWith('docker ')
 

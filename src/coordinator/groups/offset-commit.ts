@@ -1,8 +1,10 @@
 /** Converts an OffsetCommit request to records, and the result to a response. */
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { OffsetCommit, OffsetCommitPartition } from '../../protocol/messages/offset-commit.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
+import { appendErrorCode } from '../runtime.ts'
 import type { CommittedPartition } from './group.ts'
 import { type CommittedOffset, offsetRecord } from './record-codec.ts'
 import type { TopicDirectory } from './topic-directory.ts'
@@ -90,4 +92,17 @@ export function commitAnswer(request: CommitRequest, errorCode: number, refused?
       })),
     })),
   }
+}
+
+/** Returns the error code for a commit whose append has failed. */
+export function commitErrorCode(error: unknown): number {
+  return isSizeError(errorCodeOf(error)) ? ErrorCode.INVALID_COMMIT_OFFSET_SIZE : appendErrorCode(error)
+}
+
+function isSizeError(code: number): boolean {
+  return (
+    code === ErrorCode.RECORD_LIST_TOO_LARGE ||
+    code === ErrorCode.MESSAGE_TOO_LARGE ||
+    code === ErrorCode.INVALID_FETCH_SIZE
+  )
 }

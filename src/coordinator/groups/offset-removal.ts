@@ -10,11 +10,12 @@
 import type { AgeOf, RetentionClock } from '../../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
-import { ZERO_UUID } from '../../protocol/schema.ts'
+import type { OffsetDelete } from '../../protocol/messages/offset-delete.ts'
+import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
 import type { Group } from './group.ts'
 import type { GroupEntry, GroupPartition } from './group-partition.ts'
 import type { StoredOffset } from './group-store.ts'
-import { isOfTopic } from './offset-commit.ts'
+import { hasPartition, isOfTopic } from './offset-commit.ts'
 import { offsetRecord } from './record-codec.ts'
 import type { TopicDirectory } from './topic-directory.ts'
 
@@ -34,11 +35,28 @@ export async function deleteGroup(partition: GroupPartition, groupId: string): P
   return ErrorCode.NONE
 }
 
+/** Serves OffsetDelete. Throws the error for the whole request, if there is one. */
+export async function serveOffsetDelete(partition: GroupPartition, request: RequestOf<typeof OffsetDelete>) {
+  const asked = request.topics.flatMap(({ name, partitions }) =>
+    partitions.map(({ partitionIndex }) => ({ topic: name, partitionIndex })),
+  )
+  const wanted = asked.filter(one => hasPartition(partition.world.topics, one.topic, one.partitionIndex))
+  const errorCodes = await deleteOffsets(partition, request.groupId, wanted)
+  const codes = new Map(wanted.map((offset, i) => [offset, errorCodes[i]!]))
+  const all = asked.map(offset => codes.get(offset) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  let next = 0
+  const topics = request.topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: all[next++]! })),
+  }))
+  return { errorCode: ErrorCode.NONE, topics }
+}
+
 /**
  * Deletes single offsets, and returns an error code for each. If an offset does not exist, it counts as
  * deleted (OffsetDelete).
  */
-export async function deleteOffsets(
+async function deleteOffsets(
   partition: GroupPartition,
   groupId: string,
   wanted: readonly { topic: string; partitionIndex: number }[],

@@ -53,6 +53,8 @@ test('moves a region to other brokers, but not to a dead one', { tags: 'system' 
     expect((await kv.regions.list())[1]!.replicas.toSorted()).toEqual(brokerIds)
   }
   await cluster.stop(1)
+  // The root may have to elect another leader first.
+  await expect.poll(() => kv.put('a', '1').then(Boolean, () => false), { timeout: 10_000 }).toBe(true)
   await expect(kv.regions.move(id, [1, 2, 3])).rejects.toMatchObject({ error: 'REGION_NOT_MOVED' })
   expect((await kv.get('n'))?.value).toBe('1')
 })

@@ -10,17 +10,7 @@
  * - v8: reason for joining
  * - v9: the response can tell the leader of the group to keep the current assignment (KIP-814)
  */
-import {
-  api,
-  arrayOf,
-  bool,
-  bytes,
-  int16,
-  int32,
-  type RequestOf,
-  type ResponseOf,
-  string,
-} from '../schema.ts'
+import { api, arrayOf, bool, bytes, int16, int32, type ResponseOf, string } from '../schema.ts'
 
 export const JoinGroup = api(11, 'JoinGroup', {
   versions: [0, 9],
@@ -52,5 +42,4 @@ export const JoinGroup = api(11, 'JoinGroup', {
   },
 })
 
-export type JoinGroupProtocol = RequestOf<typeof JoinGroup>['protocols'][number]
 export type JoinGroupMember = ResponseOf<typeof JoinGroup>['members'][number]

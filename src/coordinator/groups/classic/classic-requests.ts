@@ -10,7 +10,7 @@ import type { MemberClaim } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { ClassicGroup } from './classic-group.ts'
-import type { JoinInput, Leaver, SyncInput } from './group-input.ts'
+import type { JoinInput, Leaver, MemberProtocol, SyncInput } from './group-input.ts'
 import type { JoinResponse, SyncResponse } from './group-responses.ts'
 
 export function serveJoin(
@@ -87,4 +87,14 @@ export async function serveLeave(partition: GroupPartition, groupId: string, lea
 export function memberUuid(random: Random): string {
   const hex = randomUuid(random).toString('hex')
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+}
+
+/**
+ * Keeps only the first protocol of each name. Otherwise, the member would be counted several times among the
+ * supporters of the protocol.
+ */
+export function firstOfEachName(protocols: readonly MemberProtocol[]): readonly MemberProtocol[] {
+  const names = new Set(protocols.map(({ name }) => name))
+  if (names.size === protocols.length) return protocols
+  return protocols.filter(({ name }) => names.delete(name))
 }

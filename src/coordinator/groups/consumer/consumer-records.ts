@@ -32,7 +32,7 @@ export const BLANK_CONSUMER: ConsumerMetadata = {
   classicMemberMetadata: null,
 }
 
-interface TopicPartitions {
+type TopicPartitions = {
   readonly topicId: string
   readonly partitions: readonly number[]
 }

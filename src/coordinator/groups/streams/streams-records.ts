@@ -39,7 +39,7 @@ export const BLANK_THREAD: StreamsMetadata = {
 
 export const Role = { ACTIVE: 'a', STANDBY: 's', WARMUP: 'w' } as const
 
-interface TaskIds {
+type TaskIds = {
   readonly subtopologyId: string
   readonly partitions: readonly number[]
 }
