@@ -62,6 +62,13 @@ const asClassic = 'older tools can describe a consumer group; Apache Kafka tells
 
 /** Differences in consumer groups and streams groups. */
 const groupProtocols: readonly Difference[] = [
+  {
+    scenario: 'odd values > DescribeGroups',
+    path: 'groups twice',
+    kafka: '0 0',
+    loggerhead: '0',
+    reason: 'a group with members is described once, so that a small request cannot cause a huge response',
+  },
   ...[consumerGroups, streamsGroups].map(suite => ({
     scenario: `${suite} > refuses invalid heartbeats`,
     path: 'unknownGroup',

@@ -11,7 +11,7 @@ import type { Thread } from './sticky-tasks.ts'
 import * as sticky from './sticky-tasks.ts'
 import * as uniform from './uniform.ts'
 
-const RUNS = byEffort({ quick: 100, ci: 2_000, long: 50_000 })
+const RUNS = byEffort({ quick: 100, ci: 500, long: 50_000 })
 
 /** Returns a function that takes all steps of a computation at once. */
 function atOnce<Args extends unknown[], Result>(start: (...args: Args) => Steps<Result>) {

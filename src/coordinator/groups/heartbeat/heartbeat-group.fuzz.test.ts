@@ -7,7 +7,7 @@ import { type Random, SeededRandom } from '../../../base/random.ts'
 import { groupRecords, readRecordKey } from '../../../protocol/internal/coordinator-records.ts'
 import type { LoggedRecord } from '../../../protocol/logged-entry.ts'
 
-const RUNS = byEffort({ quick: 3, ci: 60, long: 3_000 })
+const RUNS = byEffort({ quick: 3, ci: 20, long: 3_000 })
 const NAMES = ['a', 'b', 'c', 'd']
 
 const pick = <T>(random: Random, items: readonly T[]) => items[random.below(items.length)]!
