@@ -17,8 +17,14 @@ const runner = (admin: Admin, name: Tool) => async (words: string) => {
 
 groupSuite('tools for the group protocols', scenario => {
   scenario('kafka-consumer-groups lists, describes, resets and deletes a consumer group', async admin => {
-    const [run, list] = [runner(admin, 'kafka-consumer-groups'), runner(admin, 'kafka-groups')]
     const member = new Consumer(admin, 'one')
+    let isMember = true
+    // On a busy machine, the tools together take longer than the member's session.
+    const staying = (name: Tool) => async (words: string) => {
+      if (isMember) await member.send({ instanceId: 'instance' })
+      return await runner(admin, name)(words)
+    }
+    const [run, list] = [staying('kafka-consumer-groups'), staying('kafka-groups')]
     await admin.createTopics({ a: 2 })
     await member.join({ instanceId: 'instance' })
     await commit(admin, member, { offset: 0 })
@@ -33,7 +39,7 @@ groupSuite('tools for the group protocols', scenario => {
       members: await run('--describe --group GROUP --members --verbose'),
       state: await run('--describe --group GROUP --state --verbose'),
       resetTooEarly: await run('--reset-offsets --group GROUP --topic GROUP-a --to-earliest --execute'),
-      left: await member.leave({ instanceId: 'instance' }),
+      left: await member.leave({ instanceId: 'instance' }).finally(() => (isMember = false)),
       reset: await run('--reset-offsets --group GROUP --topic GROUP-a --to-earliest --execute'),
       offsetsDeleted: await run('--delete-offsets --group GROUP --topic GROUP-a:0'),
       deleted: [await run('--delete --group GROUP'), await admin.listed()],

@@ -52,8 +52,8 @@ function tagsThatLie({ kind }: Site): Lie[] {
 }
 
 /**
- * Returns integers outside the range in which doubles are exact. For the field `highWatermark`, 2^63−1 is
- * left out, because it is a valid value and means that there is no limit.
+ * Returns integers outside the range in which doubles are exact. For `highWatermark` and the offsets of
+ * tasks, 2^63−1 is left out, because it is a valid value. It means that there is no limit, or none is known.
  */
 function numbersThatDoNotFit({ kind, path }: Site): Lie[] {
   if (kind !== 'int64') return []
@@ -63,7 +63,9 @@ function numbersThatDoNotFit({ kind, path }: Site): Lie[] {
     { name: 'the year 292278994', bytes: hex('7fffffffffffff00') },
     { name: '-2^63', bytes: hex('8000000000000000') },
   ]
-  return path.endsWith('highWatermark') ? lies : [...lies, { name: '2^63-1', bytes: hex('7fffffffffffffff') }]
+  return /(highWatermark|task(End)?Offsets\.offset)$/.test(path)
+    ? lies
+    : [...lies, { name: '2^63-1', bytes: hex('7fffffffffffffff') }]
 }
 
 /**

@@ -117,7 +117,7 @@ function unknownRequests({ random }: Target): [string, Buffer][] {
 
 async function unknownApiVersions(target: Target): Promise<string[]> {
   const problems: string[] = []
-  for (const version of [5, 127, 32_767, -1]) {
+  for (const version of [ApiVersions.versions[1] + 1, 127, 32_767, -1]) {
     const head = Buffer.concat([number(2, ApiVersions.key), number(2, version), number(4, 77), number(2, -1)])
     const answer = await target.answerTo(framed(Buffer.concat([head, Buffer.from([0, 0])])))
     const isRight =
