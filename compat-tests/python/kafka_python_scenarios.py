@@ -19,11 +19,25 @@ from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssi
 from kafka.coordinator.assignors.range import RangePartitionAssignor
 from kafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
 from kafka.coordinator.assignors.sticky.sticky_assignor import StickyPartitionAssignor
+from kafka.protocol.schemas.fields.struct import StructField
 from kafka.structs import OffsetAndTimestamp
 
 from play import broker, play, until
 
 start = 1_700_000_000_000
+
+# kafka-python 3.0 compiles a decoder at its first use. If two threads do so at once, it may keep one that always
+# fails, and then no client of this process works any more.
+compiling = threading.RLock()
+compile_decoder = StructField.compiled_decode_from
+
+
+def compile_alone(*args, **options):
+    with compiling:
+        return compile_decoder(*args, **options)
+
+
+StructField.compiled_decode_from = compile_alone
 
 
 def admin():
