@@ -28,6 +28,8 @@ const STEPS_MAX = 1_000
 const TEXT_LENGTH_MAX = 512
 
 export class LinearPattern {
+  /** An estimate of the memory that the compiled pattern takes. Matches do not add to it. */
+  readonly bytes: number
   readonly #expression: import('re2js').RE2JS
 
   /**
@@ -40,26 +42,36 @@ export class LinearPattern {
     }
     requireCheapToCompile(source)
     this.#expression = compile(source)
-    if (this.#expression.programSize() > STEPS_MAX)
-      throw new PatternError(`takes more than ${STEPS_MAX} steps`)
+    const steps = this.#expression.programSize()
+    if (steps > STEPS_MAX) throw new PatternError(`takes more than ${STEPS_MAX} steps`)
+    // Each step of an anchored pattern has its own copy of the ranges of its class of characters.
+    const ranges = (/\[.*\]/s.exec(source)?.[0].length ?? 0) + UNICODE_RANGES * countUnicodeClasses(source)
+    this.bytes = 16_384 + steps * (640 + 16 * ranges)
   }
 
   /** Returns whether the pattern matches the whole text. */
   matches(text: string): boolean {
-    return text.length <= TEXT_LENGTH_MAX && this.#expression.matches(text)
+    // Without a matcher, the library would build an automaton as it goes, of up to 8 MiB for each pattern.
+    return text.length <= TEXT_LENGTH_MAX && this.#expression.matcher(text).matches()
   }
 }
 
 /** A quoted text, an escape, a class of characters, a repetition with its counts, or any other character. */
 const TOKEN = /\\Q.*?(?:\\E|$)|\\.|\[\^?\]?(?:\\.|\[:\^?\w+:\]|[^\]\\])*\]?|\{(\d+)(?:,(\d*))?\}|./gsy
 const UNICODE_CLASSES_MAX = 8
+/** The largest Unicode classes have about this many ranges. */
+const UNICODE_RANGES = 700
+
+function countUnicodeClasses(source: string): number {
+  return source.match(/\\p/gi)?.length ?? 0
+}
 
 /**
  * Refuses what would take the library up to seconds, before it could tell the number of steps. It writes each
  * repetition out, merges tables for each Unicode class, and folds the case of a range letter by letter.
  */
 function requireCheapToCompile(source: string): void {
-  if ((source.match(/\\p/gi)?.length ?? 0) > UNICODE_CLASSES_MAX)
+  if (countUnicodeClasses(source) > UNICODE_CLASSES_MAX)
     throw new PatternError(`has more than ${UNICODE_CLASSES_MAX} Unicode classes`)
   if (/\(\?[a-zA-Z]*i/.test(source) && /-(?:\\x\{|\\?[\u0100-\uffff])/.test(source))
     throw new PatternError('ignores case in a range of characters beyond Latin-1')
