@@ -38,6 +38,7 @@ import type { CoordinatorLogger } from './coordinator-logger.ts'
 import {
   firstOfEachName,
   memberUuid,
+  newMemberId,
   serveHeartbeat,
   serveJoin,
   serveLeave,
@@ -52,6 +53,7 @@ import {
   serveConsumerHeartbeat,
 } from './groups/consumer/consumer-requests.ts'
 import { notFoundText } from './groups/group.ts'
+import { GroupMemory } from './groups/group-memory.ts'
 import type { GroupPartition } from './groups/group-partition.ts'
 import { GROUP_SETTINGS, type GroupSettings } from './groups/group-settings.ts'
 import { GroupStore } from './groups/group-store.ts'
@@ -125,6 +127,7 @@ export interface GroupCoordinatorOptions {
 
 /** Coordinates the groups of all partitions of `__consumer_offsets` that this node leads. */
 export class GroupCoordinator {
+  readonly memory: GroupMemory
   readonly #partitions: () => number
   readonly #clock: Clock
   readonly #time: RetentionClock
@@ -148,7 +151,9 @@ export class GroupCoordinator {
     this.#topics = options.topics
     this.#settings = settings
     this.#logger = logger
-    const world = { clock, topics: options.topics, settings, regexTime: new DutyCycle(REGEX_SHARE) }
+    this.memory = new GroupMemory(settings)
+    const regexTime = new DutyCycle(REGEX_SHARE)
+    const world = { clock, topics: options.topics, settings, memory: this.memory, regexTime }
     this.#runtime = new CoordinatorRuntime({
       kind: 'groups',
       clock,
@@ -226,7 +231,7 @@ export class GroupCoordinator {
       protocols: firstOfEachName(request.protocols),
       clientId,
       clientHost,
-      newMemberId: `${request.groupInstanceId ?? clientId}-${memberUuid(this.#random)}`,
+      newMemberId: newMemberId(request.groupInstanceId ?? clientId, this.#random),
       // Version 0 of JoinGroup has no separate rebalance timeout, so the session timeout is used instead.
       rebalanceTimeoutMs: version === 0 ? sessionTimeoutMs : request.rebalanceTimeoutMs,
       requiresMemberId: version >= 4,
@@ -285,7 +290,7 @@ export class GroupCoordinator {
     }
   }
 
-  /** Rejects with the error for the client. So do the two methods below. */
+  /** Rejects with the error for the client, as `streamsHeartbeat` and `describeTopology` do. */
   async consumerHeartbeat(sent: ConsumerHeartbeat, client: ConsumerClient & { version: number }) {
     // From version 1 on, the client chooses its member id.
     const needsId = client.version === 0 && sent.memberId === '' && sent.memberEpoch === 0
@@ -301,9 +306,9 @@ export class GroupCoordinator {
     return await this.#inTurn(request.groupId, partition => serveStreamsHeartbeat(partition, request, client))
   }
 
-  describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): void {
+  async describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): Promise<void> {
     requireValid(request.groupId !== '' && request.memberId !== '', 'The groupId or the memberId is empty.')
-    serveTopologyDescription(this.#require(request.groupId), request)
+    await this.#inTurn(request.groupId, partition => serveTopologyDescription(partition, request))
   }
 
   describeConsumerGroups(groupIds: readonly string[]) {

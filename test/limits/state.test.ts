@@ -12,7 +12,7 @@ import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
-import { hitsOf, until } from '../support/limit-hits.ts'
+import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
 import { createTopic, fetchAll, produce, startLiveBroker } from '../support/live-broker.ts'
 import type { RawClient } from '../support/raw-client.ts'
 
@@ -131,6 +131,23 @@ test('so does one member too many in a consumer group or a streams group', async
   }
   expect(await hitsOf(broker, 'group.consumer.max.size')).toBe(1)
   expect(await hitsOf(broker, 'group.streams.max.size')).toBe(1)
+})
+
+test('a member for which the memory of groups has no room is told the setting', async () => {
+  const limit = 'loggerhead.groups.memory.bytes'
+  const { broker, client } = await startGroups({ [limit]: 1_048_576 })
+  const join = { groupId: 'g', memberEpoch: 0, rebalanceTimeoutMs: 10_000, topicPartitions: [] }
+  const joinWith = (memberId: string, count: number) => {
+    const subscribedTopicNames = Array.from({ length: count }, (_, i) => `${i}`.padEnd(200, 'x'))
+    return client.request(ConsumerGroupHeartbeat, 1, { ...join, memberId, subscribedTopicNames })
+  }
+  expect(await joinWith('a', 2_000)).toMatchObject({
+    errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED,
+    errorMessage: expect.stringContaining(`of 1048576 bytes: raise ${limit}`),
+  })
+  expect((await joinWith('b', 200)).errorCode).toBe(0)
+  expect(await hitsOf(broker, limit)).toBe(1)
+  expect(await gaugeOf(broker, 'loggerhead_groups_bytes')).toBeGreaterThan(200 * 200)
 })
 
 test('drops the oldest unused member id when there are twice as many as allowed members', async () => {

@@ -13,7 +13,11 @@
  */
 import type { GroupCoordinator } from '../../src/coordinator/group-coordinator.ts'
 import { readAssignment } from '../../src/coordinator/groups/consumer/embedded-protocol.ts'
-import { type GroupSettings, STREAMS_SETTINGS } from '../../src/coordinator/groups/group-settings.ts'
+import {
+  GROUP_SETTINGS,
+  type GroupSettings,
+  STREAMS_SETTINGS,
+} from '../../src/coordinator/groups/group-settings.ts'
 import { errorName } from '../../src/protocol/errors.ts'
 import { groupRecords, readRecordKey } from '../../src/protocol/internal/coordinator-records.ts'
 import { commitRequest, openCoordinator } from './group-client.ts'
@@ -43,6 +47,8 @@ export class CoordinatorScript implements Stage {
   readonly members = new Map<string, ScriptedMember>()
   /** Whether the cluster's feature level allows the new protocols. */
   hasNewProtocols = true
+  /** The memory for groups of the next coordinator. */
+  memoryBytes = GROUP_SETTINGS.memoryBytes
   #settings = { ...STREAMS_SETTINGS, initialRebalanceDelayMs: 0, policy: 'bidirectional' }
   #lines: string[] = []
   #shownRecords = 0
@@ -111,6 +117,7 @@ export class CoordinatorScript implements Stage {
       migrationPolicy: this.#settings.policy as GroupSettings['migrationPolicy'],
       consumerSettingsOf: () => this.#settings,
       streamsSettingsOf: () => this.#settings,
+      memoryBytes: this.memoryBytes,
       hasNewProtocols: () => this.hasNewProtocols,
     }
     const { clock, log, topics } = this

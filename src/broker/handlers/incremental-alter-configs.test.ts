@@ -175,7 +175,7 @@ const refusals: [string, Resource, Change[], number, string][] = [
     group,
     [['consumer.session.timeout.ms', 0, '1']],
     INVALID_CONFIG,
-    'consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms',
+    'consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms, which is 1000',
   ],
   [
     'all groups',

@@ -9,9 +9,9 @@ export const streamsGroupTopologyDescriptionUpdate = handler(StreamsGroupTopolog
   versions: [0, 0],
   isAdvertised: broker => offersProtocol(broker, 'streams'),
   notes: 'Needs no plugin. The description is kept in memory, and a new coordinator asks for it again.',
-  handle(request, { broker }) {
+  async handle(request, { broker }) {
     try {
-      broker.groups.describeTopology(request)
+      await broker.groups.describeTopology(request)
       return { errorCode: ErrorCode.NONE }
     } catch (error) {
       return wireErrorOf(error, broker)

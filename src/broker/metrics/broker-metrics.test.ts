@@ -54,6 +54,7 @@ test('every limit has a metric for its use and one for what was refused', async 
     ],
     ['fetch sessions', 'loggerhead_fetch_sessions', 'loggerhead_fetch_sessions_max'],
     ['groups', 'loggerhead_groups', 'loggerhead_groups_max'],
+    ['the memory of groups', 'loggerhead_groups_bytes', 'loggerhead_groups_bytes_max'],
     ['producer ids', 'loggerhead_producer_ids', 'loggerhead_producer_ids_forgotten_total'],
     ['topics and partitions', 'loggerhead_topics', 'loggerhead_partitions'],
     ['segment handles', 'loggerhead_open_files', 'loggerhead_open_files_max'],

@@ -32,6 +32,7 @@ export const LIMITS = [
   'loggerhead.decompressed.batch.ratio',
   'loggerhead.disk.reserve.bytes',
   'loggerhead.groups.max',
+  'loggerhead.groups.memory.bytes',
   'loggerhead.kv.leases.max',
   'loggerhead.kv.quota.bytes',
   'loggerhead.kv.request.max.bytes',

@@ -105,10 +105,10 @@ function requireWithinBounds(settings: SettingsReader, name: string, text: strin
   const min = `group.${kind}.min.${rest}`
   const max = IRREGULAR_MAX[name] ?? `group.${kind}.max.${rest}`
   if (settingsTable.has(min) && Number(text) < Number(settings.text(min))) {
-    refuse(`${name} must be greater than or equal to ${min}`)
+    refuse(`${name} must be greater than or equal to ${min}, which is ${settings.text(min)}`)
   }
   if (settingsTable.has(max) && Number(text) > Number(settings.text(max))) {
-    refuse(`${name} must be less than or equal to ${max}`)
+    refuse(`${name} must be less than or equal to ${max}, which is ${settings.text(max)}`)
   }
 }
 
@@ -146,6 +146,7 @@ export function coordinatorSettingsOf(parts: {
     groupStragglerDelayMs: isDev ? DEV_STRAGGLER_MS : straggler,
     batchBytesMax: config.value('message.max.bytes'),
     groupsMax: config.value('loggerhead.groups.max'),
+    memoryBytes: config.value('loggerhead.groups.memory.bytes'),
     onLimit: limit => limitHits.note(limit),
     onRebalanced: (type, ms) => rebalances.note(type, ms),
     hasNewProtocols: () => metadata.featureLevel >= FeatureLevel.GROUP_PROTOCOLS,

@@ -117,6 +117,10 @@ export const loggerheadSettings = {
     doc: 'Time that a new group waits for more members when group.initial.rebalance.delay.ms is 0.',
   }),
   'loggerhead.groups.max': int(20_000, { min: 1, doc: 'Maximum number of consumer groups.' }),
+  'loggerhead.groups.memory.bytes': long(536_870_912, {
+    min: 1_048_576,
+    doc: 'Memory for the members, subscriptions and assignments of all groups. One group gets about half at most.',
+  }),
   'loggerhead.host': string(null, {
     pattern: { test: /^[\w.:-]{0,255}$/, allowed: 'up to 255 letters, digits, or any of -_.:' },
     doc:

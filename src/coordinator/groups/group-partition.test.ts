@@ -170,7 +170,7 @@ describe('the work', () => {
     await script.run('consumer a regex=t.*', 'topic tb 1')
     script.topics.lookups = 0
     expect(await script.run('beat a', 'beat a')).toEqual(['a: epoch 3, [t0 t1 tb0]', 'a: epoch 3'])
-    expect(script.topics.lookups).toBe(5)
+    expect(script.topics.lookups).toBe(7)
   })
 
   test.each([10, 100])('for one more member writes as few records with %d members', async count => {

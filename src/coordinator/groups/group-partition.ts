@@ -8,6 +8,7 @@
  * in memory are ahead of the log. If the append fails, the whole partition is dropped, waiting clients get an
  * error, and the runtime loads the partition again from the log.
  */
+import { assert } from '../../base/assert.ts'
 import { TurnBudget } from '../../base/clock.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
@@ -27,6 +28,7 @@ import {
 import { ConsumerGroup } from './consumer/consumer-group.ts'
 import { downgrade } from './consumer/conversion.ts'
 import type { Commit, Group, MemberClaim, Now } from './group.ts'
+import { footprintOf, GROUP_BYTES } from './group-memory.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
@@ -124,7 +126,9 @@ export class GroupPartition implements PartitionCoordinator {
     if (!this.#writer.hasRoom)
       throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
     const { groupsMax, onLimit } = this.settings
-    if (groupId === undefined || this.#groups.has(groupId) || this.#countGroups() < groupsMax) return
+    if (groupId === undefined || this.#groups.has(groupId)) return
+    this.world.memory.require(0, GROUP_BYTES + footprintOf(groupId), true)
+    if (this.#countGroups() < groupsMax) return
     onLimit('loggerhead.groups.max')
     throw new KafkaError(
       'GROUP_MAX_SIZE_REACHED',
@@ -165,7 +169,7 @@ export class GroupPartition implements PartitionCoordinator {
     entry.group = group
     if (old !== group && old instanceof ClassicGroup) this.send(old.abandon())
     this.#save(entry, old === group ? records : [...old.tombstones(), ...records])
-    this.#context.deadlines.watch(entry)
+    this.#track(entry)
     return entry
   }
 
@@ -192,7 +196,10 @@ export class GroupPartition implements PartitionCoordinator {
     records: readonly KeyedRecord[],
     producer?: Producer,
   ): Promise<void> {
-    if (!this.#groups.has(entry.group.id)) this.#groups.set(entry.group.id, entry)
+    if (!this.#groups.has(entry.group.id)) {
+      this.#groups.set(entry.group.id, entry)
+      this.#track(entry)
+    }
     entry.changes++
     await this.#writer.append(records, producer)
   }
@@ -238,8 +245,9 @@ export class GroupPartition implements PartitionCoordinator {
 
   /** Removes a group without members. The caller must append the group's tombstones to the log. */
   remove(entry: GroupEntry): void {
+    assert(entry.group.size === 0, 'only a group without members is deleted')
     if (entry.group instanceof ClassicGroup) entry.group.abandon()
-    this.#context.deadlines.forget(entry)
+    this.#forget(entry)
     this.#groups.delete(entry.group.id)
   }
 
@@ -262,7 +270,7 @@ export class GroupPartition implements PartitionCoordinator {
     this.#isDropped = true
     this.#writer.close()
     this.store.state.end()
-    for (const entry of this.#groups.values()) this.#context.deadlines.forget(entry)
+    for (const entry of this.#groups.values()) this.#forget(entry)
     this.#groups.clear()
     for (const { memberId, type, resolve } of this.#parked.values()) {
       resolve(type === 'join' ? refusedJoin(errorCode, memberId) : refusedSync(errorCode))
@@ -294,7 +302,7 @@ export class GroupPartition implements PartitionCoordinator {
   carryOut(entry: GroupEntry, { record, answers, notes }: GroupOutput): void {
     for (const note of notes) this.#context.logger.info({ group: entry.group.id }, note)
     if (record !== null) this.#save(entry, [groupRecord(entry.group.id, record)])
-    this.#context.deadlines.watch(entry)
+    this.#track(entry)
     if (entry.saved === null) this.send(answers)
     else if (answers.length > 0) entry.saved.then(() => this.send(answers), ignore)
   }
@@ -312,11 +320,25 @@ export class GroupPartition implements PartitionCoordinator {
     return entry
   }
 
+  /** Takes note of the deadline and the size that a group has after a change. */
+  #track(entry: GroupEntry): void {
+    this.#context.deadlines.watch(entry)
+    const { bytes } = entry.group
+    this.world.memory.usedBytes += bytes - entry.bytes
+    entry.bytes = bytes
+  }
+
+  #forget(entry: GroupEntry): void {
+    this.#context.deadlines.forget(entry)
+    this.world.memory.usedBytes -= entry.bytes
+    entry.bytes = 0
+  }
+
   /** Keeps the first of the groups that one id has records for, and deletes the others. */
   #restore([group, ...outdated]: [Group, ...Group[]]): void {
     const entry = this.#groups.get(group.id) ?? this.#add(group)
     entry.group = group
-    this.#context.deadlines.watch(entry)
+    this.#track(entry)
     // When Kafka loads a tombstone, it deletes the group with this id, whatever its type.
     if (outdated.length > 0)
       this.#save(entry, [...outdated.flatMap(one => one.tombstones()), ...group.records()])
@@ -348,6 +370,8 @@ export class GroupEntry implements Sleeper {
   saved: Promise<void> | null = null
   /** Number of appends that have changed the group's offsets. */
   changes = 0
+  /** The size with which the group counts in the memory of all groups. */
+  bytes = 0
 
   constructor(group: Group, partition: GroupPartition) {
     this.group = group

@@ -16,6 +16,8 @@ export interface GroupSettings {
   offsetsRetentionCheckIntervalMs: number
   /** Maximum number of groups on this node. */
   groupsMax: number
+  /** Memory for all groups on this node, in bytes. */
+  memoryBytes: number
   /**
    * Delay of a group's first generation in milliseconds, used only if the initial rebalance delay is 0. The
    * delay starts again whenever a member arrives. 0 means that there is no delay. Development mode uses this
@@ -41,7 +43,10 @@ export interface GroupSettings {
   streamsSettingsOf: (groupId: string) => StreamsSettings
 }
 
-type GroupLimit = 'group.max.size' | `group.${'consumer' | 'streams'}.max.size` | 'loggerhead.groups.max'
+type GroupLimit =
+  | 'group.max.size'
+  | `group.${'consumer' | 'streams'}.max.size`
+  | `loggerhead.groups.${'max' | 'memory.bytes'}`
 
 /** The settings of a group in which the coordinator assigns. */
 export interface HeartbeatSettings {
@@ -103,6 +108,7 @@ export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   offsetsRetentionMinutes: 10_080,
   offsetsRetentionCheckIntervalMs: 600_000,
   groupsMax: GROUPS_MAX,
+  memoryBytes: 536_870_912,
   groupStragglerDelayMs: 0,
   batchBytesMax: 1_048_588,
   onLimit: () => {},

@@ -25,6 +25,8 @@ export interface Group {
   readonly generation: number
   /** Number of members. */
   readonly size: number
+  /** An estimate of the memory that the group takes. Its cost does not grow with the members. */
+  readonly bytes: number
   /** True if the group has members, or expects one. */
   readonly isInUse: boolean
   /** Time on the monotonic clock at which the group has something to do. It may be earlier than necessary. */

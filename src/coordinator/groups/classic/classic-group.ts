@@ -25,6 +25,7 @@ import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { Commit, Group, MemberClaim, Now } from '../group.ts'
+import { footprintOf, GROUP_BYTES } from '../group-memory.ts'
 import {
   type GroupSettings,
   NEW_MEMBER_JOIN_TIMEOUT_MS,
@@ -34,7 +35,7 @@ import {
 import { groupRecord } from '../record-codec.ts'
 import { admit } from './admission.ts'
 import type { JoinInput, Leaver, SyncInput } from './group-input.ts'
-import { type GroupMember, metadataOf, NO_BYTES, newMember, offersSame } from './group-member.ts'
+import { type GroupMember, metadataOf, newMember, offersSame } from './group-member.ts'
 import {
   describeGroup,
   fromMemberRecord,
@@ -71,6 +72,7 @@ export class ClassicGroup implements Group {
   #protocolType: string | null = null
   #protocolName: string | null = null
   #topics: ReadonlySet<string> | null = null
+  #topicsBytes = 0
   #joinDeadline = Number.POSITIVE_INFINITY
   #syncDeadline = Number.POSITIVE_INFINITY
   /** The initial delay of a group's first generation. Null at all other times. */
@@ -113,6 +115,11 @@ export class ClassicGroup implements Group {
     return this.#membership?.size ?? 0
   }
 
+  get bytes(): number {
+    const names = footprintOf(this.id) + footprintOf(this.#protocolType) + footprintOf(this.#protocolName)
+    return GROUP_BYTES + names + this.#topicsBytes + (this.#membership?.bytes ?? 0)
+  }
+
   /** True if the group has members, or has assigned a member id that is not used yet. */
   get isInUse(): boolean {
     return this.size > 0 || (this.#membership?.pending.size ?? 0) > 0
@@ -133,8 +140,8 @@ export class ClassicGroup implements Group {
     return this.#state === 'Stable' && this.#topics !== null ? commitTimestamp : undefined
   }
 
-  members(): Iterable<Readonly<GroupMember>> {
-    return this.#members.all()
+  get members(): Pick<Membership, 'all' | 'find' | 'findStatic' | 'assignmentBytes'> {
+    return this.#members
   }
 
   join(input: JoinInput, now: Now): GroupOutput {
@@ -204,7 +211,7 @@ export class ClassicGroup implements Group {
         if (this.#joinDeadline <= now.mono) this.#endJoin()
         else this.#expireSync()
       }
-      this.#findWakeAt()
+      this.wakeAt = Math.min(this.#joinDeadline, this.#syncDeadline, this.#members.earliestDeadline)
     })
   }
 
@@ -413,12 +420,9 @@ export class ClassicGroup implements Group {
    * partitions.
    */
   #assign(assignments: SyncInput['assignments']): void {
-    const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]))
+    this.#members.assign(assignments)
     let bytes = 0
-    for (const member of this.#members.all()) {
-      member.assignment = byMember.get(member.id) ?? NO_BYTES
-      bytes += recordBytesMax(member, this.#protocolName)
-    }
+    for (const member of this.#members.all()) bytes += recordBytesMax(member, this.#protocolName)
     if (bytes > this.#settings.batchBytesMax) {
       this.#endSync(ErrorCode.UNKNOWN_SERVER_ERROR)
       this.#prepareRebalance(`an assignment of ${bytes} bytes is too large to be stored`)
@@ -576,10 +580,8 @@ export class ClassicGroup implements Group {
 
   /** Sends an error to all members that wait for an assignment. */
   #endSync(errorCode: number): void {
-    for (const member of this.#members.all()) {
-      member.assignment = NO_BYTES
-      this.#answerSync(member, errorCode)
-    }
+    this.#members.assign([])
+    for (const member of this.#members.all()) this.#answerSync(member, errorCode)
   }
 
   #generationFor(member: GroupMember): JoinResponse {
@@ -625,13 +627,6 @@ export class ClassicGroup implements Group {
     if (deadline < this.wakeAt) this.wakeAt = deadline
   }
 
-  #findWakeAt(): void {
-    let earliest = Math.min(this.#joinDeadline, this.#syncDeadline)
-    for (const { sessionDeadline } of this.#members.all()) earliest = Math.min(earliest, sessionDeadline)
-    for (const deadline of this.#members.pending.values()) earliest = Math.min(earliest, deadline)
-    this.wakeAt = earliest
-  }
-
   #transition(state: GroupState): void {
     this.#state = state
     this.#stateTimestamp = this.#now.wall
@@ -642,7 +637,9 @@ export class ClassicGroup implements Group {
 
   #learnTopics(): void {
     const metadata = Array.from(this.#membership?.all() ?? [], one => metadataOf(one, this.#protocolName))
-    this.#topics = this.#protocolType === 'consumer' ? subscribedTopics(metadata) : null
+    const { batchBytesMax } = this.#settings // a group with more cannot store its generation
+    this.#topics = this.#protocolType === 'consumer' ? subscribedTopics(metadata, batchBytesMax) : null
+    this.#topicsBytes = footprintOf(this.#topics)
   }
 
   #note(text: string): void {

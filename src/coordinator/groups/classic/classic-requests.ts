@@ -11,6 +11,7 @@ import type { GroupPartition } from '../group-partition.ts'
 import { HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { JoinInput, Leaver, MemberProtocol, SyncInput } from './group-input.ts'
+import { bytesOf } from './group-member.ts'
 import type { JoinResponse, SyncResponse } from './group-responses.ts'
 
 export function serveJoin(
@@ -28,6 +29,8 @@ export function serveJoin(
   }
   const isNew = !(present instanceof ClassicGroup)
   const group = isNew ? new ClassicGroup(groupId, partition.settings, partition.now()) : present
+  const known = group.members.findStatic(input.groupInstanceId) ?? group.members.find(input.memberId)
+  partition.world.memory.require(group.bytes, bytesOf(input) - (known ? bytesOf(known) : 0), !known)
   const records = isNew ? group.records() : []
   return partition.park('join', input.memberId, requestId => {
     const output = group.join({ ...input, requestId }, partition.now())
@@ -47,6 +50,10 @@ export function serveSync(
   const group = entry?.group
   if (group instanceof ConsumerGroup) return partition.step(group, () => group.sync(input))
   if (!(group instanceof ClassicGroup)) throw new KafkaError('UNKNOWN_MEMBER_ID')
+  const sent = input.assignments.reduce((bytes, { assignment }) => bytes + assignment.length, 0)
+  // The group itself refuses assignments that are too large to be stored.
+  const kept = Math.min(sent, partition.settings.batchBytesMax)
+  partition.world.memory.require(group.bytes, kept - group.members.assignmentBytes, false)
   return partition.park('sync', input.memberId, requestId =>
     partition.carryOut(entry!, group.sync({ ...input, requestId }, partition.now())),
   )
@@ -83,7 +90,16 @@ export async function serveLeave(partition: GroupPartition, groupId: string, lea
   return output.errorCodes
 }
 
-/** Returns a random UUID (version 4). As in Kafka, each member id that the broker makes ends with one. */
+const ID_PREFIX_MAX = 200
+
+/** Returns an id for a classic member. As in Kafka, it begins with the instance id or the client id. */
+export function newMemberId(name: string, random: Random): string {
+  // A slice would keep the whole name in memory, so this is a copy.
+  const prefix = name.length > ID_PREFIX_MAX ? Buffer.from(name.slice(0, ID_PREFIX_MAX)).toString() : name
+  return `${prefix}-${memberUuid(random)}`
+}
+
+/** Returns a random UUID (version 4). */
 export function memberUuid(random: Random): string {
   const hex = randomUuid(random).toString('hex')
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')

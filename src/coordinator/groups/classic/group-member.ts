@@ -1,4 +1,5 @@
 /** One member of a classic group. */
+import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
 import type { JoinInput, MemberProtocol } from './group-input.ts'
 
 /** A member's subscription and assignment, and its waiting requests. */
@@ -10,6 +11,7 @@ export interface GroupMember {
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
   protocols: readonly MemberProtocol[]
+  /** Only `Membership` changes `protocols` and `assignment`. */
   assignment: Buffer
   /** Id of the waiting JoinGroup request, or null. */
   joinRequest: number | null
@@ -42,6 +44,21 @@ export function newMember(id: string, input: JoinInput): GroupMember {
     isNew: true,
     sessionDeadline: Number.POSITIVE_INFINITY,
   }
+}
+
+/** The group makes a set of the names in a subscription, which can take this many times their bytes. */
+const SUBSCRIPTION_FACTOR = 8
+
+/** Estimates the memory of a member without its assignment, or of the one that a join would make. */
+export function bytesOf({
+  groupInstanceId,
+  clientId,
+  protocols,
+}: Pick<GroupMember, 'groupInstanceId' | 'clientId' | 'protocols'>): number {
+  let bytes = MEMBER_BYTES + footprintOf(groupInstanceId) + footprintOf(clientId)
+  for (const { name, metadata } of protocols)
+    bytes += footprintOf(name) + footprintOf(metadata) + SUBSCRIPTION_FACTOR * metadata.length
+  return bytes
 }
 
 export function metadataOf(member: GroupMember, protocolName: string | null): Buffer {

@@ -1,6 +1,5 @@
 /**
- * The members of a classic group. This class knows nothing about the group's state, about time or about
- * responses.
+ * The members of a classic group. This class knows nothing about the group's state or about responses.
  *
  * Invariants:
  * - The leader is a member. If there are members, there is a leader.
@@ -9,8 +8,11 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { MemberProtocol } from './group-input.ts'
-import type { GroupMember } from './group-member.ts'
+import type { MemberProtocol, SyncInput } from './group-input.ts'
+import { bytesOf, type GroupMember, NO_BYTES } from './group-member.ts'
+
+/** A member id is short: see `newMemberId`. */
+const PENDING_ID_BYTES = 640
 
 /**
  * The members in order of arrival, the unused member ids, the leader, and the number of members that support
@@ -29,9 +31,20 @@ export class Membership {
   readonly #supporters = new Map<string, number>()
   #leader: string | null = null
   #awaitingJoin = 0
+  #memberBytes = 0
+  #assignmentBytes = 0
 
   get size(): number {
     return this.#members.size
+  }
+
+  /** An estimate of the memory that the members and the unused ids take. */
+  get bytes(): number {
+    return this.#memberBytes + this.#assignmentBytes + PENDING_ID_BYTES * this.pending.size
+  }
+
+  get assignmentBytes(): number {
+    return this.#assignmentBytes
   }
 
   get leader(): string | null {
@@ -57,6 +70,14 @@ export class Membership {
     let longest = 0
     for (const member of this.#members.values()) longest = Math.max(longest, member.rebalanceTimeoutMs)
     return longest
+  }
+
+  /** The time at which the first session or unused id expires. */
+  get earliestDeadline(): number {
+    let earliest = Number.POSITIVE_INFINITY
+    for (const { sessionDeadline } of this.#members.values()) earliest = Math.min(earliest, sessionDeadline)
+    for (const deadline of this.pending.values()) earliest = Math.min(earliest, deadline)
+    return earliest
   }
 
   find(id: string): GroupMember | undefined {
@@ -86,7 +107,7 @@ export class Membership {
     assert(!this.#members.has(member.id), 'a member is added once')
     this.#members.set(member.id, member)
     if (member.groupInstanceId !== null) this.#staticIds.set(member.groupInstanceId, member.id)
-    this.#count(member.protocols, +1)
+    this.#count(member, +1)
     this.#leader ??= member.id
     if (member.joinRequest !== null) this.#awaitingJoin++
     this.pending.delete(member.id)
@@ -102,7 +123,7 @@ export class Membership {
     if (member === undefined) return undefined
     this.#members.delete(id)
     if (member.groupInstanceId !== null) this.#staticIds.delete(member.groupInstanceId)
-    this.#count(member.protocols, -1)
+    this.#count(member, -1)
     if (member.joinRequest !== null) this.#awaitingJoin--
     if (this.#leader === id) this.#leader = this.#members.keys().next().value ?? null
     return member
@@ -122,9 +143,19 @@ export class Membership {
   }
 
   updateProtocols(member: GroupMember, protocols: readonly MemberProtocol[]): void {
-    this.#count(member.protocols, -1)
+    this.#count(member, -1)
     member.protocols = protocols
-    this.#count(protocols, +1)
+    this.#count(member, +1)
+  }
+
+  /** Replaces the assignments of all members. A member that the list lacks gets an empty one. */
+  assign(assignments: SyncInput['assignments']): void {
+    const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]))
+    this.#assignmentBytes = 0
+    for (const member of this.#members.values()) {
+      member.assignment = byMember.get(member.id) ?? NO_BYTES
+      this.#assignmentBytes += member.assignment.length
+    }
   }
 
   park(member: GroupMember, joinRequest: number): void {
@@ -180,8 +211,10 @@ export class Membership {
     return others.reduce((best, candidate) => (candidate[1] > best[1] ? candidate : best), first)[0]
   }
 
-  #count(protocols: readonly MemberProtocol[], change: number): void {
-    for (const { name } of protocols) {
+  #count(member: GroupMember, change: number): void {
+    this.#memberBytes += change * bytesOf(member)
+    this.#assignmentBytes += change * member.assignment.length
+    for (const { name } of member.protocols) {
       const count = (this.#supporters.get(name) ?? 0) + change
       if (count === 0) this.#supporters.delete(name)
       else this.#supporters.set(name, count)

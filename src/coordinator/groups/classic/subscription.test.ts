@@ -16,3 +16,11 @@ test('returns null when the metadata of one member cannot be read', () => {
   const negative = Buffer.from([0, 0, 0, 0, 0, 1, 0xff, 0xff])
   expect(subscribedTopics([negative])).toBeNull()
 })
+
+test('does not read more metadata than a group can store', () => {
+  const one = subscription(['topic'])
+  expect([subscribedTopics([one], one.length), subscribedTopics([one, one], one.length)]).toEqual([
+    new Set(['topic']),
+    null,
+  ])
+})

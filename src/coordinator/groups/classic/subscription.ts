@@ -1,11 +1,15 @@
 /**
  * Returns the topics that the members of a group of type `consumer` subscribe to, or null if the metadata of
- * a member cannot be read.
+ * a member cannot be read. Also returns null, without the work, if all metadata has more than `bytesMax`.
  *
  * The metadata consists of an int16 version and an array of topic names. Later versions have more fields
  * after the names.
  */
-export function subscribedTopics(metadata: Iterable<Buffer>): ReadonlySet<string> | null {
+export function subscribedTopics(
+  metadata: readonly Buffer[],
+  bytesMax = Number.POSITIVE_INFINITY,
+): ReadonlySet<string> | null {
+  if (metadata.reduce((sum, { length }) => sum + length, 0) > bytesMax) return null
   const topics = new Set<string>()
   for (const bytes of metadata) if (!addTopics(bytes, topics)) return null
   return topics

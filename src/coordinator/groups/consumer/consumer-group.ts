@@ -126,7 +126,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     const known = this.admit(heartbeat)
     const { regexes } = this.#subscriptions
     const pattern = source === null || regexes.has(source) ? undefined : this.#compile(source)
-    const member = this.register(heartbeat, known)
+    const member = this.register(heartbeat, known, pattern?.bytes)
     const regex = regexes.get(member.metadata.subscribedTopicRegex ?? '')
     // A new coordinator has the topics of an expression, but needs the rights of its members to follow them.
     const name = member.metadata.instanceId ?? memberId
@@ -228,9 +228,20 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     return this.world.settings.consumerSettingsOf(this.id)
   }
 
+  protected get ownBytes(): number {
+    return this.#subscriptions.bytes
+  }
+
+  protected countWantedItems(): number {
+    const { topics } = this.world
+    const names = this.#subscriptions.topicsOf().values()
+    return names.reduce((count, name) => count + (topics.findTopic(name)?.partitions ?? 0), 0)
+  }
+
   protected refresh(): void {
+    const hasRoom = (growth: number) => this.world.memory.allows(this.bytes, growth)
     for (const [source, regex] of this.#subscriptions.regexes) {
-      if (regex.advance(this.world)) {
+      if (regex.advance(this.world, hasRoom)) {
         this.#storedRegexes.add(source)
         this.write(this.#regexRecord(source))
         this.#watch.reset()

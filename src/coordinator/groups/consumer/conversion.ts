@@ -32,7 +32,7 @@ export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup
     refuse(`group.consumer.migration.policy is ${policy}`)
   if (classic.protocolType !== 'consumer') refuse(`its protocol type is ${classic.protocolType}`)
   // A member that has never got a response owns nothing, and may not know its id. It joins again.
-  const read = Array.from(classic.members())
+  const read = Array.from(classic.members.all())
     .filter(({ isNew }) => !isNew)
     .map(member => {
       const subscription = readSubscription(member.protocols[0]!.metadata)

@@ -35,6 +35,9 @@ export function compileRegex(source: string): LinearPattern {
   }
 }
 
+/** The names are those of the cluster's topics, so a set needs only its own entry for each. */
+const NAME_BYTES = 48
+
 export class RegexSubscription {
   readonly topics = new Set<string>()
   readonly #source: string
@@ -51,6 +54,11 @@ export class RegexSubscription {
 
   constructor(source: string) {
     this.#source = source
+  }
+
+  /** An estimate of the memory that the expression and its topics take. */
+  get bytes(): number {
+    return (this.#pattern?.bytes ?? 0) + NAME_BYTES * (this.topics.size + (this.#scan?.flipped.size ?? 0))
   }
 
   /** Whether `advance` has work left. */
@@ -86,11 +94,18 @@ export class RegexSubscription {
     this.#revision = this.#scan = undefined
   }
 
-  /** Scans for as long as the broker's time for that allows. Returns whether `topics` has changed. */
-  advance({ topics, clock, regexTime }: GroupWorld): boolean {
+  /**
+   * Scans for as long as the broker's time for that allows. Returns whether `topics` has changed. If the
+   * group has no room for more topics, drops the scan, and begins it again with a later call.
+   */
+  advance({ topics, clock, regexTime }: GroupWorld, hasRoom: (growth: number) => boolean): boolean {
     const pattern = this.#pattern
     if (!pattern || this.#viewers.size === 0 || (!this.#scan && this.#revision === topics.revision))
       return false
+    if (!hasRoom(NAME_BYTES)) {
+      this.#scan = undefined
+      return false
+    }
     if (!this.#scan) {
       const changed = this.#revision === undefined ? undefined : topics.changedSince(this.#revision)
       const names = (changed ?? everyName(this.topics, topics))[Symbol.iterator]()

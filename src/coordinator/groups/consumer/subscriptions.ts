@@ -2,6 +2,7 @@
  * The subscriptions of a consumer group's members. Equal subscriptions are kept once, because most
  * members of a group have the same one.
  */
+import { footprintOf } from '../group-memory.ts'
 import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicDirectory, TopicLayout } from '../topic-directory.ts'
 import type { ConsumerMetadata } from './consumer-records.ts'
@@ -21,6 +22,14 @@ export class Subscriptions {
   readonly #names = new Map<string, number>()
   readonly #sources = new Map<string, number>()
   readonly regexes = new Map<string, RegexSubscription>()
+  #bytes = 0
+
+  /** An estimate of the memory that the subscriptions take, apart from the members' own lists of names. */
+  get bytes(): number {
+    let bytes = this.#bytes
+    for (const regex of this.regexes.values()) bytes += regex.bytes
+    return bytes
+  }
 
   /** Returns the subscription of a member. Members with equal subscriptions get the same object. */
   of(metadata: ConsumerMetadata): Subscription {
@@ -35,6 +44,7 @@ export class Subscriptions {
     this.#byMember.set(metadata, subscription)
     if (subscription.members++ > 0) return subscription
     this.#byKey.set(key, subscription)
+    this.#bytes += footprintOf(subscription)
     for (const name of names) count(this.#names, name, 1)
     if (regex !== null && count(this.#sources, regex, 1) === 1)
       this.regexes.set(regex, new RegexSubscription(regex))
@@ -46,6 +56,7 @@ export class Subscriptions {
     const { key, names, regex } = subscription
     if (--subscription.members > 0) return subscription
     this.#byKey.delete(key)
+    this.#bytes -= footprintOf(subscription)
     for (const name of names) count(this.#names, name, -1)
     if (regex !== null && count(this.#sources, regex, -1) === 0) this.regexes.delete(regex)
     return subscription

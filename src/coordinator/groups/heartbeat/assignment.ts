@@ -46,6 +46,12 @@ export function unionOf(one: Items, other: Items): Items {
   return other.size === 0 ? one : targetFrom([...listsOf(one), ...listsOf(other)])
 }
 
+export function countItems(items: Items): number {
+  let count = 0
+  for (const { size } of items.values()) count += size
+  return count
+}
+
 export function someItem(items: Items, test: (key: string, number: number) => boolean): boolean {
   for (const [key, numbers] of items) for (const number of numbers.keys()) if (test(key, number)) return true
   return false

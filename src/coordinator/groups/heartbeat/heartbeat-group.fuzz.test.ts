@@ -78,6 +78,11 @@ class Run {
     expect(owned.length).toBe(count + (this.#isStreams ? 0 : topics.findTopic('u')!.partitions))
     expect(this.script.warnings).toEqual([])
     if (!this.#isCompacted) requireKafkasOrder(log.records)
+    // A new coordinator counts the memory from scratch, so nothing of the past may be left in the sum.
+    await this.#do('advance 400000')
+    const { usedBytes } = this.script.coordinator.memory
+    await this.#do('failover')
+    expect(this.script.coordinator.memory.usedBytes).toBe(usedBytes)
   }
 
   async #step(): Promise<void> {

@@ -23,10 +23,12 @@ import type { Clock } from '../../../base/clock.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { ClassicDescription, Commit, CommittedPartition, Group, MemberClaim, Now } from '../group.ts'
+import { footprintOf, GROUP_BYTES, type GroupMemory } from '../group-memory.ts'
 import type { GroupSettings, HeartbeatSettings } from '../group-settings.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
-import { areSame, assignedAt, type Items, NO_ITEMS, type Target } from './assignment.ts'
+import { areSame, assignedAt, countItems, type Items, NO_ITEMS, type Target } from './assignment.ts'
 import {
+  bytesOf,
   JOIN_EPOCH,
   LEAVE_EPOCH,
   type Member,
@@ -53,6 +55,7 @@ export interface GroupWorld {
   readonly clock: Pick<Clock, 'mono' | 'wall'>
   readonly topics: TopicDirectory
   readonly settings: GroupSettings
+  readonly memory: GroupMemory
   /** The time that all groups of the broker together may spend on regular expressions. */
   readonly regexTime: DutyCycle
   /** Returns how long appends to the log take at the moment. */
@@ -75,6 +78,9 @@ const ASSIGNOR_SHARE = 0.1
 const SLICE_MS = 5
 /** A small computation is not timed. If it takes long, the code is cold or the machine is busy. */
 const SMALL = { members: 10, steps: 100 }
+/** An item is in a target, in an assignment and in the index of owners. Each may have a set for it alone. */
+const ITEM_BYTES = 640
+const MEMORY_RETRY_MS = 5_000
 
 export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> implements Group {
   readonly id: string
@@ -91,6 +97,10 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   /** Wall clock time of the last target. An empty group has been empty since then. */
   #targetTimestamp = 0
   #targetAt = Number.NEGATIVE_INFINITY
+  /** The number of items in the target, or in the one that is being computed. */
+  #targetItems = 0
+  /** When a group that had no room for its target asks again. */
+  #retryAt = Number.NEGATIVE_INFINITY
   #changedAt = Number.NEGATIVE_INFINITY
   #rebalancingSince: number | undefined
   /** Why the group epoch must grow at the end of this step. */
@@ -108,6 +118,10 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   abstract describe(): ClassicDescription
   /** The present settings of this group. */
   protected abstract get settings(): HeartbeatSettings
+  /** An estimate of the memory of all that only this type of group has. */
+  protected abstract get ownBytes(): number
+  /** Returns the number of items that the next target has at most. */
+  protected abstract countWantedItems(): number
   /** Looks for changes of topics and settings, and calls `invalidate` if the target depends on one. */
   protected abstract refresh(): void
   /** Returns the target of each member, in the order of `members`. */
@@ -132,6 +146,11 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
 
   get size(): number {
     return this.members.size
+  }
+
+  get bytes(): number {
+    const items = Math.max(this.#targetItems, this.members.ownedItems)
+    return GROUP_BYTES + footprintOf(this.id) + this.members.bytes + ITEM_BYTES * items + this.ownBytes
   }
 
   get isInUse(): boolean {
@@ -278,7 +297,8 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
 
   /** Time on the monotonic clock before which the group computes no target. */
   protected get targetDueAt(): number {
-    return Math.max(this.#assignorTime.readyAt, this.#targetAt + this.settings.assignmentIntervalMs)
+    const { assignmentIntervalMs } = this.settings
+    return Math.max(this.#assignorTime.readyAt, this.#retryAt, this.#targetAt + assignmentIntervalMs)
   }
 
   /** Makes the group epoch grow at the end of this step. */
@@ -303,6 +323,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     this.#epoch = Math.max(epoch, this.#targetEpoch)
     for (const member of members) {
       this.members.add(member)
+      this.#targetItems += countItems(member.target)
       this.onMetadata(member.id, undefined, member.metadata)
       this.extendSession(member)
       this.#awaitRevocation(member)
@@ -337,13 +358,19 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     )
   }
 
-  /** Stores what a heartbeat says about its member. `known` is the result of `admit`. */
-  protected register(heartbeat: Heartbeat<M>, known: Member<M> | undefined): Member<M> {
+  /**
+   * Stores what a heartbeat says about its member. `known` is the result of `admit`. `moreBytes` is the
+   * memory that the caller will need for the rest of the request.
+   */
+  protected register(heartbeat: Heartbeat<M>, known: Member<M> | undefined, moreBytes = 0): Member<M> {
     const { memberId } = heartbeat
     const before = known?.metadata
     const metadata = heartbeat.metadataOf(before)
     const isSameMember = known?.id === memberId
-    if (isSameMember && isDeepStrictEqual(metadata, before)) return known
+    const isUnchanged = isSameMember && isDeepStrictEqual(metadata, before)
+    const growth = isUnchanged ? 0 : bytesOf(memberId, metadata) - (known ? bytesOf(known.id, before!) : 0)
+    this.world.memory.require(this.bytes, growth + moreBytes, !known)
+    if (isUnchanged) return known
     const value = this.#format.member.encode(metadata)
     requireStorable('member', [this.id, memberId], value.length, this.world.settings.batchBytesMax)
     const member = isSameMember ? known : newMember(memberId, metadata)
@@ -397,7 +424,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     }
     if (this.size === 0) this.#assigning = undefined
     if (this.#targetEpoch === this.#epoch || this.#assigning) return
-    if (this.size === 0 || this.targetDueAt <= now) this.#workOnTarget()
+    if ((this.size === 0 || this.targetDueAt <= now) && this.#reserveTarget()) this.#workOnTarget()
     else this.wake(this.targetDueAt)
   }
 
@@ -463,6 +490,20 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   #awaitRevocation(member: Member<M>): void {
     if (member.current.revoking.size > 0 && !this.isClassic(member)) this.startRebalanceTimeout(member)
     else member.rebalanceDeadline = NEVER
+  }
+
+  /** Returns whether the memory has room for the next target. If not, the members keep what they have. */
+  #reserveTarget(): boolean {
+    const { clock, memory } = this.world
+    const items = this.size === 0 ? 0 : this.countWantedItems()
+    const growth = ITEM_BYTES * (items - Math.max(this.#targetItems, this.members.ownedItems))
+    if (memory.allows(this.bytes, growth)) {
+      this.#targetItems = items
+      return true
+    }
+    this.#retryAt = clock.mono() + MEMORY_RETRY_MS
+    this.#notes.push(`no room for an assignment of ${ITEM_BYTES * items} bytes, because ${memory.shortage}`)
+    return false
   }
 
   /** Works on the target for one slice of time. If that is not enough, `tick` goes on with it. */

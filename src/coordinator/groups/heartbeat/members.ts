@@ -3,7 +3,8 @@
  * they own. The checks of a request's ids and epoch are here, too.
  */
 import { KafkaError } from '../../../protocol/errors.ts'
-import { type Items, isSubset, type Target } from './assignment.ts'
+import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
+import { countItems, type Items, isSubset, type Target } from './assignment.ts'
 import type { CurrentAssignment } from './reconcile.ts'
 
 /** The member epochs with which a request joins or leaves a group. */
@@ -39,11 +40,27 @@ export interface Sender {
   readonly instanceId: string | null
 }
 
+/** Estimates the memory of a member without its items. */
+export function bytesOf(id: string, metadata: MemberMetadata): number {
+  return MEMBER_BYTES + footprintOf(id) + footprintOf(metadata)
+}
+
 export class Members<M extends MemberMetadata> {
   readonly #byId = new Map<string, Member<M>>()
   readonly #byInstanceId = new Map<string, Member<M>>()
   /** An item can have several owners: each standby task is one item, however many copies it has. */
   readonly #owners = new Map<string, Map<number, readonly Member<M>[]>>()
+  #bytes = 0
+  #ownedItems = 0
+
+  /** The sum of `bytesOf` for all members. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  get ownedItems(): number {
+    return this.#ownedItems
+  }
 
   get size(): number {
     return this.#byId.size
@@ -81,12 +98,14 @@ export class Members<M extends MemberMetadata> {
 
   add(member: Member<M>): void {
     this.#byId.set(member.id, member)
+    this.#bytes += bytesOf(member.id, member.metadata)
     if (member.metadata.instanceId !== null) this.#byInstanceId.set(member.metadata.instanceId, member)
     this.#own(member)
   }
 
   remove(member: Member<M>): void {
     this.#byId.delete(member.id)
+    this.#bytes -= bytesOf(member.id, member.metadata)
     this.#forgetInstance(member)
     this.#disown(member)
   }
@@ -94,6 +113,7 @@ export class Members<M extends MemberMetadata> {
   update(member: Member<M>, { metadata, current }: Partial<Pick<Member<M>, 'metadata' | 'current'>>): void {
     if (metadata) {
       this.#forgetInstance(member)
+      this.#bytes += footprintOf(metadata) - footprintOf(member.metadata)
       member.metadata = metadata
       if (metadata.instanceId !== null) this.#byInstanceId.set(metadata.instanceId, member)
     }
@@ -111,6 +131,7 @@ export class Members<M extends MemberMetadata> {
 
   #own(member: Member<M>): void {
     const alone = [member]
+    this.#ownedItems += countItems(member.current.assigned) + countItems(member.current.revoking)
     for (const [key, epochs] of [...member.current.assigned, ...member.current.revoking]) {
       const owners = this.#owners.get(key) ?? new Map<number, readonly Member<M>[]>()
       this.#owners.set(key, owners)
@@ -119,6 +140,7 @@ export class Members<M extends MemberMetadata> {
   }
 
   #disown(member: Member<M>): void {
+    this.#ownedItems -= countItems(member.current.assigned) + countItems(member.current.revoking)
     for (const [key, epochs] of [...member.current.assigned, ...member.current.revoking]) {
       const owners = this.#owners.get(key)
       for (const number of epochs.keys()) {

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { NamedPartitions } from '../consumer/embedded-protocol.ts'
+import { footprintOf } from '../group-memory.ts'
 import { listsOf, targetFrom } from '../heartbeat/assignment.ts'
 import type { Member } from '../heartbeat/members.ts'
 import { hashOf, type TopicDirectory, TopicWatch } from '../topic-directory.ts'
@@ -25,15 +26,18 @@ type Description = RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>['topo
 /** Creates topics with the rights of a member. Resolves with the reason if that fails, and never rejects. */
 export type CreateTopics = (topics: readonly InternalTopic[]) => Promise<string | undefined>
 
+/** The indexes and the plan of a topology take up to twice as much memory as the topology itself. */
+const TOPOLOGY_FACTOR = 3
 const CREATION_RETRY_MS = 1_000
 const DESCRIPTION_RETRY_MS = 30_000
 
 export class PlannedTopology {
   readonly sent: Topology
   /** All topics that the topology names. */
-  readonly topics: ReadonlySet<string>
-  /** The topology for people to read (KIP-1331). */
-  description: Description | undefined
+  readonly #topics: ReadonlySet<string>
+  readonly #sentBytes: number
+  #description: Description | undefined
+  #descriptionBytes = 0
   readonly #directory: TopicDirectory
   readonly #watch: TopicWatch
   /**
@@ -48,12 +52,27 @@ export class PlannedTopology {
 
   constructor(sent: Topology, directory: TopicDirectory) {
     this.sent = sent
-    this.topics = topicsOf(sent)
+    this.#topics = topicsOf(sent)
+    this.#sentBytes = footprintOf(sent)
     this.#directory = directory
     this.#watch = new TopicWatch(directory)
     for (const one of sent.subtopologies)
       for (const name of inputsOf(one)) this.#readers.set(name, one.subtopologyId)
     this.#inputs = Map.groupBy(this.#readers.keys(), name => this.#readers.get(name)!)
+  }
+
+  get bytes(): number {
+    return TOPOLOGY_FACTOR * this.#sentBytes + this.#descriptionBytes
+  }
+
+  /** The topology for people to read (KIP-1331). */
+  get description(): Description | undefined {
+    return this.#description
+  }
+
+  set description(description: Description) {
+    this.#description = description
+    this.#descriptionBytes = footprintOf(description)
   }
 
   get epoch(): number {
@@ -148,9 +167,9 @@ export class PlannedTopology {
   }
 
   #current() {
-    if (this.#watch.hasChanged(this.topics)) {
+    if (this.#watch.hasChanged(this.#topics)) {
       const plan = planTopology(this.sent, name => this.#directory.findTopic(name)?.partitions)
-      this.#planned = { plan, hash: hashOf(this.#directory, this.topics) }
+      this.#planned = { plan, hash: hashOf(this.#directory, this.#topics) }
     }
     return this.#planned
   }

@@ -23,6 +23,7 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import { assignTasks } from '../assignors/sticky-tasks.ts'
 import { classicDescriptionOf } from '../consumer/description.ts'
 import type { ClassicDescription, CommittedPartition } from '../group.ts'
+import { footprintOf } from '../group-memory.ts'
 import {
   addItem,
   areSame,
@@ -46,16 +47,11 @@ import {
   taskListsOf,
   tasksOf,
 } from './streams-records.ts'
+import { reportAfter, TaskReports } from './task-reports.ts'
 import { type GroupStatus, Status, type Topology } from './topology.ts'
 
 export type Thread = Member<StreamsMetadata>
 export type StreamsHeartbeat = RequestOf<typeof StreamsGroupHeartbeat>
-
-/** The offsets of a member's state on disk, as it has reported them. They are not stored. */
-interface Report {
-  taskOffsets: NonNullable<StreamsHeartbeat['taskOffsets']>
-  taskEndOffsets: NonNullable<StreamsHeartbeat['taskEndOffsets']>
-}
 
 const { streamsGroupMetadata: groupRecord, streamsGroupTopology: topologyRecord } = groupRecords
 /** Kafka's defaults. They matter only for warm-up tasks, which Kafka 4.4 does not assign either. */
@@ -64,13 +60,11 @@ const WARMUP_SETTINGS = {
   acceptableRecoveryLag: 10_000,
   taskOffsetIntervalMs: 60_000,
 }
-/** A partition and an offset. */
-const TASK_OFFSET_BYTES = 12
 const NO_TOPOLOGY: Topology = { epoch: -1, subtopologies: [] }
 
 export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   readonly type = 'streams'
-  readonly #reports = new WeakMap<Thread, Report>()
+  readonly reports = new TaskReports()
   #topology: PlannedTopology
   #topicsHash = 0
   /** The settings with which the target was computed, in the form in which Kafka stores them. */
@@ -80,6 +74,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   #shutdownBy: string | undefined
   #endpointsEpoch = 0
   #endpoints: ReturnType<PlannedTopology['endpointsOf']> | undefined
+  #endpointsBytes = 0
 
   constructor(id: string, world: GroupWorld) {
     super(id, world, streamsFormat)
@@ -116,35 +111,25 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     return this.size > 0 && this.#topology.readerOf(topic) !== undefined
   }
 
-  reportOf(member: Thread): Report {
-    const report = this.#reports.get(member) ?? { taskOffsets: [], taskEndOffsets: [] }
-    this.#reports.set(member, report)
-    return report
-  }
-
   /** Handles a StreamsGroupHeartbeat request whose epoch is not negative. */
   heartbeat(request: StreamsHeartbeat, client: Client & { readonly version: number }) {
     const heartbeat = this.#heartbeatOf(request, client)
     const known = this.admit(heartbeat)
     const topology = request.topology && this.#newTopologyOf(request.topology)
     if (heartbeat.owned && known) this.#requireKnownTasks(known, heartbeat.owned)
-    const offsets = [...(request.taskOffsets ?? []), ...(request.taskEndOffsets ?? [])]
-    const offsetBytes = offsets.reduce(
-      (sum, { subtopologyId }) => sum + subtopologyId.length + TASK_OFFSET_BYTES,
-      0,
-    )
-    requireStorable('list of task offsets', [], offsetBytes, this.world.settings.batchBytesMax)
+    const reported = this.reports.of(known?.id)
+    const report = reportAfter(request, reported, this.world.settings.batchBytesMax)
+    const moreBytes = report.bytes - reported.bytes + (topology ? topology.bytes - this.#topology.bytes : 0)
     const wasEmpty = this.size === 0
-    const member = this.register(heartbeat, known)
+    const member = this.register(heartbeat, known, moreBytes)
+    if (known) this.reports.delete(known.id)
+    this.reports.set(member.id, report)
     if (wasEmpty) this.#firstTargetAt = this.world.clock.mono() + this.settings.initialRebalanceDelayMs
     if (topology) {
       this.#topology = topology
       this.write(this.#topologyRecord())
     }
     if (request.shutdownApplication) this.#shutdownBy ??= member.id
-    const report = this.reportOf(member)
-    report.taskOffsets = request.taskOffsets ?? report.taskOffsets
-    report.taskEndOffsets = request.taskEndOffsets ?? report.taskEndOffsets
     const hasChanged = this.progress(member, heartbeat)
     if (hasChanged && member.metadata.userEndpoint) this.#forgetEndpoints()
     const { epoch, assigned } = member.current
@@ -181,6 +166,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       request.topologyEpoch === epoch,
       `The topology has epoch ${epoch}, not ${request.topologyEpoch}.`,
     )
+    const growth = footprintOf(request.topologyDescription) - footprintOf(this.#topology.description)
+    this.world.memory.require(this.bytes, growth, false)
     this.#topology.description = request.topologyDescription
   }
 
@@ -201,6 +188,19 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
 
   protected override get targetDueAt(): number {
     return Math.max(super.targetDueAt, this.#firstTargetAt)
+  }
+
+  protected get ownBytes(): number {
+    return this.#topology.bytes + this.reports.bytes + this.#endpointsBytes
+  }
+
+  protected countWantedItems(): number {
+    const copies = Math.min(1 + this.settings.standbyReplicas, this.size)
+    const { subtopologies } = this.#topology
+    return subtopologies.reduce(
+      (count, { tasks, isStateful }) => count + tasks * (isStateful ? copies : 1),
+      0,
+    )
   }
 
   protected refresh(): void {
@@ -226,7 +226,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     for (const member of members) {
       const { processId, clientTags } = member.metadata
       const stored = new Map<string, Set<number>>()
-      for (const one of this.reportOf(member).taskOffsets) addItem(stored, one.subtopologyId, one.partition)
+      for (const one of this.reports.of(member.id).taskOffsets)
+        addItem(stored, one.subtopologyId, one.partition)
       const tags = rackAwareTags.map(name => clientTags.find(({ key }) => key === name)?.value)
       const { target } = member
       const [active, standby] = [inRole(target, Role.ACTIVE), inRole(target, Role.STANDBY)]
@@ -244,6 +245,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       one && [one.processId, one.rackId, one.clientTags, one.topologyEpoch]
     if (!isDeepStrictEqual(matters(before), matters(after))) this.invalidate(`${memberId} has other metadata`)
     if (before?.userEndpoint || after?.userEndpoint) this.#forgetEndpoints()
+    if (!after) this.reports.delete(memberId)
     if (this.size === 0) this.#shutdownBy = undefined
   }
 
@@ -361,13 +363,17 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
 
   #endpointsFor({ memberEpoch, endpointInformationEpoch }: StreamsHeartbeat) {
     if (endpointInformationEpoch === this.#endpointsEpoch && memberEpoch !== JOIN_EPOCH) return null
-    this.#endpoints ??= this.#topology.endpointsOf(this.members.all())
+    if (!this.#endpoints) {
+      this.#endpoints = this.#topology.endpointsOf(this.members.all())
+      this.#endpointsBytes = this.#endpoints.reduce((bytes, one) => bytes + footprintOf(one), 0)
+    }
     return this.#endpoints
   }
 
   #forgetEndpoints(): void {
     if (this.#endpoints) this.#endpointsEpoch++
     this.#endpoints = undefined
+    this.#endpointsBytes = 0
   }
 
   #topologyRecord(): KeyedRecord {

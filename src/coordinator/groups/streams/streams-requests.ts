@@ -66,10 +66,10 @@ export async function serveStreamsHeartbeat(
 /** The types of the nodes in a description: source, processor and sink. */
 const NODE_TYPES = [1, 2, 3]
 
-export function serveTopologyDescription(
+export async function serveTopologyDescription(
   partition: GroupPartition,
   request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>,
-): void {
+): Promise<void> {
   const { subtopologies, globalStores } = request.topologyDescription
   const nodes = [...subtopologies.flatMap(one => one.nodes), ...globalStores.flatMap(Object.values)]
   requireValid(
@@ -78,7 +78,8 @@ export function serveTopologyDescription(
   )
   const { length } = encode(StreamsGroupTopologyDescriptionUpdate.request, 0, request)
   requireStorable('description', [], length, partition.settings.batchBytesMax)
-  requireStreamsGroup(partition, request.groupId).describeTopology(request)
+  const group = requireStreamsGroup(partition, request.groupId)
+  await partition.step(group, () => group.describeTopology(request))
 }
 
 const DescriptionStatus = { NOT_REQUESTED: 0, NOT_STORED: 1, AVAILABLE: 3 }
@@ -111,7 +112,7 @@ export function describeStreamsGroup(partition: GroupPartition, groupId: string,
     topologyDescription: (withDescription && description) || null,
     topologyDescriptionStatus: withDescription ? found : DescriptionStatus.NOT_REQUESTED,
     members: Array.from(group.members.all(), member => {
-      const { taskOffsets, taskEndOffsets } = group.reportOf(member)
+      const { taskOffsets, taskEndOffsets } = group.reports.of(member.id)
       return {
         ...member.metadata,
         memberId: member.id,

@@ -1,0 +1,70 @@
+/**
+ * Limits the memory of all groups of a broker. Clients choose how many members there are, and how large each
+ * is, so limits for each of these would multiply to terabytes.
+ *
+ * Each group estimates its own size, and asks before it grows. The limit is a dynamic threshold (Choudhury
+ * and Hahne, 1998): a group may be as large as the memory that is still free. So one group gets half of the
+ * memory at most, and while large groups are refused, small ones still find room.
+ *
+ * Invariants:
+ * - `usedBytes` is the sum of the sizes of all groups. It can exceed the limit, because a coordinator that
+ *   takes over restores every group.
+ * - Nothing that keeps a group at its size, or makes it smaller, is refused.
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { GroupSettings } from './group-settings.ts'
+
+/** A group takes this much without its members and its id. */
+export const GROUP_BYTES = 2_048
+/** A member takes this much without the fields that its client sends. */
+export const MEMBER_BYTES = 1_024
+
+/** The members that a group has go before new ones: for them, the threshold is this many times as high. */
+const PRIORITY_OF_MEMBERS = 4
+const LIMIT = 'loggerhead.groups.memory.bytes'
+
+export class GroupMemory {
+  readonly #settings: Pick<GroupSettings, 'memoryBytes' | 'onLimit'>
+  usedBytes = 0
+
+  constructor(settings: Pick<GroupSettings, 'memoryBytes' | 'onLimit'>) {
+    this.#settings = settings
+  }
+
+  /** Returns whether a group of size `bytes` may grow by `growth`, for the members that it has. */
+  allows(bytes: number, growth: number, priority = PRIORITY_OF_MEMBERS): boolean {
+    if (growth <= 0) return true
+    if (bytes + growth <= priority * (this.#settings.memoryBytes - this.usedBytes - growth)) return true
+    this.#settings.onLimit(LIMIT)
+    return false
+  }
+
+  /**
+   * Throws unless a group may grow for a request. A new member gets GROUP_MAX_SIZE_REACHED, which clients
+   * report. Any other gets an error after which it keeps its partitions, and tries again.
+   */
+  require(bytes: number, growth: number, isNew: boolean): void {
+    if (this.allows(bytes, growth, isNew ? 1 : PRIORITY_OF_MEMBERS)) return
+    throw new KafkaError(
+      isNew ? 'GROUP_MAX_SIZE_REACHED' : 'COORDINATOR_NOT_AVAILABLE',
+      `The group would take ${bytes + growth} bytes, and ${this.shortage}.`,
+    )
+  }
+
+  /** The state of the memory, for a message. */
+  get shortage(): string {
+    return `all groups take ${this.usedBytes} of ${this.#settings.memoryBytes} bytes: raise ${LIMIT}`
+  }
+}
+
+/** Estimates the bytes that V8 needs for a decoded field of a request. The cost grows with its elements. */
+export function footprintOf(value: unknown): number {
+  // A string has two bytes for each character if one of them is beyond Latin-1.
+  if (typeof value === 'string') return 24 + 2 * value.length
+  if (typeof value !== 'object' || value === null) return 8
+  if (ArrayBuffer.isView(value)) return 200 + value.byteLength
+  let bytes = 48
+  for (const part of Symbol.iterator in value ? (value as Iterable<unknown>) : Object.values(value))
+    bytes += footprintOf(part)
+  return bytes
+}
