@@ -13,7 +13,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     breaks: 'a consumer loses a partition that it still owns',
     file: `${GROUPS}/heartbeat/reconcile.ts`,
-    text: '  if (ownsAny(current.revoking)) return current\n',
+    text: '  if (ownsAny(current.revoking)) return withoutUnwanted(current, goal)\n',
   },
   {
     breaks: 'a consumer gets its partitions before they are durable',

@@ -23,7 +23,7 @@ import { assignUniformly } from '../assignors/uniform.ts'
 import type { JoinInput, SyncInput } from '../classic/group-input.ts'
 import { type JoinResponse, refusedJoin, type SyncResponse } from '../classic/group-responses.ts'
 import type { ClassicDescription, CommittedPartition, MemberClaim } from '../group.ts'
-import { type Items, someItem, type Target, unionOf } from '../heartbeat/assignment.ts'
+import { someItem, type Target, unionOf } from '../heartbeat/assignment.ts'
 import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
 import type { Steps } from '../heartbeat/pace.ts'
@@ -306,9 +306,8 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     return metadata.classicMemberMetadata?.sessionTimeoutMs ?? this.settings.sessionTimeoutMs
   }
 
-  protected override wantedOf({ metadata, target }: Consumer): Items {
-    const names = this.#subscriptions.topicsOf(this.#subscriptions.of(metadata))
-    return new Map(target.entries().filter(([id]) => names.has(this.world.topics.findTopicName(id) ?? '')))
+  protected override wants({ metadata }: Consumer, topicId: string): boolean {
+    return this.#subscriptions.includes(metadata, this.world.topics.findTopicName(topicId) ?? '')
   }
 
   #compile(source: string): LinearPattern {

@@ -10,7 +10,7 @@ import { RegexSubscription } from './regex-subscription.ts'
 
 export interface Subscription {
   readonly key: string
-  readonly names: readonly string[]
+  readonly names: ReadonlySet<string>
   readonly regex: string | null
   members: number
 }
@@ -37,9 +37,9 @@ export class Subscriptions {
   }
 
   add(metadata: ConsumerMetadata): Subscription {
-    const names = [...new Set(metadata.subscribedTopicNames)].sort()
+    const names = new Set(metadata.subscribedTopicNames.toSorted())
     const regex = metadata.subscribedTopicRegex || null
-    const key = JSON.stringify([regex, names])
+    const key = JSON.stringify([regex, ...names])
     const subscription = this.#byKey.get(key) ?? { key, names, regex, members: 0 }
     this.#byMember.set(metadata, subscription)
     if (subscription.members++ > 0) return subscription
@@ -64,6 +64,12 @@ export class Subscriptions {
 
   has(topic: string): boolean {
     return this.#names.has(topic) || this.regexes.values().some(({ topics }) => topics.has(topic))
+  }
+
+  /** Returns whether one member subscribes to a topic. */
+  includes(metadata: ConsumerMetadata, topic: string): boolean {
+    const { names, regex } = this.of(metadata)
+    return names.has(topic) || this.regexes.get(regex ?? '')?.topics.has(topic) === true
   }
 
   /** Returns the topics of one subscription, or of all. */

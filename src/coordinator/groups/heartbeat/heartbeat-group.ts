@@ -290,9 +290,9 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     return undefined
   }
 
-  /** Returns the part of a member's target that it still wants, while the next target has to wait. */
-  protected wantedOf(member: Member<M>): Items {
-    return member.target
+  /** Returns whether a member subscribes to the items of a key. Its target may be from before a change. */
+  protected wants(_member: Member<M>, _key: string): boolean {
+    return true
   }
 
   /** Time on the monotonic clock before which the group computes no target. */
@@ -393,8 +393,10 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     const { current } = member
     const isPlanned = this.#targetEpoch === this.#epoch
     if (isPlanned && this.#isReconciled(member)) return false
+    const wants = (key: string) => this.wants(member, key)
     const next = reconcile(current, {
-      target: isPlanned ? member.target : this.wantedOf(member),
+      target: isPlanned ? member.target : new Map(member.target.entries().filter(([key]) => wants(key))),
+      wants,
       targetEpoch: this.#targetEpoch,
       owned,
       isFree: (key, number) => this.isFree(member, key, number),

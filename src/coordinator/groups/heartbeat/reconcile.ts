@@ -48,6 +48,8 @@ export interface Goal {
   readonly targetEpoch: number
   /** The items that the member says it owns. Null if it has not said so, and may own all that it was sent. */
   readonly owned: Items | null
+  /** Returns whether the member still subscribes to the items of a key. */
+  wants(key: string): boolean
   /** Returns whether the member may get an item now. */
   isFree(key: string, number: number): boolean
   /** For an item that the target lacks: returns the one in the target that takes its place. */
@@ -65,7 +67,7 @@ export interface RoleChange {
 export function reconcile(current: CurrentAssignment, goal: Goal): CurrentAssignment {
   const { target, targetEpoch, owned } = goal
   const ownsAny = (items: Items) => someItem(items, (key, number) => !owned || hasItem(owned, key, number))
-  if (ownsAny(current.revoking)) return current
+  if (ownsAny(current.revoking)) return withoutUnwanted(current, goal)
   const { assigned, revoking, promotions } = divide(current, goal)
   const previousEpoch = current.epoch
   if (ownsAny(revoking))
@@ -91,6 +93,18 @@ export function reconcile(current: CurrentAssignment, goal: Goal): CurrentAssign
   }
   if (!hasMoved && state === current.state) return current
   return { epoch: targetEpoch, previousEpoch, state, assigned, revoking }
+}
+
+/** A member that is slow to give some items up must not go on with a topic that it has left (KAFKA-19431). */
+function withoutUnwanted(current: CurrentAssignment, { wants }: Goal): CurrentAssignment {
+  const unwanted = [...current.assigned].filter(([key]) => !wants(key))
+  if (unwanted.length === 0) return current
+  const [assigned, revoking] = [new Map(current.assigned), new Map(current.revoking)]
+  for (const [key, epochs] of unwanted) {
+    assigned.delete(key)
+    revoking.set(key, new Map([...(revoking.get(key) ?? []), ...epochs]))
+  }
+  return { ...current, assigned, revoking }
 }
 
 /** Divides the items of a member into those that it keeps for now, and those that it must give up. */
