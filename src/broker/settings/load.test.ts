@@ -254,6 +254,17 @@ test.each([
   expect(problemsOf({ overrides })).toEqual([problem])
 })
 
+test('warns of signed tokens whose audience is not checked', () => {
+  const signed = { ...bearerLogins, 'sasl.oauthbearer.jwks.endpoint.url': 'https://id.example/keys' }
+  const warningsOf = (overrides: typeof signed) =>
+    loadConfig({ overrides }).notices.filter(({ level }) => level === 'warn')
+  expect(warningsOf(signed)).toMatchObject([
+    { text: expect.stringContaining('set sasl.oauthbearer.expected.audience') },
+  ])
+  const checked = { ...signed, 'sasl.oauthbearer.expected.audience': 'kafka' }
+  expect(warningsOf(checked)).toEqual([])
+})
+
 test('broker.id is the node’s id when node.id is not set', () => {
   expect(loadConfig({ overrides: { 'broker.id': 7 } }).nodeId).toBe(7)
 })

@@ -52,11 +52,26 @@ function claimProblems(listener: string, settings: ListenerSettings): string[] {
   )
 }
 
-/**
- * Returns a warning for each listener on which others in the network can read passwords. Such a listener is
- * not refused, because many compose files for Apache Kafka have one.
- */
+/** Returns what is unsafe, but is not refused, because many compose files for Apache Kafka have it. */
 export function loginWarnings(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
+  return [...passwordWarnings(listeners, settings), ...audienceWarnings(listeners, settings)]
+}
+
+function audienceWarnings(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
+  const { expected } = CLAIMS[0]
+  return listeners
+    .filter(hasLogins)
+    .filter(({ name }) => settings.valueFor(name, 'sasl.enabled.mechanisms').includes('OAUTHBEARER'))
+    .filter(({ name }) => settings.valueFor(name, 'sasl.oauthbearer.jwks.endpoint.url'))
+    .filter(({ name }) => !settings.valueFor(name, expected)?.length)
+    .map(
+      ({ name }) =>
+        `the listener ${name} accepts tokens that were made for other services. To prevent that, set ${expected}`,
+    )
+}
+
+/** Returns a warning for each listener on which others in the network can read passwords. */
+function passwordWarnings(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
   return listeners
     .filter(({ protocol, host }) => protocol === 'SASL_PLAINTEXT' && !isLoopback(host))
     .filter(({ name }) => settings.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN'))
