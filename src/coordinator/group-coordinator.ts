@@ -45,9 +45,8 @@ import {
   serveSync,
 } from './groups/classic/classic-requests.ts'
 import { type JoinResponse, refusedJoin, refusedSync } from './groups/classic/group-responses.ts'
-import type { ConsumerHeartbeat } from './groups/consumer/consumer-group.ts'
+import type { ConsumerClient, ConsumerHeartbeat } from './groups/consumer/consumer-group.ts'
 import {
-  type ConsumerClient,
   describeConsumerGroup,
   requireValidConsumerHeartbeat,
   serveConsumerHeartbeat,
@@ -109,6 +108,7 @@ export const BLANK_DESCRIPTION = {
   members: [],
   topology: null,
 }
+export const BLANK_CONSUMER_DESCRIPTION = { ...BLANK_DESCRIPTION, assignorName: '' }
 
 /** Part of the time that the broker may spend on the regular expressions of consumers. */
 const REGEX_SHARE = 0.25
@@ -312,7 +312,7 @@ export class GroupCoordinator {
   }
 
   describeConsumerGroups(groupIds: readonly string[]) {
-    return this.#describeEach(groupIds, describeConsumerGroup, { ...BLANK_DESCRIPTION, assignorName: '' })
+    return this.#describeEach(groupIds, describeConsumerGroup, BLANK_CONSUMER_DESCRIPTION)
   }
 
   describeStreamsGroups(groupIds: readonly string[], withDescription = false) {

@@ -3,11 +3,9 @@ import type { BrokerContext } from '../broker/context.ts'
 import { requireSuccess } from '../client/error-response.ts'
 import { inputsOf, partitionsRead, type Tasks, tasksOf } from '../client/streams-tasks.ts'
 import { inOrder, type TopicPartition } from '../client/topic-partition.ts'
+import { readAssignment } from '../coordinator/groups/consumer/embedded-protocol.ts'
 import type { GroupType } from '../coordinator/groups/group.ts'
-import { decode } from '../protocol/codec.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import { ConsumerProtocolAssignment } from '../protocol/internal/consumer-protocol.ts'
-import { DecodeError } from '../protocol/reader.ts'
 
 interface GroupDescription {
   readonly type: GroupType
@@ -111,16 +109,7 @@ function identityOf(member: {
 
 /** Decodes an assignment. Its bytes come from clients, so an unreadable assignment is shown as empty. */
 function decodeAssignment(bytes: Buffer): TopicPartition[] {
-  if (bytes.length < 2) return []
-  const [, newest] = ConsumerProtocolAssignment.versions
-  const version = Math.max(0, Math.min(bytes.readInt16BE(0), newest))
-  try {
-    const { assignedPartitions } = decode(ConsumerProtocolAssignment, version, bytes.subarray(2))
-    return assignedPartitions.flatMap(({ topic, partitions }) =>
-      [...partitions].sort((a, b) => a - b).map(partition => ({ topic, partition })),
-    )
-  } catch (error) {
-    if (error instanceof DecodeError) return []
-    throw error
-  }
+  return (readAssignment(bytes)?.assignedPartitions ?? []).flatMap(({ topic, partitions }) =>
+    partitions.toSorted((a, b) => a - b).map(partition => ({ topic, partition })),
+  )
 }

@@ -114,13 +114,13 @@ export function describedFor<Group extends { errorCode: number; groupId: string 
   context: RequestContext,
   { includeAuthorizedOperations }: { includeAuthorizedOperations: boolean },
   group: Group,
-  hidden: { readonly topics: readonly string[]; readonly blank: Blank },
+  hidden: { topics(): readonly string[]; readonly blank: Blank },
 ) {
   const { groupId } = group
   if (group.errorCode !== ErrorCode.NONE) return group
   if (
     hasRules(context.broker) &&
-    !hidden.topics.every(name => isAllowedOnTopic(context, Operation.DESCRIBE, name))
+    !hidden.topics().every(name => isAllowedOnTopic(context, Operation.DESCRIBE, name))
   ) {
     const errorMessage = 'The group uses topics that the client may not describe.'
     return { ...hidden.blank, groupId, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage }

@@ -1,5 +1,5 @@
 /** ConsumerGroupDescribe: returns the state of consumer groups, and each member's assignment and target. */
-import { BLANK_DESCRIPTION } from '../../coordinator/group-coordinator.ts'
+import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/group-coordinator.ts'
 import { ConsumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
@@ -10,13 +10,14 @@ export const consumerGroupDescribe = handler(ConsumerGroupDescribe, {
   async handle(request, context) {
     const described = await context.broker.groups.describeConsumerGroups(request.groupIds)
     const groups = described.map(group => {
-      const topics = group.members
-        .flatMap(member => [...member.assignment.topicPartitions, ...member.targetAssignment.topicPartitions])
-        .map(({ topicName }) => topicName)
-      return describedFor(context, request, group, {
-        topics,
-        blank: { ...BLANK_DESCRIPTION, assignorName: '' },
-      })
+      const topics = () =>
+        group.members
+          .flatMap(member => [
+            ...member.assignment.topicPartitions,
+            ...member.targetAssignment.topicPartitions,
+          ])
+          .map(({ topicName }) => topicName)
+      return describedFor(context, request, group, { topics, blank: BLANK_CONSUMER_DESCRIPTION })
     })
     return { groups }
   },

@@ -12,7 +12,7 @@ export const streamsGroupDescribe = handler(StreamsGroupDescribe, {
     const { groupIds, includeTopologyDescription } = request
     const described = await context.broker.groups.describeStreamsGroups(groupIds, includeTopologyDescription)
     const groups = described.map(group => {
-      const topics = group.topology ? [...topicsOf(group.topology)] : []
+      const topics = () => (group.topology ? [...topicsOf(group.topology)] : [])
       return describedFor(context, request, group, { topics, blank: BLANK_DESCRIPTION })
     })
     return { groups }

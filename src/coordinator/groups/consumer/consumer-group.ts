@@ -33,6 +33,7 @@ import { hashOf, TopicWatch } from '../topic-directory.ts'
 import {
   BLANK_CONSUMER,
   type ConsumerMetadata,
+  classicMetadataOf,
   consumerFormat,
   itemsOf,
   topicPartitionsOf,
@@ -44,6 +45,11 @@ import { Subscriptions } from './subscriptions.ts'
 
 export type Consumer = Member<ConsumerMetadata>
 export type ConsumerHeartbeat = RequestOf<typeof ConsumerGroupHeartbeat>
+
+export interface ConsumerClient extends Client {
+  /** Returns the client's rights, for a regular expression. */
+  viewer(): Viewer
+}
 
 /** The assignors that `group.consumer.assignors` can name. */
 const ASSIGNORS: Readonly<Record<string, Assignor>> = { uniform: assignUniformly, range: assignRanges }
@@ -107,7 +113,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   }
 
   /** Handles a ConsumerGroupHeartbeat request whose epoch is not negative. */
-  heartbeat(request: ConsumerHeartbeat, client: Client, viewer: () => Viewer) {
+  heartbeat(request: ConsumerHeartbeat, client: ConsumerClient) {
     const { memberId, instanceId, memberEpoch, subscribedTopicNames, topicPartitions } = request
     const source = request.subscribedTopicRegex || null
     const heartbeat: Heartbeat<ConsumerMetadata> = {
@@ -130,7 +136,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     const regex = regexes.get(member.metadata.subscribedTopicRegex ?? '')
     // A new coordinator has the topics of an expression, but needs the rights of its members to follow them.
     const name = member.metadata.instanceId ?? memberId
-    if (regex && (source !== null || !regex.knows(name))) regex.addMember(name, viewer(), pattern)
+    if (regex && (source !== null || !regex.knows(name))) regex.addMember(name, client.viewer(), pattern)
     const hasChanged = this.progress(member, heartbeat)
     const hasSubscription = subscribedTopicNames !== null || request.subscribedTopicRegex !== null
     const isComplete = request.rebalanceTimeoutMs !== -1 && hasSubscription && topicPartitions !== null
@@ -146,7 +152,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   /** Handles the JoinGroup request of a classic member. */
   join(input: Omit<JoinInput, 'requestId'>): JoinResponse {
-    const { groupInstanceId: instanceId, protocols, sessionTimeoutMs } = input
+    const { groupInstanceId: instanceId, protocols } = input
     const subscription = protocols[0] && readSubscription(protocols[0].metadata)
     const isEnabled = this.world.settings.migrationPolicy !== 'disabled'
     if (!subscription || !isEnabled || input.protocolType !== 'consumer' || !this.commonProtocolOf(protocols))
@@ -157,16 +163,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
       instanceId,
       memberEpoch: JOIN_EPOCH,
       owned: idsOf(subscription.ownedPartitions, this.world.topics),
-      metadataOf: () => ({
-        ...BLANK_CONSUMER,
-        instanceId,
-        rackId: subscription.rackId || null,
-        clientId: input.clientId,
-        clientHost: input.clientHost,
-        subscribedTopicNames: subscription.topics.toSorted(),
-        rebalanceTimeoutMs: input.rebalanceTimeoutMs,
-        classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: [...protocols] },
-      }),
+      metadataOf: () => classicMetadataOf(input, subscription),
     }
     if (input.memberId !== '' && instanceId !== null) this.members.require(heartbeat)
     const known = this.admit(heartbeat, true)

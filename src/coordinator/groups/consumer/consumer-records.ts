@@ -1,4 +1,5 @@
 /** The records of a consumer group, which are Kafka's types 3 to 8 and 16. */
+
 import type { ConsumerGroupMemberMetadataValue } from '../../../protocol/internal/consumer-group-records.ts'
 import {
   encodeRecordValue,
@@ -6,6 +7,7 @@ import {
   readRecordValue,
 } from '../../../protocol/internal/coordinator-records.ts'
 import type { Decoded } from '../../../protocol/schema.ts'
+import type { GroupMember } from '../classic/group-member.ts'
 import {
   type Assignment,
   assignmentFrom,
@@ -94,4 +96,25 @@ export const consumerFormat: RecordFormat<ConsumerMetadata> = {
       }
     },
   },
+}
+
+/** Returns the metadata that a classic member has in a consumer group. */
+export function classicMetadataOf(
+  member: Pick<
+    GroupMember,
+    'groupInstanceId' | 'clientId' | 'clientHost' | 'rebalanceTimeoutMs' | 'sessionTimeoutMs' | 'protocols'
+  >,
+  subscription: { topics: readonly string[]; rackId: string | null },
+): ConsumerMetadata {
+  const { groupInstanceId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols } = member
+  return {
+    ...BLANK_CONSUMER,
+    instanceId: groupInstanceId,
+    rackId: subscription.rackId || null,
+    clientId,
+    clientHost,
+    subscribedTopicNames: subscription.topics.toSorted(),
+    rebalanceTimeoutMs,
+    classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: [...protocols] },
+  }
 }

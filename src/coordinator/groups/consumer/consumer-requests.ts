@@ -7,16 +7,10 @@ import { ClassicGroup } from '../classic/classic-group.ts'
 import { notFoundText, requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
-import { type Client, requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
-import { ConsumerGroup, type ConsumerHeartbeat } from './consumer-group.ts'
+import { requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
+import { type ConsumerClient, ConsumerGroup, type ConsumerHeartbeat } from './consumer-group.ts'
 import { upgrade } from './conversion.ts'
 import { describeConsumers } from './description.ts'
-import type { Viewer } from './regex-subscription.ts'
-
-export interface ConsumerClient extends Client {
-  /** Returns the client's rights, for a regular expression. */
-  viewer(): Viewer
-}
 
 export function requireValidConsumerHeartbeat(
   request: ConsumerHeartbeat,
@@ -44,8 +38,7 @@ export async function serveConsumerHeartbeat(
   requireGroupOfMember(memberEpoch, partition.find(groupId)?.group)
   const group =
     memberEpoch === JOIN_EPOCH ? groupToJoin(partition, groupId) : requireConsumerGroup(partition, groupId)
-  if (memberEpoch >= 0)
-    return await partition.step(group, () => group.heartbeat(request, client, client.viewer))
+  if (memberEpoch >= 0) return await partition.step(group, () => group.heartbeat(request, client))
   await partition.step(group, () => group.leave(request, memberEpoch))
   return { errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
 }

@@ -6,13 +6,13 @@
  */
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { ClassicGroup } from '../classic/classic-group.ts'
-import { type GroupMember, NO_BYTES } from '../classic/group-member.ts'
+import { NO_BYTES } from '../classic/group-member.ts'
 import type { GroupRecord, MemberRecord } from '../classic/group-record.ts'
 import { addItem, assignedAt, hasItem, type Target } from '../heartbeat/assignment.ts'
 import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
 import { newMember, requireStorable } from '../heartbeat/record-format.ts'
 import { type Consumer, ConsumerGroup } from './consumer-group.ts'
-import { BLANK_CONSUMER } from './consumer-records.ts'
+import { classicMetadataOf } from './consumer-records.ts'
 import {
   idsOf,
   namesOf,
@@ -50,26 +50,12 @@ export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup
     const revoking = assignedAt(take(idsOf(subscription.ownedPartitions, world.topics), taken), epoch)
     const state = revoking.size > 0 ? 'unrevoked' : 'stable'
     return {
-      ...newMember(member.id, metadataOf(member, subscription)),
+      ...newMember(member.id, classicMetadataOf(member, subscription)),
       target: targets[i]!,
       current: { epoch, previousEpoch: epoch, state, assigned: assignedAt(targets[i]!, epoch), revoking },
     }
   })
   return ConsumerGroup.of(classic.id, world, Math.max(epoch, 1), members)
-}
-
-function metadataOf(member: GroupMember, subscription: { topics: readonly string[]; rackId: string | null }) {
-  const { groupInstanceId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols } = member
-  return {
-    ...BLANK_CONSUMER,
-    instanceId: groupInstanceId,
-    rackId: subscription.rackId || null,
-    clientId,
-    clientHost,
-    subscribedTopicNames: subscription.topics.toSorted(),
-    rebalanceTimeoutMs,
-    classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: [...protocols] },
-  }
 }
 
 /** Returns the items that are not in `taken`, and adds them. A client's assignor may have used one twice. */
@@ -86,9 +72,9 @@ function take(items: Target, taken: Map<string, Set<number>>): Target {
 }
 
 /**
- * A member of the record that `downgrade` returns. It stands for those that have left, and its session is
- * over at once. So each coordinator that restores the group from this record starts the rebalance that deals
- * their partitions out.
+ * A placeholder for the members that have left, in the record that `downgrade` returns. Its session timeout
+ * is 0. So each coordinator that restores the group from this record starts a rebalance, which assigns their
+ * partitions again.
  */
 const DEPARTED: MemberRecord = {
   memberId: 'member-that-left',
@@ -138,7 +124,7 @@ export function downgrade(
     protocol,
     leader: members[0]!.memberId,
     currentStateTimestamp: clock.wall(),
-    // A group is stable here if all partitions were dealt out before it could be converted.
+    // A group is stable here if all partitions were assigned before it could be converted.
     members: group.state === 'Stable' ? members : [...members, DEPARTED],
   }
 }
