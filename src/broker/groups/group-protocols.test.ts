@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
@@ -197,3 +198,45 @@ test('the internal topics of a streams group are created with the rights of its 
       { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, topology: null, members: [] },
     ])
   }, WITH_RULES))
+
+/** Returns the list of all lines that brokers log from their next start on. */
+function keepLines(cluster: SimulatedCluster): string[] {
+  const { lines, logger } = loggedLines()
+  cluster.logger = { ...logger, limited: (_, fields, text) => logger.warn(fields, text) }
+  return lines
+}
+
+test('a single broker warns of a folder whose feature level lacks the new protocols', () =>
+  SimulatedCluster.play(async cluster => {
+    const [lines, levels] = [keepLines(cluster), cluster.levels]
+    const alone = { 'controller.quorum.voters': '', listeners: 'PLAINTEXT://broker-9:9092' }
+    cluster.levels = { oldest: 1, newest: FeatureLevel.REGIONS }
+    await (await cluster.start(9, alone)).close()
+    cluster.levels = levels
+    lines.length = 0
+    await cluster.start(9, alone)
+    expect(lines).toContainEqual(expect.stringMatching(/^warn level-too-low: .*cluster upgrade$/))
+  }))
+
+test('the log says why a member is refused, because librdkafka does not', () =>
+  SimulatedCluster.play(async cluster => {
+    const lines = keepLines(cluster)
+    for (const nodeId of cluster.nodes) {
+      await cluster.brokers.get(nodeId)!.close()
+      await cluster.start(nodeId)
+    }
+    await consumer(cluster, { serverAssignor: 'mine' })
+    expect(lines).toContainEqual(
+      expect.stringMatching(/^warn member-refused: .*assignor mine is not supported/),
+    )
+  }, SETTINGS))
+
+test('a member of @platformatic/kafka that the group has lost gets the error after which it joins again', () =>
+  SimulatedCluster.play(async cluster => {
+    const errorOf = async (memberEpoch: number) =>
+      errorName((await consumer(cluster, { memberId: 'lost', memberEpoch })).errorCode)
+    await consumer(cluster, {})
+    expect(await errorOf(2)).toBe('UNKNOWN_MEMBER_ID')
+    await ask(cluster, ApiVersions, { clientSoftwareName: 'platformatic-kafka', clientSoftwareVersion: '2' })
+    expect([await errorOf(2), await errorOf(-1)]).toEqual(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])
+  }, SETTINGS))

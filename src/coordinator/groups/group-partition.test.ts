@@ -211,3 +211,11 @@ test('refuses a member that cannot be stored, and nobody else notices', async ()
     'a: epoch 2',
   ])
 })
+
+test('refuses the 101st regular expression of a group, but not one that it has', async () => {
+  const script = await scriptAfter(...Array.from({ length: 100 }, (_, i) => `consumer m${i} regex=x${i}`))
+  expect(await script.run('consumer a regex=y', 'consumer b regex=x0')).toEqual([
+    'a: INVALID_REGULAR_EXPRESSION',
+    'b: epoch 102, []',
+  ])
+})
