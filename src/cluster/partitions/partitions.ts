@@ -47,8 +47,8 @@ export interface TopicSettings {
 export interface ReplicaFilter {
   /** Returns whether a replica that was just opened may take part. If not, `admit` can let it later. */
   admits(partition: Partition): boolean
-  /** Called when the metadata no longer lists a replica. Returns what becomes of its log. */
-  release(partition: Partition): 'reuse' | 'remove' | KeptStage
+  /** Called when the metadata no longer lists a replica. Returns a suffix if its folder must be kept. */
+  release(partition: Partition): KeptStage | undefined
 }
 
 /** Maximum number of logs that are recovered at the same time. */
@@ -270,7 +270,11 @@ export class Partitions {
     return true
   }
 
-  /** Removes a replica that is no longer listed, and opens the one that is. */
+  /**
+   * Removes a replica that is no longer listed, and opens the one that is. A replica that has left and
+   * returns begins with an empty log. Compaction has not waited for it in the meantime, so the others may
+   * have removed tombstones and transaction markers that its old records need.
+   */
   async #replace(topic: TopicImage, index: number): Promise<void> {
     const old = this.#byId.get(topic.topicId)?.[index]
     const own = this.#homeOf(topic, index)?.own
@@ -279,10 +283,10 @@ export class Partitions {
       this.#replicas?.remove(old.replica)
       old.log.onAdvance() // wakes consumers that wait for new records
       this.onLeave.notify(old)
-      const fate = this.filter?.release(old) ?? 'reuse'
-      const keepAs = fate === 'reuse' || fate === 'remove' ? undefined : fate
-      if (fate !== 'reuse' || !own || isAbandoned(joinedVersionOf(old.replica.id), own))
-        await this.#removeLog(topic, index, old, keepAs)
+      const keepAs = this.filter?.release(old)
+      // If only `node.id` has changed, the replica has never left.
+      const hasLeft = own?.joinedVersion !== joinedVersionOf(old.replica.id)
+      if (hasLeft || keepAs) await this.#removeLog(topic, index, old, keepAs)
     }
     if (!own) return
     const partition = await this.#openPartition(topic, index)
@@ -440,6 +444,10 @@ export class Partitions {
       takeAbsentOffline(log, missing, directory.environment.logger)
     }
     const voters = votersOf(topic.partitions[index]!)
+    // If the broker was down while the replica left and returned, `#replace` has not removed its old log.
+    const { version } = directory.hardStateOf(identity).voters
+    const isOld = version >= 0 && version < own.joinedVersion && !voters.members.includes(replicaIdOf(own))
+    if (isOld) directory.markLost(log)
     // All partitions that only this node has share one object, because there can be very many of them.
     const isAlone = voters.version === 0 && voters.members.join() === this.#alone.members[0]
     const replica = new Replica(

@@ -99,7 +99,7 @@ export class LostReplicas implements ReplicaFilter {
     return false
   }
 
-  release(partition: Partition): 'reuse' | 'remove' | KeptStage {
+  release(partition: Partition): KeptStage | undefined {
     const reported = this.#reported.get(partition)
     this.#held.delete(partition)
     this.#reported.delete(partition)
@@ -109,7 +109,7 @@ export class LostReplicas implements ReplicaFilter {
     // After a forced recovery, the folder may have records that no other replica has.
     const isPassedOver = this.#options.partitions.isPassedOver(log.identity, partition.replica.voters)
     if (isPassedOver && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'
-    if (!isDamaged(log) && !reported?.isVoting) return reported ? 'remove' : 'reuse'
+    if (!isDamaged(log) && !reported?.isVoting) return undefined
     void this.#removeBroken()
     return 'broken'
   }
