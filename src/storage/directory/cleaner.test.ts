@@ -492,3 +492,25 @@ test('a cleaner that rests closes without waiting for its timer', async () => {
   await running
   expect(one.log.cleanedTo).toBe(0)
 })
+
+test('a truncation does not wait for the rest of a round, nor for a rest as long as a pause of the process', async () => {
+  const one = await openTyped()
+  const restsMs: number[] = []
+  let truncation: Promise<void> | undefined
+  let now = 0
+  const clock = Object.assign(new ManualClock(), {
+    mono: () => (now += 60_000),
+    after(ms: number, run: () => void) {
+      // The first rest is between the plan and the round.
+      if (restsMs.push(ms) === 2) truncation = one.log.truncateTo(one.log.endOffset)
+      queueMicrotask(run)
+      return { cancel() {} }
+    },
+  })
+  const cleaner = cleanerOf(one, { clock })
+  await cleaner.run()
+  await truncation
+  expect([one.log.cleanedTo, restsMs]).toEqual([0, [200, 200]])
+  await cleaner.run()
+  expect(one.log.cleanedTo).toBe(6)
+})

@@ -46,6 +46,8 @@ export interface CleanerOptions {
 
 const SLICE_MS = 1
 const REST_RATIO = 2
+/** A slice can seem very long, because the process was paused. Other work on the log waits for the round. */
+const REST_MS_MAX = 200
 /**
  * Number of bytes after which the cleaner rests, even if `SLICE_MS` has not passed on the clock. The clock
  * may be too coarse, and in tests it may not advance.
@@ -153,7 +155,7 @@ export class Cleaner {
 
   async #planFor(log: PartitionLog, now: number): Promise<CleaningPlan | undefined> {
     const { settings, active } = log
-    const isOpen = !log.damage && !log.isClosed && !log.isPinned
+    const isOpen = !log.damage && !log.isClosed && !log.isPinned && !log.isTruncating
     if (!settings.isCompacted || !isOpen || !active || log.segments.length < 2) return undefined
     if (this.#uncleanable.has(log)) return undefined
     const sealed = log.segments.slice(0, -1)
@@ -249,7 +251,7 @@ export class Cleaner {
         resolve()
       }
       if (elapsed <= 0 || this.#isClosed) return clock.soon(proceed)
-      const timer = clock.after(elapsed * REST_RATIO, proceed, 'cleaner-rest')
+      const timer = clock.after(Math.min(elapsed * REST_RATIO, REST_MS_MAX), proceed, 'cleaner-rest')
       this.#endRest = () => {
         timer.cancel()
         resolve()

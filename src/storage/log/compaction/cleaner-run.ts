@@ -7,8 +7,8 @@
  * files in the meantime, because the caller runs the round inside `log.takeTurn`. The round yields to the
  * event loop every few milliseconds.
  *
- * If the log is closed, the round stops. Segments that were already replaced stay compacted, and the others
- * are unchanged.
+ * If the log is closed, or a truncation waits for it, the round stops. Segments that were already replaced
+ * stay compacted, and the others are unchanged.
  */
 import { CorruptionError, type File, removeIfExists } from '../../../base/disk.ts'
 import type { AgeOf } from '../../../base/retention-clock.ts'
@@ -62,7 +62,7 @@ export interface Cleaned {
   bytesAfter: number
 }
 
-/** Thrown if the log is closed, or the broker stops, during a compaction. */
+/** Thrown if the log is closed or must be truncated, or the broker stops, during a compaction. */
 export class CleaningStoppedError extends Error {
   override name = 'CleaningStoppedError'
 }
@@ -70,8 +70,7 @@ export class CleaningStoppedError extends Error {
 const WRITE_BYTES = 1 << 20
 
 /**
- * Compacts one log according to a plan. Throws CleaningStoppedError if the log is closed, or the broker
- * stops, before the compaction has ended.
+ * Compacts one log according to a plan. Throws CleaningStoppedError if the round must end early.
  */
 export async function cleanLog(
   log: PartitionLog,
@@ -284,7 +283,8 @@ class CleaningRound {
     const hasGuard = await segment.mayHaveGaps()
     let next = segment.baseOffset
     for await (const batch of segment.batches()) {
-      if (this.#log.isClosed || this.#options.isStopped()) throw new CleaningStoppedError('the log is closed')
+      if (this.#log.isClosed || this.#log.isTruncating || this.#options.isStopped())
+        throw new CleaningStoppedError('the log is closed, or must be truncated')
       const { buffer, at, position } = batch
       const reason =
         findDamage(buffer, at, buffer.length) ?? (hasGuard ? undefined : this.#findBreak(batch, next))
