@@ -137,6 +137,11 @@ export interface Session {
   readonly clientPort: number
   /** The name and version that the client sent in ApiVersions (KIP-511), or `unknown` if it sent none. */
   software: ClientSoftware
+  /**
+   * The time between the first two requests. Clients wait for the response to ApiVersions, and then go on at
+   * once, so this estimates the round trip. Missing before the second request.
+   */
+  readonly roundTripMs?: number | undefined
   /** The address of this broker that the client gets in responses. */
   readonly advertised: Address
   /** Whether the connection is closed. Responses to a closed connection are dropped. */

@@ -11,6 +11,8 @@ import type { KafkaClient } from './kafka-client.ts'
 import { inputsOf, partitionsRead, type Tasks, tasksOf } from './streams-tasks.ts'
 import { inOrder, type TopicPartition } from './topic-partition.ts'
 
+const CLASSIC_MEMBER = 0
+
 export interface ListedGroup {
   readonly group: string
   readonly state: string
@@ -52,6 +54,9 @@ export interface DescribedMember {
   /** The member's epoch, and what it will have after the rebalance. Classic groups have neither. */
   readonly epoch?: number
   readonly target?: readonly TopicPartition[]
+  /** Only in a consumer group: the topics and the regular expression, and the member's protocol. */
+  readonly subscription?: { readonly topics: readonly string[]; readonly regex: string | null }
+  readonly isClassic?: boolean
   /** Only in a streams group. */
   readonly tasks?: Tasks
   readonly targetTasks?: Tasks
@@ -143,6 +148,8 @@ async function describeConsumer(client: KafkaClient, group: string) {
       assigned: partitionsOf(member.assignment),
       epoch: member.memberEpoch,
       target: partitionsOf(member.targetAssignment),
+      subscription: { topics: member.subscribedTopicNames, regex: member.subscribedTopicRegex || null },
+      isClassic: member.memberType === CLASSIC_MEMBER,
     })),
   }
 }

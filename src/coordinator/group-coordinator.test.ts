@@ -81,11 +81,11 @@ describe('the group coordinator', () => {
       members: [{ memberId: 'm', groupInstanceId: null, errorCode: ErrorCode.UNKNOWN_MEMBER_ID }],
     })
     const nobody = { groups: ['nobody'], includeAuthorizedOperations: false }
-    expect((await coordinator.describe(nobody, { version: 5 })).groups[0]).toMatchObject({
+    expect((await coordinator.describe.classic(nobody, { version: 5 })).groups[0]).toMatchObject({
       errorCode: ErrorCode.NONE,
       groupState: 'Dead',
     })
-    expect((await coordinator.describe(nobody, describeV6)).groups[0]).toMatchObject({
+    expect((await coordinator.describe.classic(nobody, describeV6)).groups[0]).toMatchObject({
       errorCode: ErrorCode.GROUP_ID_NOT_FOUND,
       errorMessage: 'Group nobody not found.',
     })
@@ -362,7 +362,7 @@ describe('expiry:', () => {
     const again = await coordinator.join(joinRequest('g', memberId), client)
     expect(again.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
     expect(
-      (await coordinator.describe({ groups: ['g'], includeAuthorizedOperations: false }, describeV6))
+      (await coordinator.describe.classic({ groups: ['g'], includeAuthorizedOperations: false }, describeV6))
         .groups[0],
     ).toMatchObject({ errorCode: ErrorCode.GROUP_ID_NOT_FOUND })
   })

@@ -14,9 +14,8 @@ import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
-import { ErrorCode, errorName, KafkaError, shortened } from '../protocol/errors.ts'
+import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import type { DeleteGroups } from '../protocol/messages/delete-groups.ts'
-import type { DescribedGroup, DescribeGroups } from '../protocol/messages/describe-groups.ts'
 import type { Heartbeat } from '../protocol/messages/heartbeat.ts'
 import type { JoinGroup } from '../protocol/messages/join-group.ts'
 import type { LeaveGroup } from '../protocol/messages/leave-group.ts'
@@ -46,12 +45,8 @@ import {
 } from './groups/classic/classic-requests.ts'
 import { type JoinResponse, refusedJoin, refusedSync } from './groups/classic/group-responses.ts'
 import type { ConsumerClient, ConsumerHeartbeat } from './groups/consumer/consumer-group.ts'
-import {
-  describeConsumerGroup,
-  requireValidConsumerHeartbeat,
-  serveConsumerHeartbeat,
-} from './groups/consumer/consumer-requests.ts'
-import { notFoundText } from './groups/group.ts'
+import { requireValidConsumerHeartbeat, serveConsumerHeartbeat } from './groups/consumer/consumer-requests.ts'
+import { GroupDescriber } from './groups/group-describer.ts'
 import { GroupMemory } from './groups/group-memory.ts'
 import type { GroupPartition } from './groups/group-partition.ts'
 import { GROUP_SETTINGS, type GroupSettings } from './groups/group-settings.ts'
@@ -71,7 +66,6 @@ import {
 import { openGroupPartition } from './groups/open-partition.ts'
 import type { StreamsHeartbeat } from './groups/streams/streams-group.ts'
 import {
-  describeStreamsGroup,
   requireValidStreamsHeartbeat,
   type StreamsClient,
   serveStreamsHeartbeat,
@@ -100,16 +94,6 @@ export interface Visibility {
 /** Topic whose partitions are the logs of the group coordinators. */
 export const GROUP_TOPIC = '__consumer_offsets'
 
-/** The fields that ConsumerGroupDescribe and StreamsGroupDescribe return for a group with an error. */
-export const BLANK_DESCRIPTION = {
-  groupState: '',
-  groupEpoch: 0,
-  assignmentEpoch: 0,
-  members: [],
-  topology: null,
-}
-export const BLANK_CONSUMER_DESCRIPTION = { ...BLANK_DESCRIPTION, assignorName: '' }
-
 /** Part of the time that the broker may spend on the regular expressions of consumers. */
 const REGEX_SHARE = 0.25
 
@@ -128,6 +112,7 @@ export interface GroupCoordinatorOptions {
 /** Coordinates the groups of all partitions of `__consumer_offsets` that this node leads. */
 export class GroupCoordinator {
   readonly memory: GroupMemory
+  readonly describe: GroupDescriber
   readonly #partitions: () => number
   readonly #clock: Clock
   readonly #time: RetentionClock
@@ -148,6 +133,7 @@ export class GroupCoordinator {
     this.#time = options.time
     this.#random = random
     this.#budget = new TurnBudget(clock)
+    this.describe = new GroupDescriber(groupId => this.#require(groupId), this.#budget)
     this.#topics = options.topics
     this.#settings = settings
     this.#logger = logger
@@ -311,16 +297,6 @@ export class GroupCoordinator {
     await this.#inTurn(request.groupId, partition => serveTopologyDescription(partition, request))
   }
 
-  describeConsumerGroups(groupIds: readonly string[]) {
-    return this.#describeEach(groupIds, describeConsumerGroup, BLANK_CONSUMER_DESCRIPTION)
-  }
-
-  describeStreamsGroups(groupIds: readonly string[], withDescription = false) {
-    const describe = (partition: GroupPartition, id: string) =>
-      describeStreamsGroup(partition, id, withDescription)
-    return this.#describeEach(groupIds, describe, BLANK_DESCRIPTION)
-  }
-
   /** Removes a member of a group of any type, as the end of its session would. Returns the error code. */
   async expireMember(groupId: string, memberId: string): Promise<number> {
     const leaver = { memberId, groupInstanceId: null, reason: 'its session was ended' }
@@ -396,7 +372,7 @@ export class GroupCoordinator {
   ): Promise<ResponseOf<typeof OffsetFetch>> {
     const { version } = context
     if (version >= 8) {
-      // As in `describe`: all offsets of a group are listed once, however often a request asks for them.
+      // As in DescribeGroups: all offsets of a group are listed once, however often a request asks for them.
       const listed = new Set<string>()
       const isNew = ({ groupId, topics }: OffsetFetchGroup) =>
         topics !== null || listed.size < listed.add(groupId).size
@@ -422,23 +398,6 @@ export class GroupCoordinator {
         partitions: refusedOffsets(topic, errorCode),
       })),
     }
-  }
-
-  async describe(
-    request: RequestOf<typeof DescribeGroups>,
-    { version }: Pick<GroupRequestContext, 'version'>,
-  ): Promise<ResponseOf<typeof DescribeGroups>> {
-    const groups = []
-    // A small request that repeats a large group would have a huge response, so its members are listed once.
-    const listed = new Set<string>()
-    for (const groupId of request.groups) {
-      if (listed.has(groupId)) continue
-      const group = this.#describeGroup(groupId, version)
-      groups.push(group)
-      if (group.members.length > 0) listed.add(groupId)
-      if (request.groups.length > 1) await this.#budget.pause()
-    }
-    return { groups }
   }
 
   async list(request: RequestOf<typeof ListGroups>): Promise<ResponseOf<typeof ListGroups>> {
@@ -509,26 +468,6 @@ export class GroupCoordinator {
     return await serve(this.#require(groupId)).catch(forMembers)
   }
 
-  /** Describes groups one after another, and lets other work run in between. */
-  async #describeEach<Described, Blank>(
-    groupIds: readonly string[],
-    describe: (partition: GroupPartition, groupId: string) => Described,
-    blank: Blank,
-  ) {
-    const groups = []
-    for (const groupId of new Set(groupIds)) {
-      try {
-        if (groupId === '') throw new KafkaError('INVALID_GROUP_ID', 'The group id is empty.')
-        groups.push(describe(this.#require(groupId), groupId))
-      } catch (error) {
-        if (!(error instanceof KafkaError)) throw error
-        groups.push({ ...blank, groupId, errorCode: error.code, errorMessage: error.message })
-      }
-      await this.#budget.pause()
-    }
-    return groups
-  }
-
   async #fetchGroup(
     group: OffsetFetchGroup,
     { version, visible }: Pick<GroupRequestContext, 'version' | 'visible'>,
@@ -545,22 +484,6 @@ export class GroupCoordinator {
       return await fetchOffsets(group, options, partition.store, this.#topics, visible?.topic)
     } catch (error) {
       return { groupId: group.groupId, topics: [], errorCode: appendErrorCode(error) }
-    }
-  }
-
-  #describeGroup(groupId: string, version: number): DescribedGroup {
-    const nothing = { groupId, groupState: '', protocolType: '', protocolData: '', members: [] }
-    try {
-      const entry = this.#require(groupId).find(groupId)
-      // From version 6 on, the response can send the client to the API for the group's type.
-      const isShown = entry && (entry.group.type === 'classic' || version < 6)
-      if (isShown) return { errorCode: ErrorCode.NONE, groupId, ...entry.group.describe() }
-      const dead = { ...nothing, groupState: 'Dead' }
-      if (version < 6) return { ...dead, errorCode: ErrorCode.NONE }
-      const errorMessage = shortened(notFoundText(groupId, 'classic', entry?.group))
-      return { ...dead, errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
-    } catch (error) {
-      return { ...nothing, errorCode: appendErrorCode(error) }
     }
   }
 

@@ -22,7 +22,10 @@ const everything = { statesFilter: [], typesFilter: [] }
 
 /** Returns what must survive a crash: groups with their members and assignments, and offsets. */
 async function durable(coordinator: GroupCoordinator, groups: readonly string[]) {
-  const described = await coordinator.describe({ groups, includeAuthorizedOperations: false }, { version: 6 })
+  const described = await coordinator.describe.classic(
+    { groups, includeAuthorizedOperations: false },
+    { version: 6 },
+  )
   const offsets = await Promise.all(groups.map(group => committed(coordinator, group)))
   return { groups: described.groups, offsets }
 }
@@ -282,7 +285,7 @@ describe('a response', () => {
       expect([sync.errorCode, commit.topics[0]!.partitions[0]!.errorCode]).toEqual([code, code])
       await clock.settle()
       expect(await committed(coordinator, 'g')).toEqual({ 't-1': writes ? 2 : 1 })
-      const { groups } = await coordinator.describe(
+      const { groups } = await coordinator.describe.classic(
         { groups: ['m'], includeAuthorizedOperations: false },
         { version: 6 },
       )

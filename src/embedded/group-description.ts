@@ -35,7 +35,7 @@ export async function describeAnyGroup(
 
 async function describeClassic({ groups }: BrokerContext, id: string): Promise<GroupDescription | undefined> {
   const request = { groups: [id], includeAuthorizedOperations: false }
-  const group = foundIn((await groups.describe(request, { version: DESCRIBE_VERSION })).groups)
+  const group = foundIn((await groups.describe.classic(request, { version: DESCRIBE_VERSION })).groups)
   if (!group) return undefined
   const { groupState: state, protocolType, protocolData: assignor } = group
   const members = group.members.map(member => ({
@@ -49,7 +49,7 @@ async function describeConsumer(
   { groups }: BrokerContext,
   id: string,
 ): Promise<GroupDescription | undefined> {
-  const group = foundIn(await groups.describeConsumerGroups([id]))
+  const group = foundIn(await groups.describe.consumer([id]))
   if (!group) return undefined
   const members = group.members.map(member => ({
     ...identityOf(member),
@@ -72,7 +72,7 @@ async function describeStreams(
   { groups, cluster }: BrokerContext,
   id: string,
 ): Promise<GroupDescription | undefined> {
-  const group = foundIn(await groups.describeStreamsGroups([id]))
+  const group = foundIn(await groups.describe.streams([id]))
   if (!group) return undefined
   const inputs = inputsOf(group)
   const countOf = (topic: string) => cluster.metadata.findTopic(topic)?.partitions.length ?? 0

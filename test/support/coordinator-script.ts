@@ -72,7 +72,7 @@ export class CoordinatorScript implements Stage {
   /** Returns the group as DescribeGroups v5 shows it. */
   async describe() {
     return (
-      await this.coordinator.describe(
+      await this.coordinator.describe.classic(
         { groups: [GROUP_ID], includeAuthorizedOperations: false },
         { version: 5 },
       )

@@ -132,6 +132,8 @@ export class ClientConnection implements Session, WatchedConnection {
   readonly #mute: ConnectionMute
   isClosed = false
   software: ClientSoftware = UNKNOWN_SOFTWARE
+  roundTripMs: number | undefined
+  #firstRequestAt: number | undefined
 
   constructor(options: ConnectionOptions) {
     const { connection, limits, limitHits } = options
@@ -240,6 +242,8 @@ export class ClientConnection implements Session, WatchedConnection {
   #accept(frame: Buffer): void {
     // An earlier request in the same chunk might have closed the connection.
     if (this.isClosed) return
+    if (this.#firstRequestAt === undefined) this.#firstRequestAt = this.#watch.lastActivity
+    else this.roundTripMs ??= this.#watch.lastActivity - this.#firstRequestAt
     const ref = this.#frameMemory.refOf(frame)
     const handler = this.#options.dispatcher.handlerOf(frame)
     this.#slots.push({

@@ -92,6 +92,7 @@ export class ConnectionResponses {
     releaseAll(holder.held)
     holder.held = null
     this.#options.memory.add(-holder.heldBytes)
+    holder.heldBytes = 0 // its handler may still run, and reserve more
   }
 
   close(): void {

@@ -21,6 +21,8 @@ export const SHARE_BYTES = 256 << 10
  * for their turn.
  */
 const SHARES_READ_MAX = 8
+/** Fetches alone fill the memory, so `allowsWhole` refuses only at this multiple of the limit. */
+const OVERDRAFT = 4
 
 /** Memory that is reserved for a response while its records are being read. */
 export interface Reservation {
@@ -72,6 +74,11 @@ export class ResponseMemory {
       return takeShare()
     }
     return new Promise(resolve => this.#waiting.push(() => resolve(takeShare())))
+  }
+
+  /** Returns whether a response that cannot be made smaller may take `bytes` now. */
+  allowsWhole(bytes: number): boolean {
+    return bytes <= SHARE_BYTES || this.#bytes <= OVERDRAFT * this.bytesMax
   }
 
   #take(bytes: number, settled: () => void): Reservation {

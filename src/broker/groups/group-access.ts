@@ -67,7 +67,9 @@ export function heartbeatErrorOf(
       clientId,
       error: errorName(refusal.errorCode),
     }
-    broker.logger.limited('member refused', fields, `a member is refused: ${refusal.errorMessage}`)
+    // One client that tries again and again must not hide the others. The number of causes is bounded.
+    const cause = `member refused ${fields.error} ${broker.groups.coordinatorPartition(groupId)}`
+    broker.logger.limited(cause, fields, `a member is refused: ${refusal.errorMessage}`)
   }
   // Other clients join again after both errors. Version 2.12 of this one goes on reading after the first.
   const isLost = refusal.errorCode === ErrorCode.UNKNOWN_MEMBER_ID && memberEpoch > 0

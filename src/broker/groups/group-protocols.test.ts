@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { SLOW_LINK, slowDown } from '../../../test/simulation/slow-links.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
@@ -239,4 +240,33 @@ test('a member of @platformatic/kafka that the group has lost gets the error aft
     expect(await errorOf(2)).toBe('UNKNOWN_MEMBER_ID')
     await ask(cluster, ApiVersions, { clientSoftwareName: 'platformatic-kafka', clientSoftwareVersion: '2' })
     expect([await errorOf(2), await errorOf(-1)]).toEqual(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'])
+  }, SETTINGS))
+
+test('librdkafka gets an interval that covers two round trips, because its heartbeats time out after it', () =>
+  SimulatedCluster.play(async cluster => {
+    slowDown(cluster.simulation, 'client', ['broker-1', 'broker-2', 'broker-3'])
+    const intervalFor = async (clientSoftwareName: string) => {
+      await ask(cluster, ApiVersions, { clientSoftwareName, clientSoftwareVersion: '2' })
+      return (await consumer(cluster, {})).heartbeatIntervalMs
+    }
+    expect(await intervalFor('apache-kafka-java')).toBe(100)
+    expect(await intervalFor('librdkafka')).toBeGreaterThan(4 * SLOW_LINK.delayMs)
+  }, SETTINGS))
+
+test('large groups are not described while responses take far more memory than they may', () =>
+  SimulatedCluster.play(async cluster => {
+    await consumer(cluster, {
+      subscribedTopicNames: Array.from({ length: 2_000 }, (_, i) => `${i}`.padEnd(99)),
+    })
+    await consumer(cluster, { groupId: 'small' })
+    const { responses } = cluster.brokers.get(await cluster.client.findCoordinator('g'))!.context
+    const errors = async () => {
+      const request = { groupIds: ['g', 'small'], includeAuthorizedOperations: false }
+      return (await ask(cluster, ConsumerGroupDescribe, request)).groups.map(one => errorName(one.errorCode))
+    }
+    responses.add(5 * responses.bytesMax)
+    expect(await errors()).toEqual(['COORDINATOR_LOAD_IN_PROGRESS', 'NONE'])
+    responses.add(-5 * responses.bytesMax)
+    expect(await errors()).toEqual(['NONE', 'NONE'])
+    await cluster.until(() => responses.bytes === 0)
   }, SETTINGS))

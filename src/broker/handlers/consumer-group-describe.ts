@@ -1,14 +1,15 @@
 /** ConsumerGroupDescribe: returns the state of consumer groups, and each member's assignment and target. */
-import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/group-coordinator.ts'
+import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { ConsumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
+import { reserverOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
 
 export const consumerGroupDescribe = handler(ConsumerGroupDescribe, {
   versions: [0, 1],
   isAdvertised: broker => offersProtocol(broker, 'consumer'),
   async handle(request, context) {
-    const described = await context.broker.groups.describeConsumerGroups(request.groupIds)
+    const described = await context.broker.groups.describe.consumer(request.groupIds, reserverOf(context))
     const groups = described.map(group => {
       const topics = () =>
         group.members

@@ -16,7 +16,13 @@ export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
     try {
       requireHeartbeatRights(context, 'consumer', request.subscribedTopicNames ?? [])
       broker.consumerObserver?.onHeartbeat(context, request.groupId, request.topicPartitions)
-      const client = { ...groupContextOf(context), viewer: () => viewerOf(context) }
+      const { software, roundTripMs = 0 } = context.session
+      const isLibrdkafka = /rdkafka/.test(software.name + software.version)
+      const client = {
+        ...groupContextOf(context),
+        viewer: () => viewerOf(context),
+        roundTripMs: isLibrdkafka ? roundTripMs : 0,
+      }
       return await broker.groups.consumerHeartbeat(request, client)
     } catch (error) {
       return { memberEpoch: 0, heartbeatIntervalMs: 0, ...heartbeatErrorOf(error, request, context) }

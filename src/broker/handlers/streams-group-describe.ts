@@ -1,8 +1,9 @@
 /** StreamsGroupDescribe: returns the state and the topology of streams groups, and each member's tasks. */
-import { BLANK_DESCRIPTION } from '../../coordinator/group-coordinator.ts'
+import { BLANK_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { topicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
+import { reserverOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
 
 export const streamsGroupDescribe = handler(StreamsGroupDescribe, {
@@ -10,7 +11,11 @@ export const streamsGroupDescribe = handler(StreamsGroupDescribe, {
   isAdvertised: broker => offersProtocol(broker, 'streams'),
   async handle(request, context) {
     const { groupIds, includeTopologyDescription } = request
-    const described = await context.broker.groups.describeStreamsGroups(groupIds, includeTopologyDescription)
+    const described = await context.broker.groups.describe.streams(
+      groupIds,
+      includeTopologyDescription,
+      reserverOf(context),
+    )
     const groups = described.map(group => {
       const topics = () => (group.topology ? [...topicsOf(group.topology)] : [])
       return describedFor(context, request, group, { topics, blank: BLANK_DESCRIPTION })

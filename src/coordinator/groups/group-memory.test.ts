@@ -26,7 +26,7 @@ describe('a group in which the coordinator assigns', () => {
   test.each([
     `consumer b topics=${longNames(300)}`,
     'consumer b regex=^\\pL{100}$',
-    `thread b topics=${longNames(300).map(name => name.slice(0, 249))} stored=${Array(5_000).fill(0)}`,
+    `thread b topics=${longNames(400).map(name => name.slice(0, 249))}`,
   ])('refuses a member for which it has no room, and the others notice nothing (%#)', async start => {
     const script = await scriptAfter()
     expect(await script.run(start, 'describe')).toEqual(['b: GROUP_MAX_SIZE_REACHED', 'no group'])
@@ -60,6 +60,16 @@ describe('a group in which the coordinator assigns', () => {
       'a: epoch 3',
       'a: epoch -1',
     ])
+  })
+
+  test('keeps a thread whose task offsets and endpoints have no room after a failover', async () => {
+    const script = await scriptAfter('thread a topics=t endpoint=h', 'beat a')
+    script.memoryBytes = 1_000
+    await script.run('failover')
+    const { memory } = script.coordinator
+    const { usedBytes } = memory
+    expect(await script.run('beat a stored=0,1')).toEqual(['a: epoch 2'])
+    expect(memory.usedBytes).toBe(usedBytes)
   })
 
   test.each([

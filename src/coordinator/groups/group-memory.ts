@@ -19,6 +19,9 @@ export const GROUP_BYTES = 2_048
 /** A member takes this much without the fields that its client sends. */
 export const MEMBER_BYTES = 1_024
 
+/** Work that had no room is tried again after this time. */
+export const MEMORY_RETRY_MS = 5_000
+
 /** The members that a group has go before new ones: for them, the threshold is this many times as high. */
 const PRIORITY_OF_MEMBERS = 4
 const LIMIT = 'loggerhead.groups.memory.bytes'
@@ -47,13 +50,13 @@ export class GroupMemory {
     if (this.allows(bytes, growth, isNew ? 1 : PRIORITY_OF_MEMBERS)) return
     throw new KafkaError(
       isNew ? 'GROUP_MAX_SIZE_REACHED' : 'COORDINATOR_NOT_AVAILABLE',
-      `The group would take ${bytes + growth} bytes, and ${this.shortage}.`,
+      `The group would take ${bytes + growth} bytes, which is more than would stay free: ${this.shortage}.`,
     )
   }
 
   /** The state of the memory, for a message. */
   get shortage(): string {
-    return `all groups take ${this.usedBytes} of ${this.#settings.memoryBytes} bytes: raise ${LIMIT}`
+    return `all groups take ${this.usedBytes} of ${this.#settings.memoryBytes} bytes. Delete empty groups, or raise ${LIMIT}`
   }
 }
 

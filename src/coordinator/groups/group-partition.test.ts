@@ -82,7 +82,7 @@ describe('loading', () => {
     const owner = { kind: 'groups', partitionIndex: 0, incarnation: log.incarnation } as const
     const engine = openStateEngine(new ManualClock(), memory, [owner])
     const { coordinator } = await openCoordinator({ log, topics, engine })
-    expect(await coordinator.describeConsumerGroups(['g'])).toMatchObject([{ members: [{ memberId: 'a' }] }])
+    expect(await coordinator.describe.consumer(['g'])).toMatchObject([{ members: [{ memberId: 'a' }] }])
   })
 
   test('reads an assignment with more partitions than a request may have', async () => {
@@ -184,7 +184,7 @@ describe('the work', () => {
 
 test('lists the members and the offsets of a group once, however often a request names it', async () => {
   const { coordinator } = await scriptAfter('consumer a topics=t', 'commit a t0')
-  const described = await coordinator.describe(
+  const described = await coordinator.describe.classic(
     { groups: ['g', 'g'], includeAuthorizedOperations: false },
     { version: 5 },
   )
@@ -218,4 +218,18 @@ test('refuses the 101st regular expression of a group, but not one that it has',
     'a: INVALID_REGULAR_EXPRESSION',
     'b: epoch 102, []',
   ])
+})
+
+test('OffsetDelete also deletes an offset that only an open transaction has', async () => {
+  const script = new CoordinatorScript()
+  await script.run('topic t 1', 'commit nobody t0 transactional')
+  const { coordinator } = script
+  const { store } = coordinator.runtime.require(0)
+  expect(store.unstableOffsets('g')).toHaveLength(1)
+  await coordinator.deleteOffsets({
+    groupId: 'g',
+    topics: [{ name: 't', partitions: [{ partitionIndex: 0 }] }],
+  })
+  expect(store.unstableOffsets('g')).toEqual([])
+  coordinator.close()
 })

@@ -77,7 +77,12 @@ async function deleteOffsets(
     errorCodes = wanted.map(({ topic }) =>
       group.isSubscribedTo(topic) ? ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC : ErrorCode.NONE,
     )
-    const gone = wanted.filter((_, i) => found[i] !== undefined && errorCodes[i] === ErrorCode.NONE)
+    // An offset of an open transaction would otherwise appear after its deletion (KAFKA-19164).
+    const unstable = new Set(partition.store.unstableOffsets(groupId).map(nameOf))
+    const gone = wanted.filter(
+      (offset, i) =>
+        errorCodes[i] === ErrorCode.NONE && (found[i] !== undefined || unstable.has(nameOf(offset))),
+    )
     return gone.map(offset => tombstone(groupId, offset))
   })
   return errorCodes
@@ -192,6 +197,10 @@ function isExpired(group: Group, offset: StoredOffset, ageOf: AgeOf, retentionMs
   const { commitTimestamp, expireTimestamp } = committed
   if (expireTimestamp >= 0) return ageOf(commitTimestamp) >= expireTimestamp - commitTimestamp
   return ageOf(since) >= retentionMs
+}
+
+function nameOf({ topic, partitionIndex }: { topic: string; partitionIndex: number }): string {
+  return `${topic} ${partitionIndex}`
 }
 
 function tombstone(

@@ -18,14 +18,16 @@ export function awaitedMembers({ members, targetEpoch }: DescribedGroup): string
 
 /** Returns a table of the members. It has the target of each member whose assignment differs from it. */
 export function memberLines({ type, members }: DescribedGroup): string[] {
+  const items = type === 'streams' ? ['TASKS'] : ['SUBSCRIPTION', 'PARTITIONS']
   return tableLines(
-    ['MEMBER', 'INSTANCE', 'CLIENT', 'HOST', 'EPOCH', type === 'streams' ? 'TASKS' : 'PARTITIONS', 'TARGET'],
+    ['MEMBER', 'INSTANCE', 'CLIENT', 'HOST', 'EPOCH', ...items, 'TARGET'],
     members.map(member => [
       member.memberId,
       member.instanceId,
       member.clientId,
       member.host,
-      member.epoch,
+      member.isClassic ? `${member.epoch} (classic)` : member.epoch,
+      ...(member.subscription ? [subscriptionText(member.subscription)] : []),
       listText(itemsOf(member.assigned, member.tasks)),
       listText(targetOf(member)),
     ]),
@@ -50,6 +52,10 @@ function itemsOf(partitions: readonly TopicPartition[], tasks: Tasks | undefined
     ...tasks.standby.map(task => `${task} (standby)`),
     ...tasks.warmup.map(task => `${task} (warm-up)`),
   ]
+}
+
+function subscriptionText({ topics, regex }: NonNullable<DescribedMember['subscription']>) {
+  return listText(regex === null ? topics : [`/${regex}/`, ...topics])
 }
 
 function listText(items: readonly string[] | undefined): string | undefined {

@@ -22,7 +22,7 @@ import { assignRanges } from '../assignors/range.ts'
 import { assignUniformly } from '../assignors/uniform.ts'
 import type { JoinInput, SyncInput } from '../classic/group-input.ts'
 import { type JoinResponse, refusedJoin, type SyncResponse } from '../classic/group-responses.ts'
-import type { ClassicDescription, CommittedPartition, MemberClaim } from '../group.ts'
+import type { ClassicDescription, CommittedPartition, Group, MemberClaim } from '../group.ts'
 import { someItem, type Target, unionOf } from '../heartbeat/assignment.ts'
 import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
@@ -49,6 +49,8 @@ export type ConsumerHeartbeat = RequestOf<typeof ConsumerGroupHeartbeat>
 export interface ConsumerClient extends Client {
   /** Returns the client's rights, for a regular expression. */
   viewer(): Viewer
+  /** Set if the client's heartbeats time out after one interval. */
+  readonly roundTripMs?: number
 }
 
 /** The assignors that `group.consumer.assignors` can name. */
@@ -88,9 +90,12 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   }
 
   /** Creates a group with the members of a classic one, and writes all its records. */
-  static of(id: string, world: GroupWorld, epoch: number, members: readonly Consumer[]): ConsumerGroup {
-    const group = new ConsumerGroup(id, world)
-    group.restore(epoch, members)
+  static of(classic: Group, world: GroupWorld, members: readonly Consumer[]): ConsumerGroup {
+    const group = new ConsumerGroup(classic.id, world)
+    group.restore(Math.max(classic.generation, 1), members)
+    // Without the hash, the next step computes a target. A complete assignment needs none (KAFKA-18687).
+    if (classic.state === 'Stable' && group.members.ownedItems === group.countWantedItems())
+      group.#topicsHash = hashOf(world.topics, group.#subscriptions.topicsOf())
     for (const record of group.records()) group.write(record)
     return group
   }
@@ -145,7 +150,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
       errorCode: ErrorCode.NONE,
       memberId,
       memberEpoch: epoch,
-      heartbeatIntervalMs: this.intervalFor(member),
+      heartbeatIntervalMs: this.intervalFor(member, client.roundTripMs),
       assignment: hasChanged || isComplete ? { topicPartitions: topicPartitionsOf(assigned) } : null,
     }
   }

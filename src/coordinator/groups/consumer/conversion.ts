@@ -31,6 +31,9 @@ export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup
   if (policy !== 'bidirectional' && policy !== 'upgrade')
     refuse(`group.consumer.migration.policy is ${policy}`)
   if (classic.protocolType !== 'consumer') refuse(`its protocol type is ${classic.protocolType}`)
+  const { sizeMax } = world.settings.consumerSettingsOf(classic.id)
+  if (classic.size > sizeMax)
+    refuse(`it has ${classic.size} members, and group.consumer.max.size is ${sizeMax}`)
   // A member that has never got a response owns nothing, and may not know its id. It joins again.
   const read = Array.from(classic.members.all())
     .filter(({ isNew }) => !isNew)
@@ -55,7 +58,7 @@ export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup
       current: { epoch, previousEpoch: epoch, state, assigned: assignedAt(targets[i]!, epoch), revoking },
     }
   })
-  return ConsumerGroup.of(classic.id, world, Math.max(epoch, 1), members)
+  return ConsumerGroup.of(classic, world, members)
 }
 
 /** Returns the items that are not in `taken`, and adds them. A client's assignor may have used one twice. */

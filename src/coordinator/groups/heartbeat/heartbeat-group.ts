@@ -23,7 +23,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { ClassicDescription, Commit, CommittedPartition, Group, MemberClaim, Now } from '../group.ts'
-import { footprintOf, GROUP_BYTES, type GroupMemory } from '../group-memory.ts'
+import { footprintOf, GROUP_BYTES, type GroupMemory, MEMORY_RETRY_MS } from '../group-memory.ts'
 import type { GroupSettings, HeartbeatSettings } from '../group-settings.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
 import { areSame, assignedAt, countItems, type Items, NO_ITEMS, type Target } from './assignment.ts'
@@ -66,7 +66,7 @@ export interface Heartbeat<M> extends Sender {
   readonly memberEpoch: number
   /** The items that the member owns. Null means "as before". */
   readonly owned: Items | null
-  /** Returns the member's metadata after this request. `before` is undefined for a new member. */
+  /** Returns the member's metadata after this request. `before` is undefined for a join. */
   metadataOf(before: M | undefined): M
 }
 
@@ -80,7 +80,6 @@ const SLICE_MS = 5
 const SMALL = { members: 10, steps: 100 }
 /** An item is in a target, in an assignment and in the index of owners. Each may have a set for it alone. */
 const ITEM_BYTES = 640
-const MEMORY_RETRY_MS = 5_000
 
 export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> implements Group {
   readonly id: string
@@ -365,7 +364,8 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   protected register(heartbeat: Heartbeat<M>, known: Member<M> | undefined, moreBytes = 0): Member<M> {
     const { memberId } = heartbeat
     const before = known?.metadata
-    const metadata = heartbeat.metadataOf(before)
+    // A static member must not inherit a regular expression that only its predecessor had (KAFKA-20434).
+    const metadata = heartbeat.metadataOf(heartbeat.memberEpoch === JOIN_EPOCH ? undefined : before)
     const isSameMember = known?.id === memberId
     const isUnchanged = isSameMember && isDeepStrictEqual(metadata, before)
     const growth = isUnchanged ? 0 : bytesOf(memberId, metadata) - (known ? bytesOf(known.id, before!) : 0)
@@ -440,18 +440,11 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     this.wake(member.rebalanceDeadline)
   }
 
-  protected intervalFor({ current }: Member<M>): number {
-    const { heartbeatIntervalMs, sessionTimeoutMs } = this.settings
+  protected intervalFor({ current }: Member<M>, roundTripMs = 0): number {
     const isWaiting = current.state === 'unreleased' || this.#targetEpoch < this.#epoch
     const quietMs = isWaiting ? 0 : this.world.clock.mono() - this.#changedAt
     const appendMs = this.world.appendMs()
-    return heartbeatIntervalOf({
-      heartbeatIntervalMs,
-      sessionTimeoutMs,
-      members: this.size,
-      quietMs,
-      appendMs,
-    })
+    return heartbeatIntervalOf(this.settings, { members: this.size, quietMs, appendMs, roundTripMs })
   }
 
   #isReconciled({ current }: Member<M>): boolean {

@@ -4,7 +4,7 @@
  */
 import { KafkaError } from '../../../protocol/errors.ts'
 import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
-import { countItems, type Items, isSubset, type Target } from './assignment.ts'
+import { countItems, type Items, isSubset, type Target, unionOf } from './assignment.ts'
 import type { CurrentAssignment } from './reconcile.ts'
 
 /** The member epochs with which a request joins or leaves a group. */
@@ -160,7 +160,7 @@ export class Members<M extends MemberMetadata> {
 export function requireEpoch({ current }: Member, epoch: number, owned: Items | null): void {
   if (epoch === current.epoch) return
   const hasMissedResponse = epoch < current.epoch && epoch === current.previousEpoch
-  if (hasMissedResponse && owned && isSubset(owned, current.assigned)) return
+  if (hasMissedResponse && owned && isSubset(owned, unionOf(current.assigned, current.revoking))) return
   const text = `The member has epoch ${current.epoch}, not ${epoch}. It must give up all it owns, and join again.`
   throw new KafkaError('FENCED_MEMBER_EPOCH', text)
 }

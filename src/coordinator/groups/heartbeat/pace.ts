@@ -5,6 +5,7 @@
  * A member learns of a change only from its next heartbeat. So the interval is short while the group changes,
  * and the configured one otherwise.
  */
+import type { HeartbeatSettings } from '../group-settings.ts'
 
 /** The Java client waits this long after each response anyway. */
 const FAST_INTERVAL_MS = 100
@@ -16,8 +17,12 @@ const FAST_PERIOD_MS = 3_000
 const HEARTBEATS_PER_SECOND_MAX = 2_000
 /** Kafka's interval, for which clients are made. */
 export const KAFKA_INTERVAL_MS = 5_000
-/** librdkafka uses the interval as the timeout of its next heartbeat. So it must cover this many appends. */
+/**
+ * librdkafka uses the interval as the timeout of its next heartbeat, and learns no other while that times
+ * out. So the interval must cover this many appends, and this many round trips.
+ */
 const APPENDS_PER_INTERVAL = 4
+const ROUND_TRIPS_PER_INTERVAL = 2
 
 /**
  * A computation that can take too long for one turn of the event loop. It yields after each small step, and
@@ -41,27 +46,33 @@ export class DutyCycle {
 
   charge(begun: number, ended: number): void {
     const from = Math.max(this.readyAt, begun - BURST_MS * this.#factor)
-    this.readyAt = from + (ended - begun) * this.#factor
+    this.readyAt = from + Math.min(ended - begun, CHARGE_MS_MAX) * this.#factor
   }
 }
 
 const BURST_MS = 5
+/** No step takes longer, unless the whole process was paused. */
+const CHARGE_MS_MAX = 500
 
 export interface Tempo {
-  readonly heartbeatIntervalMs: number
-  readonly sessionTimeoutMs: number
   readonly members: number
   /** Time since the group last changed. 0 for a member that waits for others. */
   readonly quietMs: number
   /** How long appends to the coordinator's log take at the moment. */
   readonly appendMs: number
+  readonly roundTripMs: number
 }
 
 /** Returns the time after which a member shall send its next heartbeat, in whole milliseconds. */
-export function heartbeatIntervalOf(tempo: Tempo): number {
-  const { heartbeatIntervalMs, sessionTimeoutMs, members, quietMs, appendMs } = tempo
+export function heartbeatIntervalOf(
+  { heartbeatIntervalMs, sessionTimeoutMs }: HeartbeatSettings,
+  { members, quietMs, appendMs, roundTripMs }: Tempo,
+): number {
   const fastMs = Math.max(FAST_INTERVAL_MS, (1_000 * members) / HEARTBEATS_PER_SECOND_MAX)
-  const wantedMs = quietMs < FAST_PERIOD_MS ? Math.min(fastMs, heartbeatIntervalMs) : heartbeatIntervalMs
-  const safeMs = Math.min(APPENDS_PER_INTERVAL * appendMs, KAFKA_INTERVAL_MS)
+  // Kafka's interval switches the short one off. That is the remedy for links that stall now and then.
+  const isFast = quietMs < FAST_PERIOD_MS && heartbeatIntervalMs < KAFKA_INTERVAL_MS
+  const wantedMs = isFast ? Math.min(fastMs, heartbeatIntervalMs) : heartbeatIntervalMs
+  const responseMs = APPENDS_PER_INTERVAL * appendMs + ROUND_TRIPS_PER_INTERVAL * roundTripMs
+  const safeMs = Math.min(responseMs, KAFKA_INTERVAL_MS)
   return Math.ceil(Math.min(Math.max(wantedMs, safeMs), sessionTimeoutMs / 2))
 }

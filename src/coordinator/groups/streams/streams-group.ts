@@ -23,7 +23,7 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import { assignTasks } from '../assignors/sticky-tasks.ts'
 import { classicDescriptionOf } from '../consumer/description.ts'
 import type { ClassicDescription, CommittedPartition } from '../group.ts'
-import { footprintOf } from '../group-memory.ts'
+import { footprintOf, MEMORY_RETRY_MS } from '../group-memory.ts'
 import {
   addItem,
   areSame,
@@ -60,6 +60,8 @@ const WARMUP_SETTINGS = {
   acceptableRecoveryLag: 10_000,
   taskOffsetIntervalMs: 60_000,
 }
+/** Tells a member to ask again, because the endpoints have no room in the memory. */
+const NO_ENDPOINTS_EPOCH = -1
 const NO_TOPOLOGY: Topology = { epoch: -1, subtopologies: [] }
 
 export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
@@ -75,6 +77,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   #endpointsEpoch = 0
   #endpoints: ReturnType<PlannedTopology['endpointsOf']> | undefined
   #endpointsBytes = 0
+  #endpointsRetryAt = Number.NEGATIVE_INFINITY
 
   constructor(id: string, world: GroupWorld) {
     super(id, world, streamsFormat)
@@ -117,13 +120,13 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     const known = this.admit(heartbeat)
     const topology = request.topology && this.#newTopologyOf(request.topology)
     if (heartbeat.owned && known) this.#requireKnownTasks(known, heartbeat.owned)
-    const reported = this.reports.of(known?.id)
-    const report = reportAfter(request, reported, this.world.settings.batchBytesMax)
-    const moreBytes = report.bytes - reported.bytes + (topology ? topology.bytes - this.#topology.bytes : 0)
+    const report = reportAfter(request, this.reports.of(known?.id), this.world.settings.batchBytesMax)
     const wasEmpty = this.size === 0
-    const member = this.register(heartbeat, known, moreBytes)
+    const member = this.register(heartbeat, known, topology ? topology.bytes - this.#topology.bytes : 0)
+    // A report is only a hint. A member must not lose its session because there is no room for it.
+    const hasRoom = this.world.memory.allows(this.bytes, report.bytes - this.reports.of(known?.id).bytes)
     if (known) this.reports.delete(known.id)
-    this.reports.set(member.id, report)
+    if (hasRoom) this.reports.set(member.id, report)
     if (wasEmpty) this.#firstTargetAt = this.world.clock.mono() + this.settings.initialRebalanceDelayMs
     if (topology) {
       this.#topology = topology
@@ -145,8 +148,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       ...WARMUP_SETTINGS,
       status,
       ...((hasChanged || isBehind || request.memberEpoch === JOIN_EPOCH) && taskListsOf(assigned)),
-      endpointInformationEpoch: this.#endpointsEpoch,
-      partitionsByUserEndpoint: this.#endpointsFor(request),
+      ...this.#endpointsFor(request),
       topologyDescriptionRequired:
         client.version >= 1 && isCurrent && this.#topology.asksForDescription(this.world.clock.mono()),
     }
@@ -206,7 +208,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   protected refresh(): void {
     const { hash } = this.#topology
     if (hash !== this.#topicsHash) {
-      this.invalidate('the topics of the topology have changed')
+      this.invalidate(this.#topology.plan.problem?.statusDetail ?? 'the topics of the topology have changed')
       this.#forgetEndpoints()
     }
     this.#topicsHash = hash
@@ -295,7 +297,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
         ...commonMetadataOf(request, client, before),
         topologyEpoch: request.topology?.epoch ?? before.topologyEpoch,
         processId: request.processId ?? (before.processId || memberId),
-        userEndpoint: request.userEndpoint ?? (memberEpoch === JOIN_EPOCH ? null : before.userEndpoint),
+        userEndpoint: request.userEndpoint ?? before.userEndpoint,
         clientTags: request.clientTags ?? before.clientTags,
       }),
     }
@@ -362,12 +364,21 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   }
 
   #endpointsFor({ memberEpoch, endpointInformationEpoch }: StreamsHeartbeat) {
-    if (endpointInformationEpoch === this.#endpointsEpoch && memberEpoch !== JOIN_EPOCH) return null
-    if (!this.#endpoints) {
-      this.#endpoints = this.#topology.endpointsOf(this.members.all())
-      this.#endpointsBytes = this.#endpoints.reduce((bytes, one) => bytes + footprintOf(one), 0)
+    const isKnown = endpointInformationEpoch === this.#endpointsEpoch && memberEpoch !== JOIN_EPOCH
+    if (!isKnown && !this.#endpoints) this.#findEndpoints()
+    return {
+      endpointInformationEpoch: isKnown || this.#endpoints ? this.#endpointsEpoch : NO_ENDPOINTS_EPOCH,
+      partitionsByUserEndpoint: (!isKnown && this.#endpoints) || null,
     }
-    return this.#endpoints
+  }
+
+  #findEndpoints(): void {
+    const { clock, memory } = this.world
+    if (clock.mono() < this.#endpointsRetryAt) return
+    const endpoints = this.#topology.endpointsOf(this.members.all())
+    const bytes = endpoints.reduce((sum, one) => sum + footprintOf(one), 0)
+    if (memory.allows(this.bytes, bytes)) [this.#endpoints, this.#endpointsBytes] = [endpoints, bytes]
+    else this.#endpointsRetryAt = clock.mono() + MEMORY_RETRY_MS
   }
 
   #forgetEndpoints(): void {

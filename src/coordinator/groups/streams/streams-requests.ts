@@ -39,6 +39,10 @@ export function requireValidStreamsHeartbeat(request: StreamsHeartbeat, client: 
   requireValid(!isJoin || lists.every(list => list?.length === 0), 'A join needs three empty lists of tasks.')
   requireValid(lists.every(Boolean) || !lists.some(Boolean), 'The lists of tasks must all be null, or none.')
   requireValid(isJoin === (topology !== null), 'A join needs a topology, and no other request may have one.')
+  for (const offsets of [request.taskOffsets ?? [], request.taskEndOffsets ?? []]) {
+    const tasks = new Set(offsets.map(({ subtopologyId, partition }) => `${subtopologyId} ${partition}`))
+    requireValid(tasks.size === offsets.length, 'A list of task offsets has a task twice.')
+  }
   if (topology) requireValidTopology(topology, client.isReserved)
 }
 

@@ -82,6 +82,7 @@ test.each<[string, Partial<Subtopology>[]]>([
   ['number of partitions open', [{ sourceTopics: ['t'], stateChangelogTopics: [internal('c', 1)] }]],
   ['an index without a topic', [{ sourceTopics: ['t'], ...joined([1], []) }]],
   ['the same id', [{ sourceTopics: ['t'] }, { subtopologyId: '0', sourceTopics: ['u'] }]],
+  ['more than 100 characters', [{ subtopologyId: 'x'.repeat(101), sourceTopics: ['t'] }]],
   ['more than', Array(SUBTOPOLOGIES_MAX + 1).fill({ sourceTopics: ['t'] })],
 ])('refuses a topology that can never work: %s', (text, parts) => {
   expect(() => requireValidTopology(topologyOf(...parts), () => false)).toThrow(

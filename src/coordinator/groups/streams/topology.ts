@@ -49,6 +49,8 @@ export interface TopologyPlan {
 /** These bounds keep the depth of the search, and the time and memory of an assignment small. */
 export const SUBTOPOLOGIES_MAX = 1_000
 export const TASKS_MAX = 50_000
+/** Each assignment repeats the ids, and counts with a fixed size for each task. */
+const SUBTOPOLOGY_ID_MAX = 100
 
 type NamedTopics = Omit<Subtopology, 'sourceTopicRegex' | 'copartitionGroups'>
 
@@ -81,6 +83,8 @@ export function requireValidTopology(topology: Topology, isReserved: (topic: str
     if (fault) refuse(`It cannot use the topic ${name}: ${fault}`)
   }
   for (const one of subtopologies) {
+    if (one.subtopologyId.length > SUBTOPOLOGY_ID_MAX)
+      refuse(`The id of a subtopology has more than ${SUBTOPOLOGY_ID_MAX} characters`)
     const fixed = one.stateChangelogTopics.find(({ partitions }) => partitions !== 0)
     if (fixed) refuse(`The changelog topic ${fixed.name} must leave its number of partitions open`)
     if (inputsOf(one).length === 0) refuse(`Subtopology ${one.subtopologyId} reads no topic`)
