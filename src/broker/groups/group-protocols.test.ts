@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { SLOW_LINK, slowDown } from '../../../test/simulation/slow-links.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import type { Logger } from '../../base/logger.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
@@ -203,7 +204,11 @@ test('the internal topics of a streams group are created with the rights of its 
 /** Returns the list of all lines that brokers log from their next start on. */
 function keepLines(cluster: SimulatedCluster): string[] {
   const { lines, logger } = loggedLines()
-  cluster.logger = { ...logger, limited: (_, fields, text) => logger.warn(fields, text) }
+  const causes = new Set<string>()
+  const limited: Logger['limited'] = (cause, fields, text) => {
+    if (causes.size < causes.add(cause).size) logger.warn(fields, text)
+  }
+  cluster.logger = { ...logger, limited }
   return lines
 }
 
@@ -230,6 +235,8 @@ test('the log says why a member is refused, because librdkafka does not', () =>
     expect(lines).toContainEqual(
       expect.stringMatching(/^warn member-refused: .*assignor mine is not supported/),
     )
+    await consumer(cluster, { subscribedTopicRegex: '(' })
+    expect(lines.filter(line => line.includes('member-refused'))).toHaveLength(2)
   }, SETTINGS))
 
 test('a member of @platformatic/kafka that the group has lost gets the error after which it joins again', () =>

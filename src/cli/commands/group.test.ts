@@ -107,6 +107,13 @@ test('describe names the member for which the rebalance of a consumer group wait
   ])
 })
 
+test('describe shows the regular expression of a member, which explains why it has no partitions', async () => {
+  const { broker, cli } = await startWithOneOffset()
+  await new ConsumerMember(testClientFor(broker.address), 'billing', 'ann', 'ord').heartbeat()
+  const { lines } = await cli('describe billing')
+  expect(lines.find(line => line.startsWith('ann'))).toMatch(/ \/ord\/ +none/)
+})
+
 test('describe shows the tasks of a streams group, and the partitions that they read', async () => {
   const { broker, json } = await startWithOneOffset()
   await broker.createTopic('rates', { partitions: 1 })
