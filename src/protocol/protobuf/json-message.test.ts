@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { type Json, JsonParser } from '../../base/json/json-parser.ts'
 import { messageFromJson, messageToJson } from './json-message.ts'
-import { type Json, JsonParser } from './json-parser.ts'
 import {
   bool,
   bytes,

@@ -7,7 +7,7 @@
  *   come as numbers.
  * - Defaults are not written. Unknown fields and unknown names of enums are ignored.
  */
-import { type Json, JsonError, JsonNumber, type JsonObject } from './json-parser.ts'
+import { type Json, JsonError, JsonNumber, type JsonObject } from '../../base/json/json-parser.ts'
 import {
   completeMessage,
   type DecodedMessage,

@@ -4,9 +4,9 @@
  * The table of paths names procedures that the store may lack. They are answered as unimplemented.
  */
 import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http.ts'
+import { JsonError, JsonParser } from '../../../base/json/json-parser.ts'
 import { KvError, Status } from '../../../kv/errors.ts'
 import { messageFromJson, messageToJson } from '../../../protocol/protobuf/json-message.ts'
-import { JsonError, JsonParser } from '../../../protocol/protobuf/json-parser.ts'
 import type { ProtobufFields } from '../../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, StreamedMessage, streamJson } from '../../../protocol/protobuf/streamed-message.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from '../grpc/method.ts'

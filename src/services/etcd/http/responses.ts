@@ -1,7 +1,7 @@
 /** Makes answers with JSON, and turns errors into them. */
 import type { HttpResponse } from '../../../base/http.ts'
+import { JsonError } from '../../../base/json/json-parser.ts'
 import { Status } from '../../../kv/errors.ts'
-import { JsonError } from '../../../protocol/protobuf/json-parser.ts'
 
 export interface Failure {
   /** Status code of gRPC. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/seeds.ts'
-import { type Json, JsonError, JsonNumber, JsonParser } from './json-parser.ts'
+import { type Json, JsonError, JsonNumber, JsonParser, parseJson, printJson } from './json-parser.ts'
 
 /** Returns a value as `JSON.parse` does. */
 function plain(json: Json): unknown {
@@ -69,4 +69,22 @@ test('a hostile text is refused, and a long string is not', () => {
   expect(() => new JsonParser(`"${'a'.repeat(2_000_000)}`).next()).toThrow('unexpected EOF')
   expect(new JsonParser(`"${'a'.repeat(2_000_000)}"`).next()).toHaveLength(2_000_000)
   expect(new JsonParser(`"${'\\n'.repeat(1_000_000)}"`).next()).toHaveLength(1_000_000)
+})
+
+test('prints a value with the digits and the order of keys that it had', () => {
+  const text = '{"10":[1.0,9223372036854775807,null],"2":{"a\\n":"\\"b"},"":true}'
+  expect(printJson(parseJson(` ${text.replaceAll(',', ' ,\n')} `))).toBe(text)
+})
+
+test('refuses a text with no value or with two, if one is wanted', () => {
+  expect(() => parseJson(' ')).toThrow('unexpected EOF')
+  expect(() => parseJson('{} {}')).toThrow('the text goes on after its value')
+})
+
+test('skips comments and takes a key twice only if it is told to', () => {
+  const text = '/* a */ {"a":1, // b\n "b":2, "a":3} /**/'
+  expect(printJson(parseJson(text, { allowsComments: true, allowsDuplicates: true }))).toBe('{"a":3,"b":2}')
+  expect(() => parseJson(text, { allowsComments: true })).toThrow('duplicate field "a"')
+  expect(() => parseJson(text)).toThrow("invalid character '/'")
+  expect(() => parseJson('1 /* open', { allowsComments: true })).toThrow("invalid character '/'")
 })

@@ -1,7 +1,7 @@
 /**
- * Parses JSON of clients for messages of Protocol Buffers.
+ * Parses the JSON of clients: messages of Protocol Buffers, and schemas.
  *
- * Unlike `JSON.parse`, it keeps all digits of numbers, because ids have 64 bits, and it reads several values
+ * Unlike `JSON.parse`, it keeps all digits of numbers and the order of all keys, and it reads several values
  * one after another. It also limits how many values there are and how deep they are nested, so that a small
  * text cannot fill the memory or the stack.
  */
@@ -22,24 +22,61 @@ export class JsonError extends Error {
   override name = 'JsonError'
 }
 
-const VALUES_MAX = 100_000
-const DEPTH_MAX = 1_000
+export interface JsonOptions {
+  /** The default is 100,000. */
+  readonly valuesMax?: number
+  /** The default is 1,000. */
+  readonly depthMax?: number
+  /** Whether comments as in JavaScript count as white space. Avro's schemas may have them. */
+  readonly allowsComments?: boolean
+  /** Whether an object may have a key twice. The last value then counts, in the place of the first. */
+  readonly allowsDuplicates?: boolean
+}
 
 const SPACE = ' \t\r\n'
 /** Characters of a string, up to its end or to an escape sequence. */
 const PLAIN = /[^"\\\u0000-\u001f]*/y
 const ESCAPE = /\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})/y
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
+const COMMENT = /\/\/[^\r\n]*|\/\*.*?\*\//sy
 const WORD = /true|false|null/y
 const words: Readonly<Record<string, Json>> = { true: true, false: false, null: null }
 
+/** Returns the one value of a text. Throws `JsonError` if the text is invalid, or goes on after the value. */
+export function parseJson(text: string, options?: JsonOptions): Json {
+  const parser = new JsonParser(text, options)
+  const value = parser.next()
+  if (value === undefined) throw new JsonError('unexpected EOF')
+  if (parser.next() !== undefined) throw new JsonError('the text goes on after its value')
+  return value
+}
+
+/** Returns a value as a text without white space. Numbers keep their digits, and keys their order. */
+export function printJson(value: Json): string {
+  if (value === null || typeof value !== 'object') return JSON.stringify(value)
+  if (value instanceof JsonNumber) return value.text
+  if (isJsonArray(value)) return `[${value.map(printJson).join(',')}]`
+  return `{${Array.from(value, ([name, member]) => `${JSON.stringify(name)}:${printJson(member)}`).join(',')}}`
+}
+
+export function isJsonArray(value: Json | undefined): value is readonly Json[] {
+  return Array.isArray(value)
+}
+
+export function isJsonObject(value: Json | undefined): value is JsonObject {
+  return typeof value === 'object' && value !== null && !(value instanceof JsonNumber) && !isJsonArray(value)
+}
+
 export class JsonParser {
   readonly #text: string
+  readonly #options: Required<JsonOptions>
   #position = 0
-  #valuesLeft = VALUES_MAX
+  #values = 0
 
-  constructor(text: string) {
+  constructor(text: string, options?: JsonOptions) {
     this.#text = text
+    const defaults = { valuesMax: 100_000, depthMax: 1_000, allowsComments: false, allowsDuplicates: false }
+    this.#options = { ...defaults, ...options }
   }
 
   /** Returns the next value, or undefined at the end of the text. Throws `JsonError` if it is invalid. */
@@ -48,8 +85,9 @@ export class JsonParser {
   }
 
   #value(depth: number): Json {
-    if (this.#valuesLeft-- === 0) throw new JsonError(`there are more than ${VALUES_MAX} values`)
-    if (depth > DEPTH_MAX) throw new JsonError('exceeded max depth')
+    const { valuesMax, depthMax } = this.#options
+    if (++this.#values > valuesMax) throw new JsonError(`there are more than ${valuesMax} values`)
+    if (depth > depthMax) throw new JsonError('exceeded max depth')
     switch (this.#peek()) {
       case '{':
         return this.#object(depth)
@@ -75,7 +113,8 @@ export class JsonParser {
       if (this.#peek() !== '"') this.#fail('looking for beginning of object key string')
       const name = this.#string()
       if (!this.#skip(':')) this.#fail('after object key')
-      if (members.has(name)) throw new JsonError(`duplicate field ${JSON.stringify(name)}`)
+      if (members.has(name) && !this.#options.allowsDuplicates)
+        throw new JsonError(`duplicate field ${JSON.stringify(name)}`)
       members.set(name, this.#value(depth + 1))
     } while (this.#skip(','))
     if (!this.#skip('}')) this.#fail('after object key:value pair')
@@ -104,9 +143,11 @@ export class JsonParser {
 
   /** Returns the next character that is not white space. */
   #peek(): string | undefined {
-    let character = this.#text[this.#position]
-    while (character !== undefined && SPACE.includes(character)) character = this.#text[++this.#position]
-    return character
+    while (true) {
+      let character = this.#text[this.#position]
+      while (character !== undefined && SPACE.includes(character)) character = this.#text[++this.#position]
+      if (character !== '/' || !this.#options.allowsComments || !this.#match(COMMENT)) return character
+    }
   }
 
   #skip(expected: string): boolean {
