@@ -26,7 +26,7 @@ test('a folder imports only from those below it', () => {
   const order = [
     ['base'],
     ['protocol'],
-    ['security'],
+    ['security', 'schemas'],
     ['storage', 'client'],
     ['cluster', 'store'],
     ['coordinator', 'kv'],
