@@ -40,14 +40,30 @@ export interface Difference {
   readonly advice: string
 }
 
+/**
+ * How strictly a schema is checked. The default is `new`.
+ *
+ *     new      everything that a registration checks
+ *     lookup   less, so that a client still finds a schema from before a rule
+ *     stored   only what is needed to use it: it is in the registry already, or it is imported
+ */
+export type Checks = 'new' | 'lookup' | 'stored'
+
 export interface Format<Parsed extends Schema = Schema> {
   /** Parses and checks a schema. Throws a `SchemaError` that names the place of a fault. */
-  parse(source: Omit<SchemaSource, 'type'>, budget: Budget): Parsed
+  parse(source: Omit<SchemaSource, 'type'>, budget: Budget, checks?: Checks): Parsed
   /**
    * Returns why `reader` cannot read what `writer` writes, or nothing if it can. `newer` is the one that a
-   * user wants to register, and so the one to which the advice refers.
+   * user wants to register, and so the one to which the advice refers. `isLenient` is Confluent's
+   * `compatibilityPolicy` LENIENT, which only JSON Schema has.
    */
-  differences(reader: Parsed, writer: Parsed, newer: 'reader' | 'writer', budget: Budget): Difference[]
+  differences(
+    reader: Parsed,
+    writer: Parsed,
+    newer: 'reader' | 'writer',
+    budget: Budget,
+    isLenient?: boolean,
+  ): Difference[]
 }
 
 /** A parsed schema. Payloads are without the id and the indexes that precede them in a record. */

@@ -147,7 +147,9 @@ export function kindsIn(messages: readonly string[]): string[] {
   return kinds.length > 0 ? distinct(kinds) : [NO_KIND]
 }
 
-/** Returns our verdict. As in a registry, dependencies and older versions are read from their stored texts. */
+/**
+ * Returns our verdict. As in a registry, dependencies and older versions are read from their stored texts.
+ */
 export function verdictOf<Parsed extends Schema>(format: Format<Parsed>, pair: Pair): Verdict {
   const register = (source: Source) => {
     const dependencies: Dependency[] = []
