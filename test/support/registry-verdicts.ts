@@ -9,9 +9,11 @@
  */
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { inspect } from 'node:util'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
 import {
   Budget,
+  type Checks,
   type Dependency,
   type Format,
   type Schema,
@@ -64,6 +66,7 @@ const PAIRS = 2_000
 /** The kind of a refusal in which Confluent names none. A format uses it for such a difference too. */
 const NO_KIND = 'INCOMPATIBLE'
 const LEGEND = '# Kinds, counted from 0: '
+const FULL = { depth: null, breakLength: 200 }
 const recordFrom = process.env.LOGGERHEAD_RECORD_FROM
 
 /** The timeout for a test that calls `disagreements`. A recording takes minutes. */
@@ -96,7 +99,7 @@ export async function disagreements<Parsed extends Schema>(suite: Suite<Parsed>)
     const isException = suite.exceptions?.includes(seed) ?? false
     if (line === lines[seed] && isException) reports.push(`seed ${seed} is no exception any more`)
     if (line !== lines[seed] && !isException)
-      reports.push(`seed ${seed}: "${line}", not "${lines[seed]}", for ${JSON.stringify({ pair, verdict })}`)
+      reports.push(`seed ${seed}: "${line}", not "${lines[seed]}", for ${inspect({ pair, verdict }, FULL)}`)
   }
   return reports
 }
@@ -148,19 +151,20 @@ export function kindsIn(messages: readonly string[]): string[] {
 }
 
 /**
- * Returns our verdict. As in a registry, dependencies and older versions are read from their stored texts.
+ * Returns our verdict. Like a registry, it reads dependencies and older versions from stored texts.
  */
 export function verdictOf<Parsed extends Schema>(format: Format<Parsed>, pair: Pair): Verdict {
   const register = (source: Source) => {
     const dependencies: Dependency[] = []
-    const parse = (text: string) => format.parse({ text, dependencies: [...dependencies] }, new Budget())
+    const parse = (text: string, checks?: Checks) =>
+      format.parse({ text, dependencies: [...dependencies] }, new Budget(), checks)
     const schema = unlessRefused(() => {
       for (const { name, text } of source.dependencies)
         dependencies.push({ name, text: parse(text).canonical() })
       return parse(source.text)
     })
     const texts = { canonical: schema?.canonical(), normalized: unlessRefused(() => schema?.normalized()) }
-    return { schema, texts, stored: () => parse(texts.canonical!) }
+    return { schema, texts, dependencies, stored: () => parse(texts.canonical!, 'stored') }
   }
   const [older, newer] = [register(pair.older), register(pair.newer)]
   const texts = { older: older.texts, newer: newer.texts }
@@ -169,7 +173,7 @@ export function verdictOf<Parsed extends Schema>(format: Format<Parsed>, pair: P
   // A schema without references also finds one that has some.
   const hasSameReferences =
     pair.newer.dependencies.length === 0 ||
-    JSON.stringify(pair.older.dependencies) === JSON.stringify(pair.newer.dependencies)
+    JSON.stringify(older.dependencies) === JSON.stringify(newer.dependencies)
   const isSameText = older.texts.canonical === newer.texts.canonical
   const kindsOf = (reader: Parsed, writer: Parsed, side: 'reader' | 'writer') =>
     distinct(format.differences(reader, writer, side, new Budget()).map(({ kind }) => kind))
@@ -203,14 +207,17 @@ export async function askRegistry(url: string, schemaType: SchemaType, pair: Pai
   }
   const register = async ({ text, dependencies }: Source) => {
     const references: object[] = []
-    for (const [index, { name, text }] of dependencies.entries()) {
-      const subject = `dependency-${hashOf([schemaType, dependencies.slice(0, index + 1)], 16)}`
-      await call('POST', `/subjects/${subject}/versions`, { schemaType, schema: text, references })
+    const store = async (schema: string) => {
+      const body = { schemaType, schema, references }
+      const subject = `schema-${hashOf(body, 16)}`
+      return { body, subject, canonical: (await call('POST', `/subjects/${subject}/versions`, body))?.schema }
+    }
+    for (const { name, text } of dependencies) {
+      // Two spellings of a dependency must lead to the same reference.
+      const { subject } = await store((await store(text)).canonical ?? text)
       references.push({ name, subject, version: 1 })
     }
-    const body = { schemaType, schema: text, references }
-    const subject = `schema-${hashOf(body, 16)}`
-    const canonical = (await call('POST', `/subjects/${subject}/versions`, body))?.schema
+    const { body, subject, canonical } = await store(text)
     const normalized = (await call('POST', `/subjects/${subject}-n/versions?normalize=true`, body))?.schema
     return { subject, body, texts: { canonical, normalized } }
   }

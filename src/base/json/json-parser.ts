@@ -79,6 +79,11 @@ export class JsonParser {
     this.#options = { ...defaults, ...options }
   }
 
+  /** The text after the last value that was read. */
+  get rest(): string {
+    return this.#text.slice(this.#position)
+  }
+
   /** Returns the next value, or undefined at the end of the text. Throws `JsonError` if it is invalid. */
   next(): Json | undefined {
     return this.#peek() === undefined ? undefined : this.#value(0)

@@ -1,0 +1,263 @@
+/**
+ * Finds out whether a reader's schema can read all that a writer's can write: Avro's schema resolution.
+ *
+ * Each pair of named types is compared once. While a pair is being compared, it counts as compatible, which
+ * ends recursion. Kinds are those of Confluent's registry. Where it only says that a union lacks a branch,
+ * the path and the advice here name the cause inside that branch.
+ */
+import type { Budget, Difference } from '../format.ts'
+import {
+  describe,
+  ELEMENT_KEYS,
+  type EnumType,
+  type Field,
+  isNamed,
+  labelOf,
+  type NamedType,
+  quote,
+  type RecordType,
+  type Type,
+  type Union,
+} from './model.ts'
+
+type Differences = readonly Difference[]
+
+const NONE: Differences = []
+const DIFFERENCES_MAX = 100
+const SYMBOLS_SHOWN = 10
+
+/** The other types that can read a type. */
+const PROMOTIONS: Partial<Record<Type['kind'], readonly string[]>> = {
+  int: ['long', 'float', 'double'],
+  long: ['float', 'double'],
+  float: ['double'],
+  string: ['bytes'],
+  bytes: ['string'],
+}
+
+/** Returns why `reader` cannot read what `writer` writes. The advice says how to change the `newer` one. */
+export function resolve(
+  reader: Type,
+  writer: Type,
+  newer: 'reader' | 'writer',
+  budget: Budget,
+): Difference[] {
+  const resolution = new Resolution(newer === 'reader', budget)
+  const differences = resolution.compare(reader, writer, 0)
+  return resolution.ambiguity ? [resolution.ambiguity] : differences.slice(0, DIFFERENCES_MAX)
+}
+
+class Resolution {
+  /** A field that matches several fields of the writer. It fails the whole comparison, even in a union. */
+  ambiguity: Difference | undefined
+  readonly #isReaderNew: boolean
+  readonly #budget: Budget
+  readonly #results = new Map<NamedType, Map<NamedType, Differences>>()
+  readonly #indexes = new Map<Union, Map<string, Type[]>>()
+  readonly #path: (string | number)[] = []
+  /** The reader's field that is being compared. */
+  #field: Field | undefined
+
+  constructor(isReaderNew: boolean, budget: Budget) {
+    this.#isReaderNew = isReaderNew
+    this.#budget = budget
+  }
+
+  compare(reader: Type, writer: Type, depth: number): Differences {
+    this.#budget.spend()
+    this.#budget.requireDepth(depth)
+    if (writer.kind === 'union')
+      return this.#each(writer.branches, branch => this.compare(reader, branch, depth))
+    if (reader.kind === 'union') return this.#anyBranch(reader, writer, depth)
+    if (reader.kind !== writer.kind)
+      return PROMOTIONS[writer.kind]?.includes(reader.kind) ? NONE : this.#mismatch(reader, writer)
+    if (isNamed(reader)) return this.#once(reader, writer as NamedType, depth)
+    if (reader.kind !== 'array' && reader.kind !== 'map') return NONE
+    this.#path.push(ELEMENT_KEYS[reader.kind])
+    const differences = this.compare(reader.element, (writer as typeof reader).element, depth + 1)
+    this.#path.pop()
+    return differences
+  }
+
+  /** Returns the differences of all items, with the index of each item in their paths. */
+  #each<Item>(items: readonly Item[], compare: (item: Item) => Differences): Differences {
+    let all: Set<Difference> | undefined
+    for (let index = 0; index < items.length && (all?.size ?? 0) < DIFFERENCES_MAX; index++) {
+      this.#path.push(index)
+      const differences = compare(items[index]!)
+      this.#path.pop()
+      if (differences.length === 0) continue
+      this.#budget.spend(differences.length)
+      all ??= new Set()
+      for (const difference of differences) all.add(difference)
+    }
+    return all ? [...all] : NONE
+  }
+
+  #anyBranch(reader: Union, writer: Type, depth: number): Differences {
+    let cause: Difference | undefined
+    for (const branch of this.#candidates(reader, writer)) {
+      const differences = this.compare(branch, writer, depth)
+      if (differences.length === 0) return NONE
+      if (branch.kind === writer.kind) cause ??= differences[0]
+    }
+    if (cause) return [{ ...cause, kind: 'MISSING_UNION_BRANCH' }]
+    const type = describe(writer)
+    return this.#found(
+      'MISSING_UNION_BRANCH',
+      `${this.#place()} can no longer be ${type}, which old data may have: add ${type} to its union`,
+      `${this.#place()} can now be ${type}, which old readers do not expect: take ${type} out of its type`,
+    )
+  }
+
+  /** Returns the branches that might read a type. An index keeps large unions from taking quadratic time. */
+  #candidates(union: Union, writer: Type): readonly Type[] {
+    if (!isNamed(writer) && union.branches.length <= 4) return union.branches.filter(one => !isNamed(one))
+    let index = this.#indexes.get(union)
+    if (!index) {
+      index = new Map()
+      this.#indexes.set(union, index)
+      for (const branch of union.branches) {
+        const keys = isNamed(branch) ? [`*.${branch.name.short}`, ...aliasesOf(branch)] : []
+        for (const key of [labelOf(branch), ...keys]) {
+          this.#budget.spend()
+          if (!index.get(key)?.push(branch)) index.set(key, [branch])
+        }
+      }
+    }
+    const others = isNamed(writer) ? [`*.${writer.name.short}`] : (PROMOTIONS[writer.kind] ?? [])
+    const candidates = [labelOf(writer), ...others].flatMap(key => index.get(key) ?? [])
+    this.#budget.spend(candidates.length >> 4)
+    return candidates
+  }
+
+  #once(reader: NamedType, writer: NamedType, depth: number): Differences {
+    let results = this.#results.get(reader)
+    if (!results) {
+      results = new Map()
+      this.#results.set(reader, results)
+    }
+    const known = results.get(writer)
+    if (known) return known
+    results.set(writer, NONE)
+    const ofNames = this.#names(reader, writer)
+    const ofContents = this.#contents(reader, writer, depth)
+    const differences = ofNames.length === 0 ? ofContents : [...ofNames, ...ofContents]
+    results.set(writer, differences)
+    return differences
+  }
+
+  #names(reader: NamedType, writer: NamedType): Differences {
+    this.#budget.spend(1 + reader.aliases.length)
+    if (reader.name.short === writer.name.short || aliasesOf(reader).includes(writer.name.full)) return NONE
+    const [ofReader, ofWriter] = [quote(reader.name.full), quote(writer.name.full)]
+    const canAlias = writer.name.namespace || !reader.name.namespace
+    return this.#found(
+      'NAME_MISMATCH',
+      `the ${describe(writer)} is now called ${ofReader}: keep the name` +
+        (canAlias ? `, or add ${ofWriter} to its aliases` : ''),
+      `the ${describe(reader)} is now called ${ofWriter}, which old readers do not know: keep the name`,
+      'name',
+    )
+  }
+
+  #contents(reader: NamedType, writer: NamedType, depth: number): Differences {
+    if (reader.kind === 'enum') return this.#symbols(reader, writer as EnumType)
+    if (reader.kind === 'record') return this.#fields(reader, writer as RecordType, depth)
+    const { size } = writer as typeof reader
+    if (size === reader.size) return NONE
+    const advice = (before: number, now: number) =>
+      `the size of the ${describe(reader)} has changed from ${before} to ${now}: keep it at ${before}`
+    return this.#found('FIXED_SIZE_MISMATCH', advice(size, reader.size), advice(reader.size, size), 'size')
+  }
+
+  #symbols(reader: EnumType, writer: EnumType): Differences {
+    if (reader.default !== undefined) return NONE
+    this.#budget.spend(writer.symbols.length)
+    const missing = writer.symbols.filter(symbol => !reader.ordinals.has(symbol))
+    if (missing.length === 0) return NONE
+    const more = missing.length > SYMBOLS_SHOWN ? ` and ${missing.length - SYMBOLS_SHOWN} more` : ''
+    const list = missing.slice(0, SYMBOLS_SHOWN).map(quote).join(', ') + more
+    return this.#found(
+      'MISSING_ENUM_SYMBOLS',
+      `the ${describe(reader)} lacks symbols that old data may have: keep ${list}, or add a default to the enum`,
+      `the ${describe(writer)} has symbols that old readers do not know: remove ${list}, ` +
+        'or first register a version in which the enum has a default',
+      'symbols',
+    )
+  }
+
+  #fields(reader: RecordType, writer: RecordType, depth: number): Differences {
+    const outer = this.#field
+    this.#path.push('fields')
+    const differences = this.#each(reader.fields, field => {
+      this.#field = field
+      const source = this.#sourceOf(field, writer)
+      if (!source) return field.default === undefined ? this.#missing(field, reader) : NONE
+      this.#path.push('type')
+      const differences = this.compare(field.type, source.type, depth + 1)
+      this.#path.pop()
+      return differences
+    })
+    this.#path.pop()
+    this.#field = outer
+    return differences
+  }
+
+  /** Returns the writer's field that has the name of a reader's field, or one of its aliases. */
+  #sourceOf(field: Field, writer: RecordType): Field | undefined {
+    this.#budget.spend(1 + field.aliases.length)
+    let source = writer.fieldsByName.get(field.name)
+    for (const alias of field.aliases) {
+      const other = writer.fieldsByName.get(alias)
+      if (source && other && !this.ambiguity) {
+        const problem = `${this.#place()} matches both ${quote(source.name)} and ${quote(alias)}`
+        this.ambiguity = this.#found(
+          'INCOMPATIBLE',
+          `${problem} of the old schema: remove its alias ${quote(alias)}`,
+          `in the old schema, ${problem} of the new one, because of an alias: rename ${quote(alias)}`,
+        )[0]
+      }
+      source ??= other
+    }
+    return source
+  }
+
+  #missing(field: Field, reader: RecordType): Differences {
+    // An enum's own default does not help here, but Confluent reports such a field under another kind.
+    const hasEnumDefault = field.type.kind === 'enum' && field.type.default !== undefined
+    const place = `${this.#place()} of ${quote(reader.name.full)}`
+    return this.#found(
+      hasEnumDefault ? 'TYPE_MISMATCH' : 'READER_FIELD_MISSING_DEFAULT_VALUE',
+      `add a default to ${place}, because old data lacks this field`,
+      `keep ${place}, because old readers need it, or first register a version in which it has a default`,
+    )
+  }
+
+  #mismatch(reader: Type, writer: Type): Differences {
+    const [place, ofReader, ofWriter] = [this.#place(), describe(reader), describe(writer)]
+    return this.#found(
+      'TYPE_MISMATCH',
+      `${place} is now ${ofReader}, but old data may have ${ofWriter}: keep the type, or use a union of both`,
+      `${place} can now be ${ofWriter}, but old readers expect ${ofReader}: keep the type`,
+    )
+  }
+
+  #place(): string {
+    const owner = this.#field ? `the field ${quote(this.#field.name)}` : 'the schema'
+    const last = this.#path.findLast(step => typeof step === 'string')
+    if (last === 'items') return `an item in ${owner}`
+    return last === 'values' ? `a value in ${owner}` : owner
+  }
+
+  #found(kind: string, forNewReader: string, forNewWriter: string, ...last: string[]): Differences {
+    this.#budget.spend(4 + (this.#path.length >> 2))
+    const path = `/${[...this.#path, ...last].join('/')}`
+    return [{ kind, path, advice: this.#isReaderNew ? forNewReader : forNewWriter }]
+  }
+}
+
+/** Returns the full names of the aliases that count. In Java, none can leave a namespace for the null one. */
+function aliasesOf({ name, aliases }: NamedType): string[] {
+  return aliases.filter(alias => alias.namespace || !name.namespace).map(alias => alias.full)
+}
