@@ -22,6 +22,12 @@ test('never matches a text above the length limit', () => {
   expect(new LinearPattern('a*').matches('a'.repeat(513))).toBe(false)
 })
 
+test('finds a pattern anywhere in a text of any length', () => {
+  const text = `${'a'.repeat(10_000)}b7c`
+  expect(new LinearPattern('b\\d').occursIn(text)).toBe(true)
+  expect(new LinearPattern('^(a+)+$').occursIn(text)).toBe(false)
+})
+
 test.each(['a{1000}'.repeat(9), `(?:${'ab'.repeat(9)}){1000}`, '\\Q[\\Ea{999}b{999}c{999}d{999}]'])(
   'refuses %s before it is compiled, and so before its syntax is checked',
   source => expect(() => new LinearPattern(`${source}(?=`)).toThrow(/steps/),

@@ -22,14 +22,15 @@ export class PatternError extends Error {
 const PATTERN_LENGTH_MAX = 1_000
 const STEPS_MAX = 1_000
 /**
- * Largest length of a text that is matched against a pattern, in characters. No pattern matches a longer
- * text.
+ * Largest length of a text that is matched as a whole, in characters. No pattern matches a longer text.
  */
 const TEXT_LENGTH_MAX = 512
 
 export class LinearPattern {
   /** An estimate of the memory that the compiled pattern takes. Matches do not add to it. */
   readonly bytes: number
+  /** The size of the compiled pattern. A match takes at most this many steps for each character. */
+  readonly steps: number
   readonly #expression: import('re2js').RE2JS
 
   /**
@@ -44,6 +45,7 @@ export class LinearPattern {
     this.#expression = compile(source)
     const steps = this.#expression.programSize()
     if (steps > STEPS_MAX) throw new PatternError(`takes more than ${STEPS_MAX} steps`)
+    this.steps = steps
     // Each step of an anchored pattern has its own copy of the ranges of its class of characters.
     const ranges = (/\[.*\]/s.exec(source)?.[0].length ?? 0) + UNICODE_RANGES * countUnicodeClasses(source)
     this.bytes = 16_384 + steps * (640 + 16 * ranges)
@@ -53,6 +55,11 @@ export class LinearPattern {
   matches(text: string): boolean {
     // Without a matcher, the library would build an automaton as it goes, of up to 8 MiB for each pattern.
     return text.length <= TEXT_LENGTH_MAX && this.#expression.matcher(text).matches()
+  }
+
+  /** Returns whether the pattern matches a part of a text of any length. The caller must bound the work. */
+  occursIn(text: string): boolean {
+    return this.#expression.matcher(text).find()
   }
 }
 
