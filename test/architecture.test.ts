@@ -306,6 +306,8 @@ describe('the world outside is handed in:', () => {
       what: 'node:module',
       in: [
         /^src\/base\/(?:crc32c|linear-pattern)\.ts$/,
+        // The validator of JSON Schema is loaded for the first payload.
+        /^src\/schemas\/json\/validator\.ts$/,
         // Only Windows needs a library to start programs.
         /^src\/base\/node\/given-program\.ts$/,
         /^src\/protocol\/compression\/native-library\.ts$/,

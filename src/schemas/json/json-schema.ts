@@ -1,0 +1,113 @@
+/**
+ * The format JSON Schema, in the drafts 4, 6, 7, 2019-09 and 2020-12. A schema without `$schema` has draft 7.
+ *
+ * A payload is one JSON value in UTF-8. Its numbers keep all their digits when it is printed or encoded, but
+ * they are checked as doubles.
+ */
+
+import { isJsonArray, isJsonObject, type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
+import { type Budget, type Format, type MessageIndexes, type Schema, SchemaError } from '../format.ts'
+import { differenceOf } from './advice.ts'
+import { Comparison } from './comparison.ts'
+import { CHARACTERS_PER_STEP, print, readPayload, readSchema } from './json-text.ts'
+
+import { readSubschemas, type Subschema } from './subschemas.ts'
+import { Validator } from './validator.ts'
+
+class JsonSchema implements Schema {
+  readonly root: Subschema
+  readonly #json: Json
+  #validator: Validator | undefined
+
+  constructor(json: Json, root: Subschema) {
+    this.#json = json
+    this.root = root
+  }
+
+  canonical(): string {
+    return print(this.#json, 'as sent')
+  }
+
+  normalized(): string {
+    return print(this.#json, 'sorted')
+  }
+
+  identity(): string {
+    return this.canonical()
+  }
+
+  formatted(): undefined {
+    return undefined
+  }
+
+  recordName(): string | undefined {
+    const title = isJsonObject(this.#json) ? this.#json.get('title') : undefined
+    return typeof title === 'string' ? title : undefined
+  }
+
+  check(payload: Buffer, _: MessageIndexes, budget: Budget): void {
+    this.#validate(textOf(payload), budget)
+  }
+
+  decode(payload: Buffer, _: MessageIndexes, budget: Budget): unknown {
+    return plain(this.#read(textOf(payload), budget))
+  }
+
+  toJson(payload: Buffer, _: MessageIndexes, budget: Budget): string {
+    return printJson(this.#read(textOf(payload), budget))
+  }
+
+  encode(json: string, _: MessageIndexes, budget: Budget): Buffer {
+    return Buffer.from(printJson(this.#read(json, budget)))
+  }
+
+  #read(text: string, budget: Budget): Json {
+    const json = readPayload(text, budget)
+    this.#validate(text, budget)
+    return json
+  }
+
+  #validate(text: string, budget: Budget): void {
+    budget.spend(Math.ceil(text.length / CHARACTERS_PER_STEP))
+    let value: unknown
+    try {
+      value = JSON.parse(text)
+    } catch (error) {
+      throw new SchemaError(`it is not JSON: ${(error as Error).message}`, { cause: error })
+    }
+    this.#validator ??= new Validator(this.root)
+    this.#validator.check(value, budget)
+  }
+}
+
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+function textOf(payload: Buffer): string {
+  try {
+    return decoder.decode(payload)
+  } catch (error) {
+    throw new SchemaError('it is not JSON: its bytes are not UTF-8', { cause: error })
+  }
+}
+
+/** Returns what `JSON.parse` would, but with a bigint for an integer that a number cannot hold. */
+function plain(json: Json): unknown {
+  if (isJsonArray(json)) return json.map(plain)
+  if (isJsonObject(json))
+    return Object.fromEntries(Array.from(json, ([name, member]) => [name, plain(member)]))
+  if (!(json instanceof JsonNumber)) return json
+  const value = Number(json.text)
+  return !Number.isSafeInteger(value) && /^-?\d+$/.test(json.text) ? BigInt(json.text) : value
+}
+
+export const jsonSchema: Format<JsonSchema> = {
+  parse({ text, dependencies }, budget, checks) {
+    const json = readSchema(text, budget)
+    return new JsonSchema(json, readSubschemas(json, dependencies, budget, checks === 'stored'))
+  },
+
+  differences(reader, writer, newer, budget, isLenient = false) {
+    const findings = new Comparison(budget, isLenient).compare(reader.root, writer.root)
+    return findings.map(finding => differenceOf(finding, newer))
+  },
+}

@@ -1,0 +1,103 @@
+/**
+ * Checks and runs the regular expressions of JSON Schemas.
+ *
+ * Confluent accepts a pattern if Java does. We run patterns only with RE2, whose time is linear. So a schema
+ * may have a pattern that we cannot run, such as one with a look-ahead.
+ */
+import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
+import type { Budget } from '../format.ts'
+import { cite } from './json-text.ts'
+
+/** A quoted text, an escape, or any other character. */
+const ATOM = String.raw`\\Q.*?(?:\\E|$)|\\(?:[pPxN]\{[^{}]*\}|x[\da-fA-F]{2}|u[\da-fA-F]{4}|k<\w+>|0[0-7]{1,3}|[cpP].|.)|.`
+const TOKEN = new RegExp(
+  String.raw`\(\?(?:[=!>]|<[=!]|<[a-zA-Z][a-zA-Z\d]*>|[idmsuxUc]*(?:-[idmsuxUc]*)?[:)])|(?:[*+?]|\{\d+(?:,\d*)?\})[?+]?|${ATOM}`,
+  'suy',
+)
+const TOKEN_IN_CLASS = new RegExp(ATOM, 'suy')
+const PROPERTY =
+  /^\\[pP](?:[CLMNPSZ]|\{(?:[CLMNPSZ][a-zC]?|(?:Is|In|java|\w+=).+|Lower|Upper|ASCII|Alpha|Digit|Alnum|Punct|Graph|Print|Blank|Cntrl|X?Digit|Space|L1|LD|all)\})$/
+
+/** Returns why Java refuses a pattern, if it does. */
+export function faultOfPattern(pattern: string, budget: Budget): string | undefined {
+  budget.spend(Math.ceil(pattern.length / 4))
+  let position = 0
+  let [groups, classes] = [0, 0]
+  let canRepeat = false
+  /** The last tokens of the current class of characters. */
+  let [first, second]: (string | undefined)[] = []
+  while (position < pattern.length) {
+    const expression = classes > 0 ? TOKEN_IN_CLASS : TOKEN
+    expression.lastIndex = position
+    const token = expression.exec(pattern)![0]
+    position += token.length
+    const unknown =
+      classes > 0 ? /^\\[^\W\d_adefhnrstvwDHQSVW]?$|^\\\d$/ : /^\\[^\W\d_abdefhnrstvwzABDGHQRSVWXZ]?$|^\\0$/
+    if (unknown.test(token) || (/^\\p/i.test(token) && !PROPERTY.test(token)))
+      return `it does not know ${cite(token)}`
+    if (token === '[') {
+      classes++
+      // A bracket that comes first is a member of the class.
+      position += /^\^?\]?/.exec(pattern.slice(position, position + 2))![0].length
+      first = second = undefined
+    } else if (classes > 0) {
+      if (token === ']') classes--
+      const isRange: boolean = second === '-' && first !== undefined && token !== ']'
+      if (isRange && (/^\\[dswhvp]/i.test(token) || (codeOf(token) ?? Infinity) < (codeOf(first!) ?? 0)))
+        return `${cite(`${first}-${token}`)} is no range`
+      first = isRange || /^\\[dswhvp]|^\]/i.test(second ?? '') ? undefined : second
+      second = isRange ? undefined : token
+    } else if (token === '{') return 'write `\\{` for a brace that begins no repetition'
+    else if (token[0] === '{') {
+      const [min, max] = token.match(/\d+/g)!.map(Number)
+      if (min! > (max ?? min!) || (max ?? min!) >= 2 ** 31) return `${cite(token)} is no range`
+    } else if (/^[*+?]/.test(token) && !canRepeat) return `${cite(token)} has nothing to repeat`
+    else if (token[0] === '(' && !token.endsWith(')')) groups++
+    else if (token === ')' && --groups < 0) return 'a `)` has no `(`'
+    canRepeat = classes > 0 || !/^[(|*+?{]/.test(token)
+  }
+  return classes > 0 ? 'a `[` has no `]`' : groups > 0 ? 'a `(` has no `)`' : undefined
+}
+
+/** Returns the code point of a token in a class, unless it is an escape with a letter such as `\n`. */
+function codeOf(token: string): number | undefined {
+  if (/^\\[xu]/.test(token)) return Number.parseInt(token.replace(/^..\{?/, ''), 16)
+  return /^\\\w/.test(token) ? undefined : token.codePointAt(token[0] === '\\' ? 1 : 0)
+}
+
+/** The memory for the compiled patterns of one schema. */
+const BYTES_MAX = 16 * 1024 * 1024
+
+/** The compiled patterns of a schema. */
+export class Patterns {
+  readonly #compiled = new Map<string, LinearPattern | undefined>()
+  #bytes = 0
+
+  /** Returns whether a part of the text matches, or undefined if RE2 cannot run the pattern. */
+  search(source: string, text: string, budget: Budget): boolean | undefined {
+    const pattern = this.#compiled.has(source) ? this.#compiled.get(source) : this.#compile(source, budget)
+    budget.spend(1 + Math.ceil(((pattern?.steps ?? 0) * text.length) / 16))
+    return pattern?.occursIn(text)
+  }
+
+  #compile(source: string, budget: Budget): LinearPattern | undefined {
+    let pattern: LinearPattern | undefined
+    try {
+      // RE2 spells a code point as `\x{20ac}`.
+      pattern = new LinearPattern(
+        source.replaceAll(/\\(?:u(\w{4})|.)/g, (all, code) => (code ? `\\x{${code}}` : all)),
+      )
+    } catch (error) {
+      if (!(error instanceof PatternError)) throw error
+    }
+    const bytes = pattern?.bytes ?? 0
+    this.#bytes += bytes
+    if (this.#bytes > BYTES_MAX) {
+      this.#compiled.clear()
+      this.#bytes = bytes
+    }
+    this.#compiled.set(source, pattern)
+    budget.spend(pattern ? Math.ceil(bytes / 64) : 10_000)
+    return pattern
+  }
+}
