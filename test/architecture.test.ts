@@ -314,6 +314,8 @@ describe('the world outside is handed in:', () => {
         /^src\/cli\/main\.ts$/,
       ],
     },
+    // It only checks that bytes are UTF-8.
+    { what: 'node:buffer', in: [/^src\/schemas\//] },
     // Groups use it only to compare values.
     { what: 'node:util', in: [/^src\/coordinator\/groups\//] },
     { what: 'node:http2', in: [/^src\/base\/node\/rpc-client\.ts$/] },
