@@ -6,6 +6,7 @@ import type { HostProcess } from './host-process.ts'
 import type { HttpServer } from './http.ts'
 import type { Network } from './network.ts'
 import type { Random } from './random.ts'
+import type { Thread } from './threads/thread.ts'
 
 export interface World {
   clock: Clock
@@ -15,4 +16,6 @@ export interface World {
   http: HttpServer
   readDocument: ReadDocument
   host: HostProcess
+  /** Returns a new thread for long computations. Without this, they run on the event loop. */
+  openThread?: (() => Thread) | undefined
 }

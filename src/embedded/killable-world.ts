@@ -13,6 +13,7 @@ import type { HostProcess } from '../base/host-process.ts'
 import type { HttpServer } from '../base/http.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
+import type { Thread } from '../base/threads/thread.ts'
 import type { TlsServer } from '../base/tls.ts'
 import type { World } from '../base/world.ts'
 
@@ -92,9 +93,10 @@ export class KillableWorld implements World {
   readonly http: HttpServer
   readonly readDocument: ReadDocument
   readonly host: HostProcess
+  readonly openThread: World['openThread']
   readonly #life = new Life()
 
-  constructor({ clock, random, disk, network, http, readDocument, host }: World) {
+  constructor({ clock, random, disk, network, http, readDocument, host, openThread }: World) {
     this.clock = new LifeClock(this.#life, clock)
     this.random = random
     this.disk = new LifeDisk(this.#life, disk)
@@ -105,6 +107,7 @@ export class KillableWorld implements World {
     }
     this.readDocument = (url, limits) => this.#life.wait(() => readDocument(url, limits))
     this.host = host
+    this.openThread = openThread && (() => threadOf(this.#life, openThread()))
   }
 
   get isKilled(): boolean {
@@ -222,6 +225,11 @@ function listenerOf(life: Life, listener: Listener): Listener {
     return life.wait(() => listener.close())
   }
   return { address: listener.address, close }
+}
+
+function threadOf(life: Life, thread: Thread): Thread {
+  life.hold(() => thread.close())
+  return { run: (task, input) => life.wait(() => thread.run(task, input)), close: () => thread.close() }
 }
 
 class LifeDisk implements Disk {

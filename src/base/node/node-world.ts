@@ -7,6 +7,7 @@ import { NodeHttpServer } from './node-http-server.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { readDocument } from './read-document.ts'
+import { NodeThread } from './threads/node-thread.ts'
 
 export function nodeWorld(): World {
   return {
@@ -17,5 +18,6 @@ export function nodeWorld(): World {
     http: new NodeHttpServer(),
     readDocument,
     host: new NodeHostProcess(),
+    openThread: () => new NodeThread(),
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Runs tasks in the worker thread of a disk. `task-thread.ts` sends the tasks from the main thread. Several
+ * Runs tasks in a worker thread. `task-thread.ts` sends the tasks from the main thread. Several
  * tasks can run at the same time.
  *
  * Only the main thread knows whether the folder is still locked. So a task asks it before it creates, renames
@@ -14,7 +14,8 @@ import { withOwnBuffers } from './own-buffers.ts'
 import type { TaskRequest, TaskResponse, ThreadStart } from './task-thread.ts'
 
 export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
-  const { syncs } = workerData as ThreadStart
+  const { syncs, served } = workerData as ThreadStart
+  served[0] = 1
   const nodeDisk = new NodeDisk({ syncs: new SharedCount(syncs), isBlocking: true })
   const clock = new NodeClock()
   const underWay = new Map<number, { aborted: AbortController; guard: RemoteGuard }>()

@@ -15,7 +15,9 @@ const never = new AbortController().signal
 
 /** Returns a thread that can run the given tasks. `tasks` is their JavaScript source text. */
 function threadWith(tasks: string): TaskThread {
-  return new TaskThread(program(`import { serveTasks } from '${server}'; serveTasks([${tasks}])`))
+  return new TaskThread({
+    program: program(`import { serveTasks } from '${server}'; serveTasks([${tasks}])`),
+  })
 }
 
 function program(text: string): URL {
@@ -99,7 +101,7 @@ test.each([
   ['ends while it works', 'process.exit(3)'],
   ['cannot be started', "import 'no such module'"],
 ])('the tasks of a thread that %s run on the event loop', async (_, text) => {
-  const disk = new NodeDisk({ thread: new TaskThread(program(text)) })
+  const disk = new NodeDisk({ thread: new TaskThread({ program: program(text) }) })
   const both = [1, 2].map(() => disk.offload(taskNamed('any'), undefined, never))
   expect(await Promise.all(both)).toEqual(['done on the event loop', 'done on the event loop'])
   expect(await disk.offload(taskNamed('any'), undefined, never)).toBe('done on the event loop')
@@ -115,7 +117,9 @@ test.each(['in a thread', 'on the event loop'])(
       return Promise.all(changes.map(change => change.then(String, error => error.message)))
     }
     const thread =
-      place === 'in a thread' ? threadWith(`{ name: 'change', run: ${run} }`) : new TaskThread(program(''))
+      place === 'in a thread'
+        ? threadWith(`{ name: 'change', run: ${run} }`)
+        : new TaskThread({ program: program('') })
     let isLost = false
     const guard = {
       // The lock is lost as soon as the task has created a file. Only a check shows this.

@@ -1,12 +1,13 @@
 /**
- * Runs the long tasks of a disk in a worker thread. The thread starts with the first task, and ends after ten
- * seconds without a task. The thread keeps the process alive only while a task is running. The code that runs
- * inside the thread is in `task-server.ts`.
+ * Runs long tasks, such as those of a disk, in a worker thread. The thread starts with the first task, and
+ * ends after some time without a task. The thread keeps the process alive only while a task is running. The
+ * code that runs inside the thread is in `task-server.ts`.
  */
 
 import type { Worker } from 'node:worker_threads'
 import type { Timer } from '../clock.ts'
 import type { DiskTask, Guard } from '../disk.ts'
+import type { Task } from '../threads/thread.ts'
 import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 import { programOf } from './threads/programs.ts'
@@ -36,10 +37,18 @@ export type TaskResponse =
 
 /**
  * Data that the thread receives at its start. `syncs` is in shared memory, and counts the syncs that are in
- * progress in the thread.
+ * progress in the thread. So is `served`, which the thread sets to 1 when its program has loaded.
  */
 export interface ThreadStart {
   syncs: Int32Array
+  served: Int32Array
+}
+
+export interface TaskThreadOptions {
+  /** Undefined if there is none, as in a bundle of an application. */
+  readonly program: URL | undefined
+  readonly name?: string
+  readonly idleMs?: number
 }
 
 /**
@@ -57,16 +66,22 @@ interface Waiting {
 }
 
 export class TaskThread {
-  readonly #program: URL | undefined
+  readonly #options: TaskThreadOptions
   readonly #syncs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+  readonly #served = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   readonly #waiting = new Map<number, Waiting>()
   #worker: Worker | undefined
   #isLost = false
   #idle: Timer | undefined
   #nextId = 0
 
-  constructor(program = programOf('worker', import.meta.url)) {
-    this.#program = program
+  constructor(options: TaskThreadOptions = { program: programOf('worker', import.meta.url) }) {
+    this.#options = options
+  }
+
+  /** Whether the program has ever been ready for tasks. */
+  get hasServed(): boolean {
+    return this.#served[0] === 1
   }
 
   /** Whether the thread is syncing a file. */
@@ -75,9 +90,9 @@ export class TaskThread {
   }
 
   async run<Input, Output>(
-    task: DiskTask<Input, Output>,
+    task: DiskTask<Input, Output> | Task<Input, Output>,
     input: Input,
-    signal: AbortSignal,
+    signal?: AbortSignal,
     guard?: Guard,
   ): Promise<Output> {
     this.#idle?.cancel()
@@ -85,7 +100,7 @@ export class TaskThread {
     const id = this.#nextId++
     const send = (request: TaskRequest) => worker.postMessage(request)
     const abort = () => send({ id, isAborted: true })
-    signal.addEventListener('abort', abort)
+    signal?.addEventListener('abort', abort)
     worker.ref()
     try {
       return await new Promise<Output>((resolve, reject) => {
@@ -93,19 +108,28 @@ export class TaskThread {
         // must not be added to `#waiting`.
         send({ id, name: task.name, input: withOwnBuffers(input) })
         this.#waiting.set(id, { guard, resolve: output => resolve(output as Output), reject })
-        if (signal.aborted) abort()
+        if (signal?.aborted) abort()
       })
     } finally {
-      signal.removeEventListener('abort', abort)
-      if (this.#waiting.size === 0) this.#rest(worker)
+      signal?.removeEventListener('abort', abort)
+      if (this.#waiting.size === 0 && worker === this.#worker) this.#rest(worker)
     }
   }
 
+  /** Ends the thread. Its tasks reject with a `ThreadLostError`. */
+  close(): void {
+    const worker = this.#worker
+    this.#idle?.cancel()
+    if (worker) this.#end(worker, undefined)
+    void worker?.terminate()
+  }
+
   #require(): Worker {
+    const { program } = this.#options
     if (this.#isLost) throw new ThreadLostError('it has ended before')
-    if (!this.#program) throw new ThreadLostError('a bundle does not have its program')
+    if (!program) throw new ThreadLostError('a bundle does not have its program')
     try {
-      this.#worker ??= this.#start(this.#program)
+      this.#worker ??= this.#start(program)
       return this.#worker
     } catch (error) {
       // Node's permission model can forbid worker threads.
@@ -118,15 +142,16 @@ export class TaskThread {
     // The module for worker threads is loaded on demand, because most processes never need it.
     const { Worker } = process.getBuiltinModule('node:worker_threads')
     const worker = new Worker(program, {
-      workerData: { syncs: this.#syncs } satisfies ThreadStart,
+      workerData: { syncs: this.#syncs, served: this.#served } satisfies ThreadStart,
       // The thread does not get the options of the process. Options such as `--input-type` may be valid only
       // for the main program.
       execArgv: [],
-      name: 'loggerhead-disk',
+      name: this.#options.name ?? 'loggerhead-disk',
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
     })
     worker.on('message', (answer: TaskResponse) => {
-      const waiting = this.#waiting.get(answer.id)!
+      const waiting = this.#waiting.get(answer.id)
+      if (!waiting) return // the thread was closed
       if ('asksGuard' in answer) {
         void refusalOf(waiting.guard).then(refusal =>
           worker.postMessage({ id: answer.id, refusal } satisfies TaskRequest),
@@ -151,7 +176,8 @@ export class TaskThread {
    */
   #rest(worker: Worker): void {
     worker.unref()
-    this.#idle = nodeClock.after(IDLE_MS, () => {
+    this.#idle?.cancel()
+    this.#idle = nodeClock.after(this.#options.idleMs ?? IDLE_MS, () => {
       this.#worker = undefined
       void worker.terminate()
     })

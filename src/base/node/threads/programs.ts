@@ -6,7 +6,10 @@
  * has put this code into a bundle of its own: a file of that name near it would be another program, and a
  * CommonJS bundle does not even know its address.
  */
-export function programOf(name: 'worker' | 'broker-thread', url: string | undefined): URL | undefined {
+export function programOf(
+  name: 'worker' | 'schema-worker' | 'broker-thread',
+  url: string | undefined,
+): URL | undefined {
   const [, source] = /^(.*\/src\/)base\/node\/[\w/-]+\.ts$/.exec(url ?? '') ?? []
   if (source) return new URL(`${name}.ts`, source)
   const isOurs = /\/(?:parts|commonjs)\/(?:base|caller)\.c?js$/.test(url ?? '')
