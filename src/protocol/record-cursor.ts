@@ -135,6 +135,16 @@ export class RecordCursor {
     return this.#position === this.#end
   }
 
+  /** Position of the key in the bytes. */
+  get keyAt(): number {
+    return this.#keyAt
+  }
+
+  /** Position of the value in the bytes. */
+  get valueAt(): number {
+    return this.#valueAt
+  }
+
   get key(): Buffer | null {
     return this.keyBytes < 0 ? null : this.#bytes.subarray(this.#keyAt, this.#keyAt + this.keyBytes)
   }
@@ -158,6 +168,24 @@ export class RecordCursor {
       headers.push({ key, value: this.#slice(this.#varint(this.#after)) })
     }
     return headers
+  }
+
+  /**
+   * Returns the value of the last header with a name, or null. It allocates nothing for the other headers.
+   */
+  findHeader(name: Buffer): Buffer | null {
+    let [foundAt, foundBytes] = [0, -1]
+    this.#after = this.#headersAt
+    for (let i = 0; i < this.headerCount; i++) {
+      const keyBytes = this.#varint(this.#after)
+      const keyAt = this.#after
+      const valueBytes = this.#varint(keyAt + keyBytes)
+      let same = 0
+      while (same < keyBytes && name[same] === this.#bytes[keyAt + same]) same++
+      if (same === keyBytes && same === name.length) [foundAt, foundBytes] = [this.#after, valueBytes]
+      if (valueBytes > 0) this.#after += valueBytes
+    }
+    return foundBytes < 0 ? null : this.#bytes.subarray(foundAt, foundAt + foundBytes)
   }
 
   /**

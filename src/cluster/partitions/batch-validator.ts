@@ -24,7 +24,13 @@ import {
 import { LimitError } from '../../protocol/errors.ts'
 import { Reader } from '../../protocol/reader.ts'
 import { withRecords } from '../../protocol/record.ts'
-import { BATCH_HEADER_BYTES, codecOf, maxTimestampOf, setMaxTimestamp } from '../../protocol/record-batch.ts'
+import {
+  BATCH_HEADER_BYTES,
+  codecOf,
+  maxTimestampOf,
+  recordCountOf,
+  setMaxTimestamp,
+} from '../../protocol/record-batch.ts'
 import { type BatchRules, walkRecordBytes, walkRecords } from '../../protocol/record-batch-check.ts'
 
 /** A topic's rules for batches, and the compression in which its log stores them. */
@@ -34,7 +40,15 @@ export interface StorageRules extends BatchRules {
   /** Codec in which the log stores its batches. If undefined, each batch keeps the producer's codec. */
   readonly codec: number | undefined
   readonly compressionLevel: number | undefined
+  /** The check of a topic that wants its records to have schemas. */
+  readonly checkRecords?: CheckRecords
 }
+
+/**
+ * Throws or rejects unless a topic accepts some records. They are well-formed and not compressed. Returns a
+ * promise only if it must wait.
+ */
+export type CheckRecords = (records: Buffer, count: number) => Promise<void> | undefined
 
 /**
  * Size in bytes above which a compressed batch is inflated by another thread. Inflating a batch of this size
@@ -57,7 +71,7 @@ export class BatchValidator {
    * not change the batch until the promise has settled.
    *
    * Throws or rejects with INVALID_RECORD, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION_TYPE or
-   * MESSAGE_TOO_LARGE.
+   * MESSAGE_TOO_LARGE, or with the error of `checkRecords`.
    */
   validate(
     batch: Buffer,
@@ -68,16 +82,22 @@ export class BatchValidator {
     const codec = codecOf(batch, 0)
     if (codec === Compression.none) {
       noteMaxTimestamp(batch, walkRecords(batch, 0, rules, nowMs))
-      if (!mustConvert(batch, rules)) return batch
-      return this.#convert(batch, batch.subarray(BATCH_HEADER_BYTES), rules)
+      if (!mustConvert(batch, rules) && !rules.checkRecords) return batch
+      return this.#accept(batch, batch.subarray(BATCH_HEADER_BYTES), rules)
     }
     const inflated = this.#inflate(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
     const finish = (records: Buffer) => {
       noteMaxTimestamp(batch, walkRecordBytes(batch, 0, records, 0, records.length, rules, nowMs))
       requireRecordsFit(records, rules)
-      return mustConvert(batch, rules) ? this.#convert(batch, records, rules) : batch
+      return this.#accept(batch, records, rules)
     }
     return isPromise(inflated) ? inflated.then(finish) : finish(inflated)
+  }
+
+  /** Returns a batch with well-formed records as the log stores it, if the topic accepts them. */
+  #accept(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
+    const store = () => (mustConvert(batch, rules) ? this.#convert(batch, records, rules) : batch)
+    return rules.checkRecords?.(records, recordCountOf(batch, 0))?.then(store) ?? store()
   }
 
   /**

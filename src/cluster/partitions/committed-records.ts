@@ -63,10 +63,14 @@ function* entriesOf(batch: Buffer, at: number, fromOffset: number): Iterable<Log
  * Reads committed records from an offset on. Resolves with undefined if they were deleted meanwhile, or if
  * the partition has moved to another directory.
  */
-async function readPart(partition: Partition, offset: number): Promise<LogSlice | undefined> {
+export async function readPart(
+  partition: Partition,
+  offset: number,
+  bytesMax = READ_BYTES,
+): Promise<LogSlice | undefined> {
   const { log } = partition
   try {
-    return await log.read(offset, READ_BYTES, log.committedEnd, true)
+    return await log.read(offset, bytesMax, log.committedEnd, true)
   } catch (error) {
     if (log === partition.log && offset >= log.startOffset) throw error
     return undefined

@@ -16,7 +16,7 @@ import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, type ErrorName, isRetriable, KafkaError } from '../../protocol/errors.ts'
 import {
   baseSequenceOf,
   isTransactional,
@@ -41,6 +41,7 @@ import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, type StorageRules } from './batch-validator.ts'
 import { skipLostOffsets } from './offset-jump.ts'
+import { PostponedBatches } from './postponed-batches.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 import { TransactionVerifier } from './transaction-verifier.ts'
 
@@ -105,6 +106,7 @@ export class Partition {
   readonly #appends = new Semaphore(1)
   readonly #watchers = new Set<() => void>()
   readonly #verifier = new TransactionVerifier()
+  #postponed: PostponedBatches | undefined
   readonly replica: Replica
   /** Resolves when what depends on this partition is ready, after this broker has begun to lead it. */
   ready: Promise<void> = READY
@@ -273,9 +275,11 @@ export class Partition {
   ): Promise<AppendResponse> {
     const { rules } = this
     ref?.retain()
+    // The batch may be refused long before its turn. Node ends a process that leaves a rejection unhandled.
+    if (isPromise(valid)) valid.catch(() => {})
     try {
       return await this.#appends.run(async () => {
-        const batch = await valid
+        const batch = isPromise(valid) ? await valid.catch(error => this.#postpone(records, error)) : valid
         this.replica.requireServing() // otherwise the state of the producer may be that of an old leader
         return this.#appendNow(batch, rules, batch === records ? ref : null, acks)
       })
@@ -286,10 +290,20 @@ export class Partition {
     }
   }
 
+  /** Throws the error of a batch, and remembers if its producer will send it again. */
+  #postpone(batch: Buffer, error: unknown): never {
+    if (isRetriable(errorCodeOf(error)) && !this.log.producers.has(producerIdOf(batch, 0))) {
+      this.#postponed ??= new PostponedBatches()
+      this.#postponed.note(batch)
+    }
+    throw error
+  }
+
   #appendNow(batch: Buffer, rules: PartitionRules, ref: BufferRef | null, acks: number): AppendResponse {
     const { log } = this
     if (this.replica.jump && !rules.hasOwnCounters) skipLostOffsets(this.replica, this.#clock)
     if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
+      if (this.#postponed && !log.producers.has(producerIdOf(batch, 0))) this.#postponed.requireTurn(batch)
       const verdict = log.producers.check(batch, 0)
       if (verdict.kind === 'append') this.#enterTransaction(batch)
       else {
@@ -419,6 +433,25 @@ export class Partition {
       : append()
     await flight.committed
     return baseOffset
+  }
+
+  /**
+   * Appends a batch that the broker has decided on, if nobody else has appended since: the log must end at
+   * `endOffset`, in `term`. Resolves with undefined if it does not. Does not wait for the commit.
+   */
+  appendAt(
+    batch: Buffer,
+    term: number,
+    endOffset: number,
+  ): Promise<{ committed: Promise<void> } | undefined> {
+    return this.#appends.run(async () => {
+      if (!this.replica.isServing || term !== this.leaderEpoch) return undefined
+      skipLostOffsets(this.replica, this.#clock)
+      if (endOffset !== this.log.endOffset) return undefined
+      if (this.replica.isReplicated) this.replica.followers?.requireInSync(this.rules.minInsyncReplicas)
+      const { flight } = this.replica.append(batch)
+      return { committed: this.#whenAcked(flight.committed, this.log.endOffset, this.rules) }
+    })
   }
 
   #requireTerm(term: number | undefined): void {
