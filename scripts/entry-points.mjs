@@ -18,7 +18,7 @@ export const entryPoints = Object.entries(manifest.exports)
   }))
 
 /** The package's own programs that share their files with the ES modules of the entry points. */
-export const programs = ['cli/main', 'broker-thread']
+export const programs = ['cli/main', 'broker-thread', 'schema-worker']
 
 /** The package's own programs that need little code. Each is one file with a copy of what it imports. */
 export const standalonePrograms = ['worker']

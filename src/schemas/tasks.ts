@@ -1,0 +1,196 @@
+/**
+ * The work that the registry does on schemas, as tasks for a worker thread. The event loop of a broker parses
+ * no schema, because even a small one may take long, and so does loading a format.
+ *
+ * Invariants:
+ * - The output of a task depends only on its input. The cache of parsed schemas only saves time.
+ * - A task returns an invalid schema or payload as a `Fault`. Whatever it throws is a bug.
+ */
+import { LRUCache } from 'lru-cache'
+import { JsonError, parseJson } from '../base/json/json-parser.ts'
+import type { Task } from '../base/threads/thread.ts'
+import {
+  Budget,
+  type Checks,
+  type Difference,
+  type MessageIndexes,
+  type Schema,
+  SchemaError,
+  SchemaLimitError,
+  type SchemaLimits,
+  type SchemaSource,
+} from './format.ts'
+import { loadFormat } from './formats.ts'
+
+/** A `SchemaError` as plain data. */
+export interface Fault {
+  readonly fault: string
+  readonly limit: keyof SchemaLimits | undefined
+}
+
+/** The input of every task on schemas. */
+export interface Job {
+  readonly limits: SchemaLimits
+}
+
+/** A schema with a short text that no other schema has, so that the cache need not compare long ones. */
+export interface KeyedSource extends SchemaSource {
+  readonly key: string
+}
+
+/** A parsed schema takes about this many bytes for each character of its texts. */
+const BYTES_PER_CHARACTER = 30
+const cache = new LRUCache<string, Schema>({ maxSize: 128 << 20 })
+
+async function parse(source: KeyedSource, { limits }: Job, checks: Checks = 'stored'): Promise<Schema> {
+  const key = `${source.key} ${checks} ${limits.depthMax} ${limits.stepsMax}`
+  const known = cache.get(key)
+  if (known) return known
+  const schema = (await loadFormat(source.type)).parse(source, new Budget(limits), checks)
+  cache.set(key, schema, { size: 4_096 + BYTES_PER_CHARACTER * lengthOf(source) })
+  return schema
+}
+
+/** Returns the number of characters in a schema and in all that it needs. */
+export function lengthOf({ text, dependencies }: SchemaSource): number {
+  return dependencies.reduce((sum, one) => sum + one.name.length + one.text.length, text.length)
+}
+
+function faultOf(error: unknown): Fault {
+  if (!(error instanceof SchemaError)) throw error
+  return { fault: error.message, limit: error instanceof SchemaLimitError ? error.limit : undefined }
+}
+
+function task<Input, Output>(
+  name: string,
+  run: (input: Input) => Promise<Output>,
+): Task<Input, Output | Fault> {
+  return { name, run: input => run(input).catch(faultOf) }
+}
+
+/** Checks a schema. Returns the text to store, and what `Schema.identity` says of that text. */
+export const prepareSchema = task(
+  'prepare-schema',
+  async (job: Job & { source: KeyedSource; checks: Checks; normalizes: boolean }) => {
+    const { source, checks, normalizes } = job
+    const schema = await parse(source, job, checks)
+    if (!normalizes) return { text: schema.canonical(), identity: schema.identity() }
+    const text = schema.normalized()
+    const normalized = await parse({ ...source, text, key: `${source.key} normalized` }, job)
+    return { text, identity: normalized.identity() }
+  },
+)
+
+export const formatSchema = task(
+  'format-schema',
+  async (job: Job & { source: KeyedSource; format: string }) => ({
+    text: (await parse(job.source, job)).formatted(job.format),
+  }),
+)
+
+export const nameRecord = task(
+  'name-record',
+  async (job: Job & { source: KeyedSource; indexes: MessageIndexes }) => ({
+    name: (await parse(job.source, job)).recordName(job.indexes),
+  }),
+)
+
+/** The directions in which a new schema must fit the old ones. */
+export interface Demand {
+  /** Whether it must read what they write. */
+  readonly isBackward: boolean
+  /** Whether they must read what it writes. */
+  readonly isForward: boolean
+  readonly isLenient: boolean
+}
+
+/**
+ * Compares a new schema with old ones of its format, until one does not fit. Returns how many have fitted. It
+ * ends early after the steps of one whole comparison, so that other tasks get their turn.
+ */
+export const compareSchemas = task(
+  'compare-schemas',
+  async (job: Job & Demand & { newer: KeyedSource; olders: readonly KeyedSource[] }) => {
+    const { isBackward, isForward, isLenient, limits } = job
+    const format = await loadFormat(job.newer.type)
+    const newer = await parse(job.newer, job)
+    let [fitting, steps] = [0, 0]
+    const compare = (reader: Schema, writer: Schema) => {
+      const budget = new Budget(limits)
+      const found = format.differences(
+        reader,
+        writer,
+        reader === newer ? 'reader' : 'writer',
+        budget,
+        isLenient,
+      )
+      steps += budget.steps
+      return found
+    }
+    for (; fitting < job.olders.length && steps < limits.stepsMax; fitting++) {
+      const older = await parse(job.olders[fitting]!, job)
+      const differences: Difference[] = [
+        ...(isBackward ? compare(newer, older) : []),
+        ...(isForward ? compare(older, newer) : []),
+      ]
+      if (differences.length > 0) return { fitting, differences }
+    }
+    return { fitting, differences: [] }
+  },
+)
+
+/** Steps that each byte of a payload adds to the budget of its batch. */
+const STEPS_PER_BYTE = 32
+/** Number of invalid payloads after which the others are not looked at. */
+const FAULTS_MAX = 100
+
+/**
+ * Checks payloads. `spans` has three numbers for each: the place of its schema in `messages`, and its start
+ * and end in `bytes`. Returns the invalid ones, by their place among the payloads.
+ */
+export const checkPayloads = task(
+  'check-payloads',
+  async (
+    job: Job & {
+      messages: readonly { source: KeyedSource; indexes: MessageIndexes }[]
+      bytes: Buffer
+      spans: Int32Array
+    },
+  ) => {
+    const { messages, bytes, spans, limits } = job
+    const schemas: (Schema | Fault)[] = []
+    for (const { source } of messages) schemas.push(await parse(source, job).catch(faultOf))
+    const budget = new Budget({ ...limits, stepsMax: limits.stepsMax + STEPS_PER_BYTE * bytes.length })
+    const faults: (Fault & { payload: number })[] = []
+    for (let at = 0; at < spans.length && faults.length < FAULTS_MAX && !faults.at(-1)?.limit; at += 3) {
+      const schema = schemas[spans[at]!]!
+      try {
+        if ('fault' in schema) faults.push({ ...schema, payload: at / 3 })
+        else schema.check(bytes.subarray(spans[at + 1], spans[at + 2]), messages[spans[at]!]!.indexes, budget)
+      } catch (error) {
+        faults.push({ ...faultOf(error), payload: at / 3 })
+      }
+    }
+    return { faults }
+  },
+)
+
+/** Parses a large body of a request. Only a value with few parts may go back to the event loop. */
+export const parseBody = task('parse-body', async (body: Buffer) => {
+  const text = body.toString()
+  try {
+    parseJson(text, { valuesMax: 10_000, depthMax: 20, allowsDuplicates: true })
+  } catch (error) {
+    throw error instanceof JsonError ? new SchemaError(error.message) : error
+  }
+  return { value: JSON.parse(text) as unknown }
+})
+
+export const SCHEMA_TASKS: readonly Task<never, unknown>[] = [
+  prepareSchema,
+  formatSchema,
+  nameRecord,
+  compareSchemas,
+  checkPayloads,
+  parseBody,
+]
