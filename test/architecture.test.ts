@@ -76,6 +76,7 @@ test('inside these folders too, a folder imports only from those below it', () =
     ],
     'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['regions'], ['server'], ['access', 'backup']],
     'src/services/etcd': [['grpc'], ['http'], ['.']],
+    'src/services/registry': [['state'], ['log'], ['http'], ['.']],
     'src/broker': [
       ['settings'],
       ['requests', 'internal-topics'],
@@ -180,8 +181,10 @@ describe('a service', () => {
   test('reaches the broker and the cluster only through its host', () => {
     const interfaces = [
       'broker/internal-topics/internal-topic',
+      'broker/internal-topics/shared-log',
       'broker/kv/kv-node',
       'broker/metrics/health',
+      'broker/settings/topics/schema-settings',
       'broker/settings/setting',
       'cluster/metadata/feature-level',
       'cluster/partitions/replicated-log',
@@ -414,7 +417,7 @@ describe('the world outside is handed in:', () => {
             path?.startsWith('src/base/node/') &&
             // The logger reads the real clock, because people read its timestamps.
             file.path !== 'src/base/json-logger.ts' &&
-            !/^src\/(base\/node|cli)\/|^src\/(index|store|queue|worker|broker-thread|global-setup)\.ts$/.test(
+            !/^src\/(base\/node|cli)\/|^src\/(index|store|queue|(schema-)?worker|broker-thread|global-setup)\.ts$/.test(
               file.path,
             ),
         )

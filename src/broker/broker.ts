@@ -89,7 +89,13 @@ import { TopicEncoder } from './requests/topic-encoder.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
 import type { ServiceClientOptions } from './service-clients/service-clients.ts'
 import { ConfigAlterations } from './settings/alter.ts'
-import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './settings/in-force.ts'
+import {
+  followSettings,
+  IgnoredSettings,
+  PartitionSettings,
+  type RecordChecks,
+  SettingsInForce,
+} from './settings/in-force.ts'
 import { type Config, ConfigError } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
 import { findIdleUsers } from './settings/security/idle-settings.ts'
@@ -110,6 +116,7 @@ export interface Extensions {
   onLocked(limiter: ConnectionLimiter): Promise<ServiceListeners>
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
   onReplica(topic: string): void
+  readonly recordChecks: RecordChecks
 }
 
 export interface StartOptions extends World {
@@ -140,6 +147,8 @@ export interface Broker {
   readonly readiness: Pick<Readiness, 'reason' | 'needsOperator' | 'whenReady'>
   /** The place where services register their metrics. */
   readonly registry: Metrics
+  /** Checks the bearer tokens that clients send to a service. */
+  readonly logins: Pick<Logins, 'checkToken'>
   /** Returns all metrics in the Prometheus text format. */
   metrics(): Promise<string>
   /** Returns the checks that decide whether the broker is ready to serve clients, each with its result. */
@@ -254,6 +263,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     context,
     readiness,
     registry: metrics,
+    logins: open.logins,
     metrics: () => metrics.text(),
     health: () => healthOf({ server: open.server, readiness, ...context }),
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
@@ -291,7 +301,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   await engines.prepare()
   const metadata = new Metadata()
   const settings = new SettingsInForce(config, metadata)
-  const topics = new PartitionSettings(settings, logger)
+  const topics = new PartitionSettings(settings, logger, start.extensions?.recordChecks)
   const askAsBroker: AskController = (api, version, request) =>
     askController({ cluster, clock }, api, version, INTERNAL_PRINCIPAL, null, request)
   const cluster: Cluster = await Cluster.open({

@@ -8,6 +8,7 @@ import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
 import { parseTopicSettings } from './settings/topic-settings.ts'
+import { requireEnforceable } from './settings/topics/schema-settings.ts'
 
 /** Sends a request of this broker to the controller, and returns the response. */
 export type AskController = (
@@ -55,7 +56,8 @@ export class TopicCreation {
   ): Promise<(TopicImage | KafkaError)[]> {
     const wanted = topics.map(topic => ({
       ...topic,
-      configs: () => parseTopicSettings(this.#settings, topic.configs),
+      configs: () =>
+        requireEnforceable(parseTopicSettings(this.#settings, topic.configs), this.#cluster.metadata),
     }))
     const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster

@@ -15,7 +15,8 @@ const HASH_BYTES = { sha256: 32, sha512: 64 } as const
 const CONCURRENCY = 2
 const semaphore = new Semaphore(CONCURRENCY)
 
-export function hash(name: HashName, bytes: Uint8Array): Buffer {
+/** MD5 is only for names that other programs compute too. */
+export function hash(name: HashName | 'md5', bytes: Uint8Array | string): Buffer {
   return crypto().createHash(name).update(bytes).digest()
 }
 

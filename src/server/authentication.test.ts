@@ -48,7 +48,10 @@ test.each([
       logger: silentLogger,
       passwords,
     }
-    const authenticated = authenticateAsListener({ clientHost, header: () => undefined }, context)
+    const authenticated = authenticateAsListener(
+      { clientHost, header: () => undefined },
+      { context, logins: { checkToken: async () => undefined } },
+    )
     expect(
       await authenticated.then(
         ({ user }) => user,

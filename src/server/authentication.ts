@@ -2,11 +2,13 @@
  * Authenticates the clients of HTTP, and decides who may read more than a broker's health.
  *
  * A client sends its name and password with each request, as browsers and scrapers do (Basic authentication,
- * RFC 7617). The users are those who log in to Kafka's listeners.
+ * RFC 7617). A client of a service may send a bearer token instead (RFC 6750). The users are those who log in
+ * to Kafka's listeners.
  */
 
 import { HttpError, type HttpRequest } from '../base/http.ts'
 import { canonicalIp } from '../base/ip-address.ts'
+import type { Broker } from '../broker/broker.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
 import { clientCertificatesOf } from '../broker/listener-tls.ts'
 import { isLoopback, type ListenerConfig } from '../broker/settings/listeners.ts'
@@ -17,7 +19,12 @@ import { json } from '../services/router.ts'
 
 type Credentials = Pick<HttpRequest, 'header' | 'clientHost'>
 
+interface Authenticator extends Pick<Broker, 'logins'> {
+  readonly context: Pick<BrokerContext, 'config' | 'logger' | 'passwords' | 'settings'>
+}
+
 const CHALLENGE = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-8"' }
+const TOKEN_CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 
 /**
  * Returns the name of the user who has sent a request. Throws an `HttpError` with status 401 if the password
@@ -47,27 +54,60 @@ async function authenticate(
  */
 export async function authenticateAsListener(
   request: Credentials,
-  context: Pick<BrokerContext, 'config' | 'logger' | 'passwords' | 'settings'>,
+  broker: Authenticator,
 ): Promise<Principal> {
-  const { config, settings } = context
+  const { context, logins } = broker
   const host = request.clientHost
-  const isLocal = isLoopback(canonicalIp(host) ?? host)
+  const { reachable, withPasswords, withTokens, isOpen } = listenersFor(
+    isLoopback(canonicalIp(host) ?? host),
+    context,
+  )
+  if (reachable.length === 0)
+    throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
+  if (isOpen) return { user: ANONYMOUS, host }
+  const [, token] = /^bearer +([\w.-]+)$/i.exec(request.header('authorization') ?? '') ?? []
+  if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0))
+    return { user: await authenticate(request, context), host }
+  if (withTokens.length === 0)
+    throw new HttpError(
+      json(403, {
+        error: 'the listeners demand certificates, and this port accepts only passwords and tokens',
+      }),
+    )
+  for (const { name } of token === undefined ? [] : withTokens) {
+    const user = await logins.checkToken(name, token!)
+    if (user !== undefined) return { user, host }
+  }
+  throw new HttpError(json(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
+}
+
+/** Returns whether `authenticateAsListener` takes no client for ANONYMOUS. */
+export function needsLogin(context: Authenticator['context']): boolean {
+  return [true, false].every(isLocal => !listenersFor(isLocal, context).isOpen)
+}
+
+/**
+ * Returns the listeners that a client on this machine or on another one can reach, and how it logs in there.
+ */
+function listenersFor(isLocal: boolean, { config, settings }: Authenticator['context']) {
   const reachable = config.listeners.filter(listener => isLocal || !isLoopback(listener.host))
   const hasSasl = ({ protocol }: ListenerConfig) => protocol.startsWith('SASL')
   const needsCertificate = ({ name, protocol }: ListenerConfig) =>
     protocol.endsWith('SSL') && clientCertificatesOf(settings, name, protocol) === 'required'
-  const takesPassword = (listener: ListenerConfig) =>
-    hasSasl(listener) &&
-    !needsCertificate(listener) &&
-    config.valueFor(listener.name, 'sasl.enabled.mechanisms').some(name => name !== 'OAUTHBEARER')
-  if (reachable.some(takesPassword)) return { user: await authenticate(request, context), host }
-  if (reachable.length === 0)
-    throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
-  if (reachable.some(listener => hasSasl(listener) || needsCertificate(listener)))
-    throw new HttpError(
-      json(403, { error: 'the listeners accept no passwords, and this port accepts nothing else' }),
+  const taking = (isWanted: (mechanism: string) => boolean) =>
+    reachable.filter(
+      listener =>
+        hasSasl(listener) &&
+        !needsCertificate(listener) &&
+        config.valueFor(listener.name, 'sasl.enabled.mechanisms').some(isWanted),
     )
-  return { user: ANONYMOUS, host }
+  return {
+    reachable,
+    withPasswords: taking(name => name !== 'OAUTHBEARER'),
+    withTokens: taking(name => name === 'OAUTHBEARER'),
+    isOpen:
+      reachable.length > 0 && !reachable.some(listener => hasSasl(listener) || needsCertificate(listener)),
+  }
 }
 
 /**

@@ -10,11 +10,15 @@ import { isError } from '../base/built-ins.ts'
 import { HttpError, type HttpRequest, type HttpResponse } from '../base/http.ts'
 import { responseTo } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
+import { SAME_THREAD, type Thread } from '../base/threads/thread.ts'
 import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { InternalTopic } from '../broker/internal-topics/internal-topic.ts'
+import type { PartitionSharedLog } from '../broker/internal-topics/partition-shared-log.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
+import type { SchemaRules } from '../broker/settings/topics/schema-settings.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
+import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { registeredEndpoints } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
@@ -30,6 +34,8 @@ export class HostedService {
   readonly topics: readonly InternalTopic[]
   readonly #context: ServiceContext<never>
   readonly #broker: Promise<Broker>
+  readonly #openThread: () => Thread
+  #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
   #service: Service | undefined
@@ -47,6 +53,7 @@ export class HostedService {
     this.definition = definition
     this.port = definition.port && portOf(definition.port, config)
     this.#broker = broker
+    this.#openThread = options.openThread ?? (() => SAME_THREAD)
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
     this.topics = (definition.topics ?? []).map(topic => ({
@@ -98,6 +105,25 @@ export class HostedService {
     return this.#loading
   }
 
+  /** Returns the log in the shared topic. Other brokers read it here without loading the service. */
+  sharedLog(): Promise<PartitionSharedLog> {
+    const serve = async (request: Buffer) => (await this.#require()).serve!(request)
+    const open = async () => {
+      const { PartitionSharedLog } = await import('../broker/internal-topics/partition-shared-log.ts')
+      return new PartitionSharedLog(this.definition.sharedTopic!, (await this.#broker).context, serve)
+    }
+    this.#sharedLog ??= open()
+    return this.#sharedLog
+  }
+
+  /** Returns the check for a topic that demands schemas. Its first use loads the service. */
+  checkOf(rules: SchemaRules): CheckRecords {
+    return (records, count) =>
+      this.#service
+        ? this.#service.checkRecords!(rules, records, count)
+        : this.#require().then(service => service.checkRecords!(rules, records, count))
+  }
+
   /** A service that has failed leaves the broker ready, because it still serves all other clients. */
   health(): readonly HealthCheck[] {
     const name = `service ${this.definition.name}`
@@ -118,17 +144,29 @@ export class HostedService {
     this.#isClosed = true
     await this.#open?.close()
     await this.#closeService()
+    void this.#sharedLog?.then(
+      log => log.close(),
+      () => {},
+    )
   }
 
   get #servedPort(): Port | undefined {
     return this.port && { ...this.port, endpoints: this.#open?.endpoints ?? [] }
   }
 
+  /** Returns the running service. Rejects with an error after which producers try again. */
+  async #require(): Promise<Service> {
+    await this.load()
+    if (this.#service) return this.#service
+    throw new KafkaError('NOT_ENOUGH_REPLICAS', `the service ${this.definition.name} is not available`)
+  }
+
   async #load(): Promise<PortHandlers> {
     const broker = await this.#broker
     const { open } = await this.definition.load()
     if (this.#isClosed) throw new Error('the broker stops')
-    const service = await open(serviceHostOf(this.definition.name, this.#context, broker, this.#servedPort))
+    const shared = { ...this.#context, openThread: this.#openThread, sharedLog: () => this.sharedLog() }
+    const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service
     if (this.#isClosed) await this.#closeService()
     const onError = (error: unknown) => {

@@ -11,6 +11,8 @@ import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
 import { NO_BODY } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
+import { PeerMethod } from '../cluster/links/peer-methods.ts'
+import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
 import { SERVICES } from '../services/index.ts'
 import { json } from '../services/router.ts'
@@ -69,10 +71,12 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     onReplica(topic) {
       for (const service of services) service.noteReplica(topic)
     },
+    recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
   }
   const closeServices = () => Promise.all(services.map(service => service.close()))
   try {
     const broker = await startBroker({ ...start, extensions })
+    serveSharedLogs(broker, services)
     phase.begin(broker)
     started.resolve(broker)
     return {
@@ -96,6 +100,17 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     await Promise.all([closeServices(), healthPort?.close()])
     throw error
   }
+}
+
+/** Passes each request for a shared log to the service whose topic it names. */
+function serveSharedLogs({ context }: Broker, services: readonly HostedService[]): void {
+  context.cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async ({ body }) => {
+    const end = body.indexOf(0)
+    const name = body.toString('utf8', 0, end)
+    const service = services.find(({ definition }) => definition.sharedTopic?.name === name)
+    if (!service) throw new KafkaError('UNSUPPORTED_VERSION')
+    return (await service.sharedLog()).serve(body.subarray(end + 1))
+  })
 }
 
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */

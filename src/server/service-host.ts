@@ -2,32 +2,39 @@
 
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
-import { isGranted } from '../broker/requests/access.ts'
+import { isAllowed, isGranted } from '../broker/requests/access.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
+import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
-import { authenticateAsListener } from './authentication.ts'
+import { authenticateAsListener, needsLogin } from './authentication.ts'
 
 /** `port` has the endpoints on which the service listens now. */
 export function serviceHostOf(
   name: string,
-  shared: ServiceContext<never>,
+  shared: ServiceContext<never> & Pick<ServiceHost, 'openThread' | 'sharedLog'>,
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
   const { context } = broker
+  const askingOf = ({ user, host: clientHost }: Principal) => ({
+    broker: context,
+    session: { user, clientHost, isInternal: false },
+  })
   return {
     ...shared,
     metrics: broker.registry,
     membership: membershipOf(broker, port),
     noteLimit: setting => context.limitHits.note<string>(setting),
-    authenticate: request => authenticateAsListener(request, context),
-    authorize({ user, host: clientHost }, operation, resource) {
-      const asking = { broker: context, session: { user, clientHost, isInternal: false } }
-      return isGranted(asking, operation, resource.type, resource.name)
+    authenticate: request => authenticateAsListener(request, broker),
+    get needsLogin() {
+      return needsLogin(context)
     },
+    authorize: (principal, operation, { type, name }) =>
+      isGranted(askingOf(principal), operation, type, name),
+    allows: (principal, operation, { type, name }) => isAllowed(askingOf(principal), operation, type, name),
     client: principal => broker.clientFor(principal, { clientId: name }),
     machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
       context.machines.of(topic.name, partition) as Promise<Machine>,

@@ -10,7 +10,7 @@ import { type Endpoint, parseEndpoint } from './endpoints.ts'
 
 /**
  * @example
- * { name: 'registry', title: 'the schema registry', setting: 'loggerhead.registry.listeners' }
+ * { name: 'schemas', title: 'the schema registry', setting: 'loggerhead.schemas.listeners' }
  */
 export interface PortDescription {
   /** The NAME in the settings `listener.name.NAME.ssl.*`, and in log events such as `NAME-port-taken`. */

@@ -8,6 +8,8 @@ export interface RouteMatch {
   readonly query: URLSearchParams
 }
 
+export type Routes<Handler> = Readonly<Record<`${string} /${string}`, Handler>>
+
 type RouteHandler = (request: HttpRequest, match: RouteMatch) => Promise<HttpResponse>
 
 /**
@@ -18,29 +20,44 @@ type RouteHandler = (request: HttpRequest, match: RouteMatch) => Promise<HttpRes
  * @example
  * router({ 'GET /users/:name': async (_, { parameters }) => json(200, { name: parameters.name }) })
  */
-export function router(handlers: Readonly<Record<`${string} /${string}`, RouteHandler>>): HttpHandler {
-  const routes = Object.entries(handlers).flatMap(([route, handler]) => {
-    const [method, path] = route.split(' ') as [string, string]
-    const methods = method === 'GET' ? ['GET', 'HEAD'] : [method]
-    return methods.map(method => ({ method, path, pattern: path.split('/'), handler }))
-  })
-  const paths = [...new Set(routes.map(({ path }) => path))]
+export function router(handlers: Routes<RouteHandler>): HttpHandler {
+  const find = routeFinder(handlers)
+  const paths = [...new Set(Object.keys(handlers).map(route => route.split(' ')[1]!))]
   return async request => {
     const path = request.url.split('?', 1)[0]!
-    const segments = path.split('/')
-    const matching = routes.filter(({ pattern }) => matches(pattern, segments))
-    if (matching.length === 0) return json(404, { error: 'not found', paths })
-    const route = matching.find(({ method }) => method === request.method)
-    if (route) {
+    const found = find(request.method, path.split('/'))
+    if ('handler' in found) {
       const query = new URLSearchParams(request.url.slice(path.length))
-      return route.handler(request, { parameters: parametersOf(route.pattern, segments), query })
+      return found.handler(request, { parameters: found.parameters, query })
     }
-    const methods = [...new Set(matching.map(({ method }) => method))]
+    const { methods } = found
+    if (methods.length === 0) return json(404, { error: 'not found', paths })
     return json(
       405,
       { error: `${path} supports only ${methods.join(' and ')}` },
       { allow: methods.join(', ') },
     )
+  }
+}
+
+/**
+ * Returns the search that `router` does, for an API with its own errors or handlers. The search takes the
+ * segments of a path. Without a matching route, it returns the methods that the path has.
+ */
+export function routeFinder<Handler>(handlers: Routes<Handler>) {
+  const routes = Object.entries(handlers).flatMap(([route, handler]) => {
+    const [method, path] = route.split(' ') as [string, string]
+    const methods = method === 'GET' ? ['GET', 'HEAD'] : [method]
+    return methods.map(method => ({ method, pattern: path.split('/'), handler }))
+  })
+  return (
+    method: string,
+    segments: readonly string[],
+  ): { handler: Handler; parameters: RouteMatch['parameters'] } | { methods: string[] } => {
+    const route = routes.find(route => route.method === method && matches(route.pattern, segments))
+    if (route) return { handler: route.handler, parameters: parametersOf(route.pattern, segments) }
+    const matching = routes.filter(({ pattern }) => matches(pattern, segments))
+    return { methods: [...new Set(matching.map(({ method }) => method))] }
   }
 }
 

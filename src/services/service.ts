@@ -12,12 +12,15 @@
 import type { HttpRequest } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
+import type { Thread } from '../base/threads/thread.ts'
 import type { World } from '../base/world.ts'
 import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
+import type { SharedLog, SharedTopic } from '../broker/internal-topics/shared-log.ts'
 import type { KvNode } from '../broker/kv/kv-node.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
 import type { EffectiveName, ValueOf } from '../broker/settings/broker-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'
+import type { SchemaRules } from '../broker/settings/topics/schema-settings.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import type { PeerTraffic } from '../cluster/links/peer-links.ts'
 import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
@@ -34,11 +37,11 @@ export type SettingGroup = Readonly<Record<string, Setting>>
  * The part of a service that every start loads. It must import the rest only with `import()` or as types.
  *
  * @example
- * export const registry = {
- *   name: 'registry',
- *   settings: { 'loggerhead.registry.listeners': endpoints('http://localhost:8081', { doc: '…' }) },
- *   port: { name: 'registry', title: 'the schema registry', setting: 'loggerhead.registry.listeners' },
- *   load: () => import('./registry.ts'),
+ * export const guestbook = {
+ *   name: 'guestbook',
+ *   settings: { 'loggerhead.guestbook.listeners': endpoints('http://localhost:8400', { doc: '…' }) },
+ *   port: { name: 'guestbook', title: 'the guestbook', setting: 'loggerhead.guestbook.listeners' },
+ *   load: () => import('./guestbook.ts'),
  * } satisfies ServiceDefinition
  */
 export interface ServiceDefinition {
@@ -50,6 +53,10 @@ export interface ServiceDefinition {
   readonly limits?: readonly string[]
   readonly port?: PortDescription
   readonly topics?: readonly ServiceTopic[]
+  /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
+  readonly sharedTopic?: SharedTopic
+  /** Whether it has `Service.checkRecords`. It is then loaded with the first batch that needs the check. */
+  readonly checksRecords?: boolean
   /** Internal topics of others. The service is loaded when one of them exists, as for its own. */
   readonly loadsWith?: readonly string[]
   /** Called once: for the first client, or when this broker has a replica of one of the topics. */
@@ -70,6 +77,10 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
 export interface Service extends Partial<PortHandlers> {
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
+  /** Answers `SharedLog.callLeader` of any broker. Callers get only the code of a `KafkaError`. */
+  serve?(request: Buffer): Promise<Buffer>
+  /** Checks the records of a batch for a topic that demands schemas, as `CheckRecords` says. */
+  checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
   reset?(): Promise<void> | void
   /** Called after its port has closed, and before the broker stops. */
@@ -93,12 +104,14 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   extends ServiceContext<Settings> {
   readonly metrics: Metrics
   readonly membership: Membership
+  /** Whether `authenticate` takes nobody for ANONYMOUS. */
+  readonly needsLogin: boolean
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
   noteLimit(setting: (keyof Settings & string) | EffectiveName): void
   /**
    * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that
-   * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617). Throws an `HttpError` with
-   * status 401, 403 or 429.
+   * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617) or a token (RFC 6750). Throws an
+   * `HttpError` with status 401, 403 or 429.
    */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Principal>
   /**
@@ -108,6 +121,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * host.authorize(principal, Operation.READ, { type: ResourceType.TOPIC, name: 'orders' })
    */
   authorize(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
+  /** Like `authorize`, but logs nothing. What a list hides from its reader is no refusal. */
+  allows(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
   /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
   client(principal: Principal): Promise<KafkaClient>
   /**
@@ -115,6 +130,10 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.
    */
   machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
+  /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
+  sharedLog(): Promise<SharedLog>
+  /** Returns a new thread for long computations. Close it. */
+  openThread(): Thread
   /** Returns the key-value store with its users. This loads its code, but does not create or open it. */
   kv(): Promise<KvNode>
 }

@@ -7,6 +7,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { SaslMechanism } from '../../security/sasl/mechanism.ts'
+import type { OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
 import { FailureDelays } from './failure-delays.ts'
 import { LoginGate, type LoginOutcomes, type RefusingDispatcher } from './login-gate.ts'
 import { type MechanismParts, mechanisms } from './mechanisms.ts'
@@ -46,6 +47,12 @@ export class Logins implements LoginOutcomes {
       sessionMs: mechanism => Math.max(0, config.valueFor(listener, 'connections.max.reauth.ms', mechanism)),
       outcomes: this,
     })
+  }
+
+  /** Returns the user whom a bearer token proves to a listener, or undefined if that refuses it. */
+  async checkToken(listener: string, token: string): Promise<string | undefined> {
+    const mechanism = this.#byListener.get(listener)?.get('OAUTHBEARER') as OAuthBearer | undefined
+    return (await mechanism?.check(token))?.user
   }
 
   /**

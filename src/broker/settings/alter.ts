@@ -20,6 +20,7 @@ import { findMeantSetting, withoutListener } from './listener-settings.ts'
 import { findUnknownLogDirs } from './load.ts'
 import { refusalOf, type Setting } from './setting.ts'
 import { findTopicSetting, parseTopicSettings } from './topic-settings.ts'
+import { requireEnforceable } from './topics/schema-settings.ts'
 
 /** The settings of one resource, by name. */
 type Settings = ReadonlyMap<string, string>
@@ -161,7 +162,7 @@ export class ConfigAlterations {
         `cleanup.policy of ${name} must be compact, which keeps the newest offsets of all groups`,
       )
     }
-    return overrides
+    return requireEnforceable(overrides, cluster.metadata)
   }
 
   #parseBroker(name: string, wanted: Settings): Settings {

@@ -8,6 +8,7 @@ import { findGroupDefault, groupDefaultText, groupSettings } from './group-setti
 import { findDynamicSetting, isDynamic, type SettingsInForce } from './in-force.ts'
 import { type Setting, typeCodes } from './setting.ts'
 import { findTopicSetting, type TopicOverrides, topicDefaultText, topicSettings } from './topic-settings.ts'
+import { isSchemaSetting } from './topics/schema-settings.ts'
 
 /** Kafka's codes for the source of a value. */
 const ConfigSource = {
@@ -67,7 +68,7 @@ export function describeAllBrokers(settings: SettingsInForce): DescribedConfig[]
 }
 
 export function describeTopic(settings: SettingsInForce, overrides: TopicOverrides): DescribedConfig[] {
-  return Object.keys(topicSettings).map(name => {
+  return [...Object.keys(topicSettings), ...[...overrides.keys()].filter(isSchemaSetting)].map(name => {
     const topic = findTopicSetting(name)!
     const fallback = topicDefaultText(settings, topic)
     const inherited = topic.broker === null ? [] : brokerSynonyms(settings, topic.broker)

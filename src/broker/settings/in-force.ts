@@ -12,6 +12,7 @@
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
+import type { CheckRecords } from '../../cluster/partitions/batch-validator.ts'
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import type { Cleaner } from '../../storage/directory/cleaner.ts'
 import type { ProducerStateOptions } from '../../storage/log/producers/producer-state.ts'
@@ -32,6 +33,7 @@ import {
   type TopicOverrides,
   whyIgnored,
 } from './topic-settings.ts'
+import { type SchemaRules, schemaRulesOf } from './topics/schema-settings.ts'
 
 const anyRate = long(LONG_MAX, { min: 0, dynamic: true })
 
@@ -166,6 +168,9 @@ export function followSettings(settings: SettingsInForce, followers: SettingsFol
   })
 }
 
+/** Returns the check for a topic that demands schemas. */
+export type RecordChecks = (rules: SchemaRules) => CheckRecords | undefined
+
 /**
  * Computes the settings of partitions, by topic. Most topics have no settings of their own. They share one
  * result, which is computed again when a default has changed.
@@ -173,12 +178,14 @@ export function followSettings(settings: SettingsInForce, followers: SettingsFol
 export class PartitionSettings {
   readonly #settings: SettingsReader
   readonly #logger: Logger
+  readonly #checkOf: RecordChecks | undefined
   #defaults: TopicSettings | undefined
   #hasWarned = false
 
-  constructor(settings: SettingsReader, logger: Logger) {
+  constructor(settings: SettingsReader, logger: Logger, checkOf?: RecordChecks) {
     this.#settings = settings
     this.#logger = logger
+    this.#checkOf = checkOf
   }
 
   of(topic: string, overrides: TopicOverrides): TopicSettings {
@@ -197,9 +204,12 @@ export class PartitionSettings {
 
   #compute(topic: string, overrides: TopicOverrides): TopicSettings {
     if (keepsAcksSynced(this.#settings, overrides)) this.#warnOfSyncs(topic)
+    const rules = partitionRulesOf(this.#settings, overrides)
+    const schemaRules = schemaRulesOf(topic, overrides)
+    const checkRecords = schemaRules && this.#checkOf?.(schemaRules)
     return {
       log: logSettingsOf(this.#settings, overrides),
-      rules: partitionRulesOf(this.#settings, overrides),
+      rules: checkRecords ? { ...rules, checkRecords } : rules,
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * Defines the 37 topic settings, which are the same as in Kafka 4.4. Also computes the values that logs and
- * partitions need.
+ * Defines the 37 topic settings of Kafka 4.4, and adds those of `topics/schema-settings`. Also computes the
+ * values that logs and partitions need.
  *
  * If a topic has a value of its own for a setting, that value is used. Otherwise the value of a broker
  * setting is used, or else Kafka's default. Some broker settings exist in several units (`log.retention.ms`,
@@ -20,6 +20,7 @@ import {
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { boolean, LONG_MAX, list, long, refusalOf, type Setting } from './setting.ts'
+import { isSchemaSetting, schemaSettings } from './topics/schema-settings.ts'
 
 export interface TopicSetting<T = unknown> {
   /**
@@ -94,6 +95,7 @@ function topic<T>(broker: keyof BrokerSettings | null, setting: Setting<T>): Top
 }
 
 export function findTopicSetting(name: string): TopicSetting | undefined {
+  if (isSchemaSetting(name)) return topic<unknown>(null, schemaSettings[name])
   return Object.hasOwn(topicSettings, name) ? topicSettings[name as TopicSettingName] : undefined
 }
 
@@ -106,7 +108,7 @@ const ownSettings = [
 
 /** Returns the reason why a topic setting has no effect. Returns undefined if it has an effect. */
 export function whyIgnored(name: string): TableEntry['ignored'] {
-  if (ownSettings.includes(name)) return undefined
+  if (ownSettings.includes(name) || isSchemaSetting(name)) return undefined
   const broker = findTopicSetting(name)?.broker
   return broker ? settingsTable.get(broker)!.ignored : 'planned'
 }

@@ -55,6 +55,8 @@ export const PeerMethod = {
   PLACE_REGION: numbered(5, FeatureLevel.REGIONS),
   /** Tells the leader of a partition that a share group's state has changed; see `state-notices`. */
   VERIFY_QUEUE: numbered(6, FeatureLevel.SHARE_GROUPS),
+  /** A request for the leader of a topic that a service shares with other writers; see `shared-log`. */
+  CALL_SHARED_LOG: numbered(7, FeatureLevel.SCHEMAS),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

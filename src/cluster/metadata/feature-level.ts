@@ -64,6 +64,8 @@ export const FeatureLevel = {
   ADDRESS_RANGES: 12,
   /** Share groups. An older broker would neither coordinate `__share_group_state` nor deliver records. */
   SHARE_GROUPS: 13,
+  /** The schema registry. An older leader would neither decide its writes nor check records. */
+  SCHEMAS: 14,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -81,10 +83,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   11: 'the key-value store can be split into regions',
   12: 'consumer groups (KIP-848), streams groups (KIP-1071), and access rules for ranges of addresses',
   13: 'share groups (KIP-932), which read a topic as a queue',
+  14: 'the schema registry, and the check of records against it',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 13
+export const NEWEST_LEVEL = 14
 
 /** The levels that a build supports. */
 export interface LevelRange {

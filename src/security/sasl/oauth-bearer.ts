@@ -35,16 +35,24 @@ export class OAuthBearer implements SaslMechanism {
     this.#onRefused = onRefused
   }
 
+  /** Returns the login that a token proves, or undefined if it is refused. */
+  async check(token: string): Promise<Login | undefined> {
+    try {
+      return await this.#check(token)
+    } catch (error) {
+      if (!(error instanceof TokenError)) throw error
+      this.#onRefused(error.message)
+      return undefined
+    }
+  }
+
   begin(): LoginExchange {
     let isRefused = false
     return {
       take: async (message: Buffer): Promise<LoginStep> => {
         if (isRefused) throw new LoginError(REFUSAL)
         const { token, authorizationId } = readFirstMessage(message)
-        const login = await this.#check(token).catch((error: unknown) => {
-          if (!(error instanceof TokenError)) throw error
-          this.#onRefused(error.message)
-        })
+        const login = await this.check(token)
         isRefused = !login
         if (!login) return { response: Buffer.from(REFUSAL) }
         if (authorizationId !== undefined && authorizationId !== login.user) throw new LoginError(OTHER_USER)

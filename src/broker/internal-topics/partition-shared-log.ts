@@ -1,0 +1,221 @@
+/**
+ * Implements `SharedLog` with a topic of the cluster. A request for another broker is
+ *
+ *     name of the topic │ 0 │ kind │ topic id (16 bytes) │ content
+ *
+ *     kind  receiver     content       response
+ *     1     controller                 nothing. The caller then knows every topic that existed before
+ *     2     leader                     end of what is committed (8 bytes)
+ *     3     leader       offset (8)    the offset after the batches (8), and the batches
+ *     4     leader       any           the response of the service
+ */
+import { pause, withinTime } from '../../base/clock.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { readPart } from '../../cluster/partitions/committed-records.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { NewRecord } from '../../protocol/logged-entry.ts'
+import { buildBatch, iterateRecords } from '../../protocol/record.ts'
+import { batchBytesOf, isControl } from '../../protocol/record-batch.ts'
+import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
+import type { BrokerContext } from '../context.ts'
+import { logSettingsOf, partitionRulesOf } from '../settings/topic-settings.ts'
+import { offsetsTopic } from './broker-topics.ts'
+import type { LogPlace, SharedLog, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
+
+const [KNOW_TOPICS, READ_INDEX, READ, CALL] = [1, 2, 3, 4]
+const TOPIC_ID_BYTES = 16
+const TIMEOUT_MS = 5_000
+const RETRY_MS = 20
+/** A reader applies this much in one turn of the event loop. */
+const READ_BYTES = 64 << 10
+const NOTHING = Buffer.alloc(0)
+
+/** Errors after which a request was certainly not carried out. */
+const NOT_DONE = new Set<number>([ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_CONTROLLER])
+const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
+
+type Parts = Pick<BrokerContext, 'clock' | 'cluster' | 'internalTopics' | 'refusesAppends' | 'settings'>
+
+export class PartitionSharedLog implements SharedLog {
+  readonly #topic: SharedTopic
+  readonly #parts: Parts
+  readonly #serveCall: (request: Buffer) => Promise<Buffer>
+  #isClosed = false
+
+  constructor(topic: SharedTopic, parts: Parts, serveCall: (request: Buffer) => Promise<Buffer>) {
+    this.#topic = topic
+    this.#parts = parts
+    this.#serveCall = serveCall
+  }
+
+  get topicId(): string | undefined {
+    return this.#image?.topicId
+  }
+
+  get form(): TopicForm | undefined {
+    const { cluster, settings } = this.#parts
+    const image = this.#image
+    if (!image) return undefined
+    const partition = this.#partition
+    const overrides = cluster.metadata.configsOf(ConfigResource.TOPIC, image.name)
+    const { isDeleted } = partition?.log.settings ?? logSettingsOf(settings, overrides)
+    const { batchBytesMax } = partition?.rules ?? partitionRulesOf(settings, overrides)
+    return { partitions: image.partitions.length, isDeleted, batchBytesMax }
+  }
+
+  get localEnd(): number {
+    return this.#partition?.log.committedEnd ?? 0
+  }
+
+  get tail(): SharedLog['tail'] {
+    const partition = this.#partition
+    if (!partition?.replica.isServing) return undefined
+    return { topicId: partition.topicId, offset: partition.log.endOffset, term: partition.leaderEpoch }
+  }
+
+  async create(): Promise<void> {
+    const { name, featureLevel, configs } = this.#topic
+    await this.#parts.internalTopics.require({
+      ...offsetsTopic,
+      name,
+      featureLevel,
+      create: (...cluster) => ({ ...offsetsTopic.create!(...cluster), partitions: 1, configs }),
+    })
+  }
+
+  readIndex(): Promise<LogPlace | undefined> {
+    return this.#retry(true, async () => {
+      // Another broker may have created the topic a moment ago.
+      if (!this.#image) await this.#askController()
+      const { topicId } = this
+      if (topicId === undefined) return undefined
+      return { topicId, offset: readUnsigned(await this.#askLeader(READ_INDEX, NOTHING, TIMEOUT_MS), 0) }
+    })
+  }
+
+  async read({ topicId, offset }: LogPlace): Promise<{ records: SharedRecord[]; end: number }> {
+    const response = await this.#retry(true, async () => {
+      if (topicId !== this.topicId) throw new KafkaError('UNKNOWN_TOPIC_ID')
+      const local = this.#partition
+      // A replica whose records are damaged leaves the work to the leader.
+      const own =
+        local && offset < this.localEnd ? await this.#read(local, offset).catch(() => undefined) : undefined
+      return own ?? this.#askLeader(READ, int64(offset), TIMEOUT_MS)
+    })
+    const records: SharedRecord[] = []
+    for (let at = 8; at < response.length; at += batchBytesOf(response, at)) {
+      for (const record of iterateRecords(response, at))
+        if (record.offset >= offset) records.push(isControl(response, at) ? { ...record, key: null } : record)
+    }
+    return { records, end: readUnsigned(response, 0) }
+  }
+
+  async append(records: readonly NewRecord[], { topicId, term, offset }: NonNullable<SharedLog['tail']>) {
+    const partition = this.#partition
+    if (partition?.topicId !== topicId) return undefined
+    const refusal = this.#parts.refusesAppends(partition)
+    if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
+    return partition.appendAt(buildBatch(records), term, offset)
+  }
+
+  callLeader(request: Buffer, { timeoutMs, isRepeatable }: { timeoutMs: number; isRepeatable: boolean }) {
+    return this.#retry(isRepeatable, () => this.#askLeader(CALL, request, timeoutMs))
+  }
+
+  /** Answers a request of any broker, without the name of the topic. */
+  async serve(request: Buffer): Promise<Buffer> {
+    const { cluster } = this.#parts
+    const [kind] = request
+    if (kind === KNOW_TOPICS) {
+      cluster.metadataLog.requireController()
+      await cluster.confirmController()
+      await cluster.metadataLog.whenReplayed(cluster.metadataLog.replica.majorityEnd)
+      return NOTHING
+    }
+    const partition = this.#partition
+    const topicId = request.toString('base64url', 1, 1 + TOPIC_ID_BYTES)
+    if (partition?.topicId !== topicId || !partition.replica.isServing)
+      throw new KafkaError('NOT_COORDINATOR')
+    const content = request.subarray(1 + TOPIC_ID_BYTES)
+    if (kind === CALL) return this.#serveCall(content)
+    if (kind === READ) return this.#read(partition, readUnsigned(content, 0))
+    await partition.replica.confirm()
+    return int64(partition.replica.majorityEnd)
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  get #image() {
+    return this.#parts.cluster.metadata.findTopic(this.#topic.name)
+  }
+
+  get #partition(): Partition | undefined {
+    const { topicId } = this
+    return topicId === undefined ? undefined : this.#parts.cluster.partitions.findById(topicId, 0)
+  }
+
+  async #read(partition: Partition, from: number): Promise<Buffer> {
+    const offset = Math.max(from, partition.log.startOffset)
+    const slice =
+      offset < partition.log.committedEnd ? await readPart(partition, offset, READ_BYTES) : undefined
+    const response = Buffer.concat([int64(slice?.nextOffset ?? offset), ...(slice?.parts ?? [])])
+    for (const ref of slice?.refs ?? []) ref.release()
+    return response
+  }
+
+  async #askController(): Promise<void> {
+    const { cluster, clock } = this.#parts
+    if (!cluster.hasOthers) return
+    const asking = cluster.peers.callController(
+      PeerMethod.CALL_SHARED_LOG,
+      this.#requestOf(KNOW_TOPICS),
+      TIMEOUT_MS,
+    )
+    await withinTime(clock, TIMEOUT_MS, asking, () => new KafkaError('REQUEST_TIMED_OUT'), 'know-topics')
+  }
+
+  #askLeader(kind: number, content: Buffer, timeoutMs: number): Promise<Buffer> {
+    const { cluster } = this.#parts
+    const image = this.#image
+    const leaderId = this.tail ? cluster.nodeId : image ? cluster.leadershipOf(image, 0).leaderId : -1
+    if (!image || leaderId < 0) throw new KafkaError('NOT_COORDINATOR')
+    const request = this.#requestOf(kind, Buffer.from(image.topicId, 'base64url'), content)
+    return cluster.peers.call(leaderId, PeerMethod.CALL_SHARED_LOG, request, timeoutMs)
+  }
+
+  #requestOf(kind: number, ...content: Buffer[]): Buffer {
+    return Buffer.concat([Buffer.from(this.#topic.name), Buffer.of(0, kind), ...content])
+  }
+
+  /** Calls `ask` again while there is no leader, for some seconds. */
+  async #retry<T>(isRepeatable: boolean, ask: () => Promise<T>): Promise<T> {
+    const { clock, cluster } = this.#parts
+    const { name, featureLevel } = this.#topic
+    cluster.metadata.requireLevel(featureLevel)
+    let failure = new KafkaError('LEADER_NOT_AVAILABLE', `${name} has no leader that this broker can reach`)
+    for (const deadline = clock.mono() + TIMEOUT_MS; clock.mono() < deadline && !this.#isClosed; ) {
+      try {
+        return await ask()
+      } catch (error) {
+        const code = errorCodeOf(error)
+        if (!NOT_DONE.has(code) && !MAYBE_DONE.has(code)) throw error
+        if (MAYBE_DONE.has(code))
+          failure = new KafkaError('REQUEST_TIMED_OUT', `the leader of ${name} has not answered`)
+        if (MAYBE_DONE.has(code) && !isRepeatable) break
+        await pause(clock, RETRY_MS, 'await-leader')
+      }
+    }
+    throw failure
+  }
+}
+
+function int64(value: number): Buffer {
+  const bytes = Buffer.allocUnsafe(8)
+  writeUnsigned(bytes, value, 0)
+  return bytes
+}

@@ -1,0 +1,214 @@
+/**
+ * Implements `Analyzer` with worker threads, and remembers its results. One thread serves requests, and one
+ * checks payloads, so that a long comparison holds up no producer. Each starts with its first task.
+ *
+ * Invariant: a task carries at most one large schema beside its subject, or about a mebibyte of small ones,
+ * because the event loop must copy them.
+ */
+import { LRUCache } from 'lru-cache'
+import { type Clock, TurnBudget } from '../../base/clock.ts'
+import type { Task, Thread } from '../../base/threads/thread.ts'
+import type { Checks, MessageIndexes, SchemaLimits } from '../../schemas/format.ts'
+import { isSchemaType, SCHEMA_TYPES } from '../../schemas/formats.ts'
+import {
+  checkPayloads,
+  compareSchemas,
+  type Demand,
+  type Fault,
+  formatSchema,
+  type KeyedSource,
+  lengthOf,
+  nameRecord,
+  parseBody,
+  prepareSchema,
+} from '../../schemas/tasks.ts'
+import { hash } from '../../security/hashes.ts'
+import { Code, type Limits, limitError, RegistryError } from './state/errors.ts'
+import type { Analyzer } from './state/matching.ts'
+import type { Resolved } from './state/queries.ts'
+import type { Definition } from './state/schema-definition.ts'
+import type { StoredSchema } from './state/state.ts'
+
+export const TASK_BYTES = 1 << 20
+
+export interface ThreadedAnalyzerOptions {
+  readonly limits: Limits
+  readonly clock: Clock
+  openThread(): Thread
+}
+
+export class ThreadedAnalyzer {
+  readonly #limits: Limits
+  readonly #jobLimits: SchemaLimits
+  readonly #clock: Clock
+  readonly #turns: TurnBudget
+  readonly #forRequests: Thread
+  readonly #forPayloads: Thread
+  /** Serializers send the same few texts again and again. */
+  readonly #prepared = new LRUCache<string, { text: string; identity: string }>({
+    maxSize: 16 << 20,
+    sizeCalculation: ({ text }) => 400 + 2 * text.length,
+  })
+  readonly #digests = new WeakMap<Definition, string>()
+  readonly #identities = new WeakMap<StoredSchema, string | undefined>()
+
+  constructor({ limits, clock, openThread }: ThreadedAnalyzerOptions) {
+    this.#limits = limits
+    this.#jobLimits = { depthMax: limits.depthMax, stepsMax: limits.stepsMax }
+    this.#clock = clock
+    this.#turns = new TurnBudget(clock)
+    this.#forRequests = openThread()
+    this.#forPayloads = openThread()
+  }
+
+  /** Returns the analyzer for one request. It begins no task after a time of the monotonic clock. */
+  until(deadlineMs: number): Analyzer {
+    const requireTime = () => {
+      if (this.#clock.mono() > deadlineMs)
+        throw new RegistryError(
+          Code.TIMEOUT,
+          'the schema could not be compared with all versions in time: try again, or choose a level that is not transitive',
+        )
+    }
+    return {
+      prepare: (schema, checks, normalizes) => this.#prepare(schema, checks, normalizes),
+      identify: (schema, resolve) => this.#identify(schema, resolve, requireTime),
+      compare: (newer, olders, demand) => this.#compare(newer, olders, demand, requireTime),
+    }
+  }
+
+  /** Returns the text of a schema for a value of the parameter `format`. */
+  async format(schema: Resolved, format: string): Promise<string> {
+    const { text } = await this.#run(formatSchema, { source: this.sourceOf(schema), format })
+    return text ?? schema.definition.schema
+  }
+
+  nameRecord(source: KeyedSource, indexes: MessageIndexes) {
+    return this.#forPayloads.run(nameRecord, { source, indexes, limits: this.#jobLimits })
+  }
+
+  checkPayloads(job: Omit<Parameters<typeof checkPayloads.run>[0], 'limits'>) {
+    return this.#forPayloads.run(checkPayloads, { ...job, limits: this.#jobLimits })
+  }
+
+  /** Parses the JSON of a large request. */
+  parseBody(body: Buffer) {
+    return this.#forRequests.run(parseBody, body)
+  }
+
+  /** Returns a schema as a thread needs it. Throws if its format is unknown. */
+  sourceOf({ definition, dependencies }: Resolved): KeyedSource {
+    const { schemaType: type, schema: text } = definition
+    if (!isSchemaType(type))
+      throw new RegistryError(
+        Code.INVALID_SCHEMA,
+        `schemaType is ${JSON.stringify(type.slice(0, 100))}, and must be one of ${SCHEMA_TYPES.join(', ')}`,
+      )
+    const needed = dependencies.map(({ name, version }) => ({ name, definition: version.schema.definition }))
+    const ofNeeded =
+      needed.length === 0
+        ? ''
+        : digestOf(JSON.stringify(needed.map(one => [one.name, this.#digestOf(one.definition)])))
+    return {
+      key: `${type} ${this.#digestOf(definition)} ${ofNeeded}`,
+      type,
+      text,
+      dependencies: needed.map(({ name, definition }) => ({ name, text: definition.schema })),
+    }
+  }
+
+  close(): void {
+    this.#forRequests.close()
+    this.#forPayloads.close()
+  }
+
+  async #prepare(schema: Resolved, checks: Checks, normalizes: boolean) {
+    const source = this.sourceOf(schema)
+    const key = `${source.key} ${checks} ${normalizes}`
+    const known = this.#prepared.get(key)
+    if (known) return known
+    const { text, identity } = await this.#run(prepareSchema, { source, checks, normalizes })
+    const prepared = { text, identity: digestOf(identity) }
+    this.#prepared.set(key, prepared)
+    return prepared
+  }
+
+  async #identify(
+    schema: StoredSchema,
+    resolve: () => Resolved,
+    requireTime: () => void,
+  ): Promise<string | undefined> {
+    await this.#turns.pause()
+    if (this.#identities.has(schema)) return this.#identities.get(schema)
+    requireTime()
+    try {
+      const { identity } = await this.#run(prepareSchema, {
+        source: this.sourceOf(resolve()),
+        checks: 'stored',
+        normalizes: false,
+      })
+      this.#identities.set(schema, digestOf(identity))
+    } catch (error) {
+      // Nothing is remembered, because what it refers to may still be imported.
+      if (!(error instanceof RegistryError)) throw error
+    }
+    return this.#identities.get(schema)
+  }
+
+  async #compare(resolved: Resolved, all: Iterable<Resolved>, demand: Demand, requireTime: () => void) {
+    const newer = this.sourceOf(resolved)
+    const rest = all[Symbol.iterator]()
+    const olders: KeyedSource[] = []
+    for (let index = 0; ; ) {
+      for (
+        let bytes = olders.reduce((sum, one) => sum + costOf(one), 0);
+        bytes < TASK_BYTES;
+        bytes += costOf(olders.at(-1)!)
+      ) {
+        const next = rest.next()
+        if (next.done) break
+        olders.push(this.sourceOf(next.value))
+      }
+      if (olders.length === 0) return undefined
+      requireTime()
+      const { fitting, differences } = await this.#run(
+        compareSchemas,
+        { newer, olders, ...demand },
+        'the schema cannot be compared with an earlier version',
+      )
+      index += fitting
+      if (differences.length > 0) return { index, differences }
+      olders.splice(0, fitting)
+    }
+  }
+
+  async #run<Input, Output extends object>(
+    task: Task<Input, Output | Fault>,
+    job: Omit<Input, 'limits'>,
+    problem = 'the schema is invalid',
+  ): Promise<Output> {
+    const output = await this.#forRequests.run(task, { ...job, limits: this.#jobLimits } as Input)
+    if (!('fault' in output)) return output
+    if (!output.limit) throw new RegistryError(Code.INVALID_SCHEMA, `${problem}: ${output.fault}`)
+    const what =
+      output.limit === 'depthMax'
+        ? 'the schema is nested too deeply'
+        : 'the work on the schema takes too many steps'
+    throw limitError(Code.INVALID_SCHEMA, this.#limits, output.limit, what, 'simplify it')
+  }
+
+  #digestOf(definition: Definition): string {
+    const digest = this.#digests.get(definition) ?? digestOf(definition.schema)
+    this.#digests.set(definition, digest)
+    return digest
+  }
+}
+
+/** Returns what it costs to send a schema to a thread, in bytes of text that cost as much. */
+export function costOf(source: KeyedSource): number {
+  return lengthOf(source) + 2_000 * (1 + source.dependencies.length)
+}
+
+function digestOf(text: string): string {
+  return hash('sha256', text).toString('base64')
+}

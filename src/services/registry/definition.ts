@@ -1,0 +1,28 @@
+/**
+ * A schema registry with the REST API of Confluent's, and with its records in the topic `_schemas`.
+ * docs/internals/schema-registry.md follows a request through its parts.
+ */
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { ServiceDefinition } from '../service.ts'
+import { LIMITS, settings } from './settings.ts'
+
+export const registry = {
+  name: 'registry',
+  settings,
+  limits: Object.values(LIMITS),
+  port: {
+    name: 'schemas',
+    title: 'the schema registry',
+    setting: 'loggerhead.schemas.listeners',
+    contents: 'schemas',
+    clients: 'schemas',
+  },
+  sharedTopic: {
+    name: '_schemas',
+    featureLevel: FeatureLevel.SCHEMAS,
+    // In a record, the quotes of a schema are escaped, so it is larger than its text.
+    configs: { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) },
+  },
+  checksRecords: true,
+  load: () => import('./registry.ts'),
+} satisfies ServiceDefinition

@@ -1,0 +1,141 @@
+/**
+ * Serves the REST API of Confluent's registry: finds the route of a request, and turns its result or its
+ * error into a response. Every error is `{"error_code":N,"message":"…"}`.
+ */
+import {
+  HttpError,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  type WritePart,
+} from '../../../base/http.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { type Routes, routeFinder } from '../../router.ts'
+import type { ServiceHost } from '../../service.ts'
+import { Code, RegistryError } from '../state/errors.ts'
+import { Call, type Parts, RawText, type Route } from './call.ts'
+import { DEFAULT_TYPE, responseTypeOf } from './media.ts'
+import { Rights } from './rights.ts'
+import { schemaRoutes } from './schemas.ts'
+import { contextNamed, scopeRoutes } from './scopes.ts'
+import { subjectRoutes } from './subjects.ts'
+
+/** The version of Confluent's registry whose answers this one gives. */
+const API_VERSION = '8.3.1'
+
+const otherRoutes: Routes<Route> = {
+  'GET /': () => ({}),
+  'POST /': () => ({}),
+  'GET /v1/metadata/id': (_, { clusterId }) => ({
+    scope: {
+      path: [],
+      clusters: { 'kafka-cluster': clusterId(), 'schema-registry-cluster': 'schema-registry' },
+    },
+  }),
+  'GET /v1/metadata/version': () => ({ version: API_VERSION, commitId: 'loggerhead' }),
+  'GET /v1/metadata/deployment': () => ({ attributes: [] }),
+  // Serializers ask these first, and use the name of the topic if they find none.
+  'GET /associations/resources/:namespace/:name': () => [],
+  'GET /associations/resources/:id': () => [],
+  'GET /associations/subjects/:subject': () => [],
+}
+
+const findRoute = routeFinder({ ...schemaRoutes, ...subjectRoutes, ...scopeRoutes, ...otherRoutes })
+
+/** Size of the parts in which a long list is sent. */
+const PART_BYTES = 64 << 10
+
+type Host = Pick<ServiceHost, 'authenticate' | 'authorize' | 'allows'>
+
+/** `onResponse` hears of each response, with its error if it has one. */
+export function registryApi(
+  host: Host,
+  parts: Parts,
+  onResponse: (status: number, error?: RegistryError) => void,
+): HttpHandler {
+  return async request => {
+    let type = DEFAULT_TYPE
+    try {
+      const rights = new Rights(host, await host.authenticate(request))
+      const { handler, ...match } = routeOf(request)
+      type = responseTypeOf(request.header('accept'))
+      const response = responseOf(await handler(new Call(request, parts, { rights, ...match }), parts), type)
+      onResponse(response.status)
+      return response
+    } catch (thrown) {
+      const error = registryErrorOf(thrown)
+      onResponse(error.status, error)
+      const headers = { ...(thrown instanceof HttpError && thrown.response.headers), 'content-type': type }
+      return {
+        status: error.status,
+        headers,
+        body: JSON.stringify({ error_code: error.code, message: error.message }),
+      }
+    }
+  }
+}
+
+/** Finds the route of a request. `/contexts/NAME` may precede any path, and a slash may follow it. */
+function routeOf({ method, url }: HttpRequest) {
+  const path = url.split('?', 1)[0]!
+  const segments = path.split('/').filter(Boolean)
+  const hasContext = segments[0] === 'contexts' && segments.length > 2
+  const [, named] = hasContext ? segments.splice(0, 2) : []
+  const found = findRoute(method, ['', ...(segments.length > 0 ? segments : [''])])
+  if ('methods' in found) {
+    if (found.methods.length === 0)
+      throw new RegistryError(Code.NOT_FOUND, `the registry has no path ${path}`)
+    throw new RegistryError(Code.METHOD_NOT_ALLOWED, `${path} supports only ${found.methods.join(', ')}`)
+  }
+  const context = named === undefined ? undefined : contextNamed(decode(named))
+  return { ...found, context, query: new URLSearchParams(url.slice(path.length)) }
+}
+
+function decode(segment: string): string {
+  try {
+    return decodeURIComponent(segment)
+  } catch {
+    throw new RegistryError(Code.BAD_REQUEST, `${segment} is not percent-encoded UTF-8`)
+  }
+}
+
+function responseOf(result: unknown, type: string): HttpResponse {
+  if (result === null) return { status: 204 }
+  const headers = { 'content-type': type }
+  if (result instanceof RawText) return { status: 200, headers, body: result.text }
+  const isLong = Array.isArray(result) && (result.length > 100 || typeof result[0] === 'object')
+  return { status: 200, headers, body: isLong ? write => writeList(result, write) : JSON.stringify(result) }
+}
+
+async function writeList(entries: readonly unknown[], write: WritePart): Promise<void> {
+  let part = '['
+  for (const [index, entry] of entries.entries()) {
+    part += (index > 0 ? ',' : '') + JSON.stringify(entry)
+    if (part.length < PART_BYTES) continue
+    await write(part)
+    part = ''
+  }
+  await write(`${part}]`)
+}
+
+/** Returns the error that the client gets. Throws a bug again, which the server then logs. */
+function registryErrorOf(error: unknown): RegistryError {
+  if (error instanceof RegistryError) return error
+  if (error instanceof HttpError) {
+    const { status, body } = error.response
+    const text = String(body ?? error.message).trim()
+    const message = text.startsWith('{') ? (JSON.parse(text) as { error: string }).error : text
+    if (status !== 413) return new RegistryError(status, message)
+    return new RegistryError(
+      Code.SCHEMA_TOO_LARGE,
+      `${message}: see loggerhead.schemas.schema.bytes.max`,
+      'schemaBytesMax',
+    )
+  }
+  if (!(error instanceof KafkaError)) throw error
+  if (error.error === 'LEADER_NOT_AVAILABLE')
+    return new RegistryError(Code.NO_LEADER, `${error.message}: try again`)
+  if (error.error === 'REQUEST_TIMED_OUT')
+    return new RegistryError(Code.TIMEOUT, `${error.message}: try again`)
+  return new RegistryError(Code.STORE_ERROR, `the topic _schemas cannot be used: ${error.message}`)
+}

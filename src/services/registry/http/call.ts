@@ -1,0 +1,190 @@
+/** A request of the API as its route sees it: who asks, the parameters, and the body. */
+import type { TurnBudget } from '../../../base/clock.ts'
+import type { HttpRequest } from '../../../base/http.ts'
+import type { Fault } from '../../../schemas/tasks.ts'
+import type { SchemaStore } from '../log/store.ts'
+import { Code, limitError, RegistryError } from '../state/errors.ts'
+import { type Fields, object } from '../state/fields.ts'
+import type { Proposal } from '../state/matching.ts'
+import { type Resolved, resolveAlias } from '../state/queries.ts'
+import { LATEST, readDefinition } from '../state/schema-definition.ts'
+import type { RegistryState } from '../state/state.ts'
+import { qualify } from '../state/subjects.ts'
+import { requireBodyType } from './media.ts'
+import type { Rights } from './rights.ts'
+
+/** The parts of the registry that all requests share. */
+export interface Parts {
+  readonly store: SchemaStore
+  readonly texts: {
+    format(schema: Resolved, format: string): Promise<string>
+    parseBody(body: Buffer): Promise<{ value: unknown } | Fault>
+  }
+  readonly turns: TurnBudget
+  readonly clusterId: () => string
+}
+
+/** Returns the value for the body of the response: a `RawText`, any JSON, or null for none. */
+export type Route = (call: Call, parts: Parts) => unknown
+
+/** A body that is sent as it is. */
+export class RawText {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+/**
+ * Size up to which the event loop parses a body. It is also the most that a config or annotations may have.
+ */
+const SMALL_BYTES = 128 << 10
+/** JSON writes a quote or a line break with two characters, and some clients a letter with six. */
+const ESCAPE_FACTOR = 4
+
+export class Call {
+  readonly rights: Rights
+  readonly parameters: Readonly<Record<string, string>>
+  readonly query: URLSearchParams
+  /** The context in a path that begins with `/contexts/NAME`. */
+  readonly context: string | undefined
+  readonly #request: HttpRequest
+  readonly #parts: Parts
+
+  constructor(
+    request: HttpRequest,
+    parts: Parts,
+    { rights, parameters, query, context }: Pick<Call, 'rights' | 'parameters' | 'query' | 'context'>,
+  ) {
+    this.#request = request
+    this.#parts = parts
+    this.rights = rights
+    this.parameters = parameters
+    this.query = query
+    this.context = context
+  }
+
+  /** The scope in the path. Without one, it is the context. */
+  get scope(): string {
+    return qualify(this.parameters.subject ?? '', this.context)
+  }
+
+  /** Returns the subject that the path means, if the user may do something with it. */
+  subject(state: RegistryState, operation: Parameters<Rights['require']>[0]): string {
+    const subject = resolveAlias(state, this.scope)
+    this.rights.require(operation, subject)
+    return subject
+  }
+
+  /** The version in the path. */
+  get version(): number {
+    const text = this.parameters.version!.trim()
+    const number = text.toLowerCase() === 'latest' ? LATEST : /^[+-]?\d+$/.test(text) ? Number(text) : 0
+    if (number === LATEST || (number > 0 && number < 2 ** 31)) return number
+    throw new RegistryError(
+      Code.INVALID_VERSION,
+      `the version is ${text}, and must be latest or a number from 1 to 2147483647`,
+    )
+  }
+
+  flag(name: string): boolean {
+    return this.query.get(name)?.toLowerCase() === 'true'
+  }
+
+  /**
+   * Returns the part of a list that `offset` and `limit` ask for. `select` gives the entries for each item,
+   * and none for one that is hidden. A long list takes several turns of the event loop.
+   */
+  async page<Item, Entry>(
+    items: Iterable<Item>,
+    select: (item: Item) => readonly Entry[],
+    limitMax = Infinity,
+  ): Promise<Entry[]> {
+    const [offset, wanted] = [this.#number('offset'), this.#number('limit')]
+    const end = Math.max(0, offset) + (wanted > 0 ? Math.min(wanted, limitMax) : limitMax)
+    const entries: Entry[] = []
+    let count = 0
+    for (const item of items) {
+      for (const entry of select(item)) if (count++ >= offset && count <= end) entries.push(entry)
+      if (count >= end) break
+      const pause = this.#parts.turns.pause()
+      if (pause) await pause
+    }
+    return entries
+  }
+
+  /** Returns the first of many items that passes a test. */
+  async find<Item>(items: Iterable<Item>, passes: (item: Item) => boolean): Promise<Item | undefined> {
+    for (const item of items) {
+      if (passes(item)) return item
+      const pause = this.#parts.turns.pause()
+      if (pause) await pause
+    }
+    return undefined
+  }
+
+  /** Returns the fields of the body. */
+  async fields(bytesMax = SMALL_BYTES): Promise<Fields> {
+    requireBodyType(this.#request.header('content-type'))
+    const body = await this.#request.body.read(bytesMax)
+    const parsed =
+      body.length > SMALL_BYTES ? await this.#parts.texts.parseBody(body) : parseSmall(body.toString())
+    if ('fault' in parsed)
+      throw new RegistryError(
+        Code.BAD_REQUEST,
+        `the body is no JSON that the registry takes: ${parsed.fault}`,
+      )
+    if (parsed.value === null) throw new RegistryError(Code.NO_BODY, 'the request needs a body')
+    return object(parsed.value, 'the body')
+  }
+
+  /** Returns the schema in the body, and all its fields. */
+  async proposal(): Promise<Omit<Proposal, 'subject'> & { fields: Fields }> {
+    const { limits } = this.#parts.store.view
+    const fields = await this.fields(SMALL_BYTES + ESCAPE_FACTOR * limits.schemaBytesMax)
+    const { schema, ...beside } = readDefinition(fields)
+    const bytes = Buffer.byteLength(schema)
+    if (bytes > limits.schemaBytesMax)
+      throw limitError(
+        Code.SCHEMA_TOO_LARGE,
+        limits,
+        'schemaBytesMax',
+        `the schema has ${bytes} bytes`,
+        'split it with references',
+      )
+    if (JSON.stringify(beside).length > SMALL_BYTES)
+      throw new RegistryError(
+        Code.SCHEMA_TOO_LARGE,
+        `references, metadata and rules may have ${SMALL_BYTES} bytes together`,
+      )
+    return { definition: { ...beside, schema }, normalizes: this.flag('normalize'), fields }
+  }
+
+  /**
+   * Returns the subject in the path, if the user may use it, and may see all that a schema for it refers to.
+   */
+  subjectFor(
+    { definition }: Pick<Proposal, 'definition'>,
+    state: RegistryState,
+    operation: 'DESCRIBE' | 'WRITE',
+  ): string {
+    const subject = this.subject(state, operation)
+    for (const reference of definition.references ?? []) this.rights.require('DESCRIBE', reference.subject)
+    return subject
+  }
+
+  #number(name: string): number {
+    const text = this.query.get(name) || '0'
+    if (/^[+-]?\d+$/.test(text)) return Number(text)
+    throw new RegistryError(Code.NOT_FOUND, `${name} is ${text}, and must be a number`)
+  }
+}
+
+function parseSmall(text: string): { value: unknown } | { fault: string } {
+  try {
+    return { value: text.trim() === '' ? null : JSON.parse(text) }
+  } catch (error) {
+    return { fault: (error as Error).message }
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * The rights of a user in the registry. Kafka's ACLs have no type for subjects, and a new one would break
+ * Kafka's tools. So a subject has the rights of the topic with its name, less its context and `-key` or
+ * `-value`.
+ */
+import { CLUSTER_NAME, Operation, ResourceType } from '../../../security/acl.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import type { ServiceHost } from '../../service.ts'
+import { Code, RegistryError } from '../state/errors.ts'
+import { isContext, topicOf } from '../state/subjects.ts'
+
+const CLUSTER = { type: ResourceType.CLUSTER, name: CLUSTER_NAME }
+
+export class Rights {
+  readonly #host: Pick<ServiceHost, 'authorize' | 'allows'>
+  readonly #principal: Principal
+
+  constructor(host: Pick<ServiceHost, 'authorize' | 'allows'>, principal: Principal) {
+    this.#host = host
+    this.#principal = principal
+  }
+
+  maySee(subject: string): boolean {
+    return this.#host.allows(this.#principal, Operation.DESCRIBE, {
+      type: ResourceType.TOPIC,
+      name: topicOf(subject),
+    })
+  }
+
+  get maySeeCluster(): boolean {
+    return this.#host.allows(this.#principal, Operation.DESCRIBE, CLUSTER)
+  }
+
+  require(operation: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'ALTER_CONFIGS', subject: string): void {
+    const name = topicOf(subject)
+    if (!this.#host.authorize(this.#principal, Operation[operation], { type: ResourceType.TOPIC, name }))
+      throw this.refusal(`${operation} on the topic ${name}, whose rights the subject ${subject} has`)
+  }
+
+  /** Throws unless the user may read the config and the mode of a scope. All may read those of a context. */
+  requireReader(scope: string): void {
+    if (!isContext(scope)) this.require('DESCRIBE', scope)
+  }
+
+  /** Throws unless the user may change the config and the mode of a scope. */
+  requireOwner(scope: string): void {
+    if (isContext(scope)) this.requireAdministrator()
+    else this.require('ALTER_CONFIGS', scope)
+  }
+
+  /** Throws unless the user may change what concerns all subjects, such as their ids. */
+  requireAdministrator(): void {
+    if (!this.#host.authorize(this.#principal, Operation.ALTER, CLUSTER))
+      throw this.refusal('ALTER on the cluster')
+  }
+
+  refusal(right: string): RegistryError {
+    return new RegistryError(Code.FORBIDDEN, `User:${this.#principal.user} needs ${right}`)
+  }
+}

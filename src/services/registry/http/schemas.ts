@@ -1,0 +1,151 @@
+/** The routes under `/schemas`: by id, by GUID, and the list of all. */
+import { SCHEMA_TYPES } from '../../../schemas/formats.ts'
+import type { Routes } from '../../router.ts'
+import { rulesOf } from '../state/annotations.ts'
+import { Code, RegistryError } from '../state/errors.ts'
+import { findById, resolveAlias, subjectsWith, type View } from '../state/queries.ts'
+import type { RegistryState, StoredSchema, Version } from '../state/state.ts'
+import { qualify } from '../state/subjects.ts'
+import { type Call, type Parts, RawText, type Route } from './call.ts'
+import { describeSchema, describeVersion, reformat } from './descriptions.ts'
+import { SCHEMAS_MAX } from './subjects.ts'
+
+export const schemaRoutes: Routes<Route> = {
+  'GET /schemas/ids/:id': readById,
+  'GET /schemas/ids/:id/schema': async (call, parts) => new RawText((await readById(call, parts)).schema),
+
+  'GET /schemas/ids/:id/subjects': (call, { store }) =>
+    store.read(async ({ state }) => {
+      let last: string | undefined
+      return listVersions(call, state, ({ subject }) => {
+        const isNew = subject !== last
+        last = subject
+        return isNew ? [subject] : []
+      })
+    }),
+
+  'GET /schemas/ids/:id/versions': (call, { store }) =>
+    store.read(({ state }) => listVersions(call, state, ({ subject, version }) => [{ subject, version }])),
+
+  'GET /schemas/guids/:guid': (call, parts) => {
+    const guid = call.parameters.guid!.toLowerCase()
+    const find = (state: RegistryState) => state.findByGuid(guid)[0]?.versions[0]
+    return readOne(
+      call,
+      parts,
+      find,
+      state => state.findByGuid(guid),
+      (version, view) => reformat(call, parts, view, version.subject, describeSchema(version)),
+    )
+  },
+
+  'GET /schemas/guids/:guid/ids': (call, { store }) =>
+    store.read(({ state }) =>
+      call.page(state.findByGuid(call.parameters.guid!.toLowerCase()), ({ context, id, versions }) =>
+        versions.some(({ subject }) => call.rights.maySee(subject)) ? [{ context, id }] : [],
+      ),
+    ),
+
+  'GET /schemas/types': () => SCHEMA_TYPES,
+  'GET /schemas': (call, { store }) => store.read(({ state }) => listSchemas(call, state)),
+}
+
+/** Returns the search for the id in the path. */
+function searchOf(call: Call): (state: RegistryState) => Version | undefined {
+  const { id } = call.parameters
+  if (!/^[+-]?\d+$/.test(id!) || Number(id) !== (Number(id) | 0))
+    throw new RegistryError(Code.NOT_FOUND, `the id is ${id}, and must be a number`)
+  const scope = qualify(call.query.get('subject') ?? '', call.context)
+  return state => findById(state, Number(id), resolveAlias(state, scope))
+}
+
+function readById(call: Call, parts: Parts) {
+  const find = searchOf(call)
+  const wantsMaxId = call.flag('fetchMaxId')
+  const describe = async (found: Version, view: View) => {
+    const { subject, version, schema } = found
+    const description = await reformat(call, parts, view, subject, {
+      subject,
+      version,
+      ...describeSchema(found),
+    })
+    return wantsMaxId ? { ...description, maxId: view.state.highestIds.get(schema.context) } : description
+  }
+  return readOne(call, parts, find, (_, { schema }) => [schema], describe)
+}
+
+/**
+ * Describes a schema by an id or a GUID. If this broker has it, and the response depends on nothing else, the
+ * leader is not asked. The user must be allowed to see a subject of one of the `equals`.
+ */
+async function readOne<Description>(
+  call: Call,
+  { store }: Parts,
+  find: (state: RegistryState) => Version | undefined,
+  equals: (state: RegistryState, found: Version) => readonly StoredSchema[],
+  describe: (version: Version, view: View) => Promise<Description>,
+): Promise<Description> {
+  const known = call.flag('fetchMaxId') ? undefined : store.peek(find)
+  if (known && call.rights.maySee(known.subject)) return describe(known, store.view)
+  return store.read(async view => {
+    const found = find(view.state)
+    if (!found) throw schemaNotFound(call)
+    return describe(
+      call.rights.maySee(found.subject) ? found : await requireVisible(call, equals(view.state, found)),
+      view,
+    )
+  })
+}
+
+/** Returns a version of some schemas whose subject the user may see. */
+async function requireVisible(call: Call, schemas: readonly StoredSchema[]): Promise<Version> {
+  const visible = await call.find(
+    schemas.flatMap(({ versions }) => versions),
+    ({ subject }) => call.rights.maySee(subject),
+  )
+  if (visible) return visible
+  throw call.rights.refusal('DESCRIBE on the topic of a subject that has this schema')
+}
+
+async function listVersions<Entry>(
+  call: Call,
+  state: RegistryState,
+  select: (version: Version) => Entry[],
+): Promise<Entry[]> {
+  const schema = searchOf(call)(state)?.schema
+  if (!schema) throw schemaNotFound(call)
+  await requireVisible(call, [schema])
+  const includesDeleted = call.flag('deleted')
+  return call.page([...schema.versions], version =>
+    (includesDeleted || !version.deletion) && call.rights.maySee(version.subject) ? select(version) : [],
+  )
+}
+
+async function listSchemas(call: Call, state: RegistryState) {
+  const [includesDeleted, isLatestOnly, ruleType] = [
+    call.flag('deleted'),
+    call.flag('latestOnly'),
+    call.query.get('ruleType'),
+  ]
+  const aliases = new Map<string, string[]>()
+  await call.find(call.flag('aliases') ? [...state.configs.keys()] : [], alias => {
+    const subject = resolveAlias(state, alias)
+    if (subject !== alias && call.rights.maySee(alias))
+      aliases.get(subject)?.push(alias) ?? aliases.set(subject, [alias])
+    return false
+  })
+  const versionsOf = (subject: string | undefined) =>
+    (subject && call.rights.maySee(subject) ? state.versionsOf(subject) : [])
+      .filter(({ deletion }) => includesDeleted || !deletion)
+      .slice(isLatestOnly ? -1 : 0)
+      .filter(
+        ({ schema }) => !ruleType || rulesOf(schema.definition.ruleSet).some(({ type }) => type === ruleType),
+      )
+  const subjects = subjectsWith(state, call.query.get('subjectPrefix') ?? '', call.context)
+  const versions = await call.page(subjects, versionsOf, SCHEMAS_MAX)
+  return versions.map(version => ({ ...describeVersion(version), aliases: aliases.get(version.subject) }))
+}
+
+function schemaNotFound({ parameters }: Call): RegistryError {
+  return new RegistryError(Code.SCHEMA_NOT_FOUND, `Schema ${parameters.id ?? parameters.guid} not found`)
+}

@@ -1,0 +1,122 @@
+/** The routes under `/config`, `/mode` and `/contexts`. */
+import type { Routes } from '../../router.ts'
+import { type Config, LEVELS, MODES } from '../state/config.ts'
+import { Code, RegistryError } from '../state/errors.ts'
+import { optional, text } from '../state/fields.ts'
+import { configOf, modeOf, ownConfigOf, ownModeOf, subjectsWith } from '../state/queries.ts'
+import { DEFAULT_CONTEXT } from '../state/subjects.ts'
+import type { Call, Parts, Route } from './call.ts'
+
+const OWN_MODES = MODES.filter(mode => mode !== 'FORWARD')
+
+export const scopeRoutes: Routes<Route> = {
+  'GET /config': readConfig,
+  'GET /config/:subject': readConfig,
+  'PUT /config': setConfig,
+  'PUT /config/:subject': setConfig,
+  'DELETE /config': deleteConfig,
+  'DELETE /config/:subject': deleteConfig,
+  'GET /mode': readMode,
+  'GET /mode/:subject': readMode,
+  'PUT /mode': setMode,
+  'PUT /mode/:subject': setMode,
+  'DELETE /mode': deleteMode,
+  'DELETE /mode/:subject': deleteMode,
+
+  'GET /contexts': (call, { store }) =>
+    store.read(async ({ state }) => {
+      const visible = [DEFAULT_CONTEXT]
+      const isVisible = (subject: string | undefined) => subject !== undefined && call.rights.maySee(subject)
+      for (const context of state.contexts.from())
+        if (call.rights.maySeeCluster || (await call.find(subjectsWith(state, '', context), isVisible)))
+          visible.push(context)
+      const prefix = call.query.get('contextPrefix') ?? ''
+      return call.page(visible, context => (context.startsWith(prefix) ? [context] : []))
+    }),
+
+  'DELETE /contexts/:subject': (call, { store }) => {
+    call.rights.requireAdministrator()
+    return store.write({ kind: 'delete-context', context: contextNamed(call.parameters.subject!) })
+  },
+}
+
+/** Returns the context that a path names as `.staging`, `staging` or `:.staging:`. */
+export function contextNamed(text: string): string {
+  const name = text.replace(/^:|:$/g, '')
+  if (name.includes(':'))
+    throw new RegistryError(Code.BAD_REQUEST, `the context ${text} has a colon in its name`)
+  return name.startsWith('.') ? name : `.${name}`
+}
+
+function readConfig(call: Call, { store }: Parts) {
+  const { scope } = call
+  call.rights.requireReader(scope)
+  return store.read(view => {
+    const config = call.flag('defaultToGlobal') ? configOf(view, scope) : ownConfigOf(view, scope)
+    if (config) return config
+    throw new RegistryError(
+      Code.NO_CONFIG,
+      `${scope} has no config of its own: add defaultToGlobal=true for the one that applies`,
+    )
+  })
+}
+
+/** A `PUT` calls the level `compatibility`, and all other requests `compatibilityLevel`. */
+async function setConfig(call: Call, { store }: Parts) {
+  const { scope } = call
+  call.rights.requireOwner(scope)
+  const fields = await call.fields()
+  const wanted = optional(fields, 'compatibility', text)
+  const level = LEVELS.find(level => level === wanted?.toUpperCase())
+  if (wanted !== undefined && !level)
+    throw new RegistryError(
+      Code.INVALID_LEVEL,
+      `compatibility is ${wanted}, and must be one of ${LEVELS.join(', ')}`,
+    )
+  const changes = { ...fields, compatibilityLevel: 'compatibility' in fields ? (level ?? null) : undefined }
+  const config = (await store.write({ kind: 'set-config', scope, changes })) as Config
+  return Object.fromEntries(
+    Object.entries(config).map(([name, value]) => [
+      name === 'compatibilityLevel' ? 'compatibility' : name,
+      value,
+    ]),
+  )
+}
+
+function deleteConfig({ rights, scope }: Call, { store }: Parts) {
+  rights.requireOwner(scope)
+  return store.write({ kind: 'delete-config', scope })
+}
+
+function readMode(call: Call, { store }: Parts) {
+  const { scope } = call
+  call.rights.requireReader(scope)
+  return store.read(({ state }) => {
+    const mode = call.flag('defaultToGlobal') ? modeOf(state, scope) : ownModeOf(state, scope)
+    if (mode) return { mode }
+    throw new RegistryError(
+      Code.NO_MODE,
+      `${scope} has no mode of its own: add defaultToGlobal=true for the one that applies`,
+    )
+  })
+}
+
+async function setMode(call: Call, { store }: Parts) {
+  const { scope } = call
+  call.rights.requireOwner(scope)
+  const wanted = optional(await call.fields(), 'mode', text)
+  const mode = OWN_MODES.find(mode => mode === wanted?.toUpperCase())
+  if (wanted !== undefined && !mode)
+    throw new RegistryError(
+      Code.INVALID_MODE,
+      `mode is ${wanted}, and must be one of ${OWN_MODES.join(', ')}`,
+    )
+  if (mode === 'IMPORT') call.rights.requireAdministrator()
+  await store.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') })
+  return { mode: wanted }
+}
+
+function deleteMode(call: Call, { store }: Parts) {
+  call.rights.requireOwner(call.scope)
+  return store.write({ kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') })
+}

@@ -1,0 +1,226 @@
+/** The routes under `/subjects` and `/compatibility`. */
+import type { Routes } from '../../router.ts'
+import { propertyOf } from '../state/annotations.ts'
+import { Code, RegistryError, subjectNotFound, versionNotFound } from '../state/errors.ts'
+import { int32, optional } from '../state/fields.ts'
+import {
+  findConflict,
+  type Inspection,
+  lookUp,
+  type Match,
+  type Proposal,
+  prepare,
+} from '../state/matching.ts'
+import {
+  configOf,
+  findVersion,
+  hasSubject,
+  liveVersionsOf,
+  missingVersion,
+  namesakesOf,
+  subjectsWith,
+} from '../state/queries.ts'
+import { describeMatch, type Registered } from '../state/registration.ts'
+import { LATEST } from '../state/schema-definition.ts'
+import type { RegistryState, Version } from '../state/state.ts'
+import { type Call, type Parts, RawText, type Route } from './call.ts'
+import { describeVersion, reformat } from './descriptions.ts'
+
+/** The most entries that Confluent's registry returns of a list of schemas. */
+export const SCHEMAS_MAX = 1_000
+
+export const subjectRoutes: Routes<Route> = {
+  'GET /subjects': (call, { store }) =>
+    store.read(({ state }) => {
+      const [isOnly, includesDeleted] = [call.flag('deletedOnly'), call.flag('deleted')]
+      const isListed = (subject: string) =>
+        isOnly
+          ? hasSubject(state, subject, true) && !hasSubject(state, subject, false)
+          : hasSubject(state, subject, includesDeleted)
+      const prefix = call.query.get('subjectPrefix') ?? (call.context === undefined ? ':*:' : '')
+      return call.page(subjectsWith(state, prefix, call.context), subject =>
+        subject && isListed(subject) && call.rights.maySee(subject) ? [subject] : [],
+      )
+    }),
+
+  async 'POST /subjects/:subject'(call, parts) {
+    const proposal = await call.proposal()
+    return parts.store.read(async inspection => {
+      const subject = call.subjectFor(proposal, inspection.state, 'DESCRIBE')
+      const match = await lookUpInContexts(inspection, { ...proposal, subject }, call.flag('deleted'))
+      if (!match) throw missingSchema(inspection.state, subject, call.flag('deleted'))
+      const { id, version, ...rest } = describeMatch(match)
+      return reformat(call, parts, inspection, match.version.subject, {
+        subject: match.version.subject,
+        version,
+        id,
+        ...rest,
+      })
+    })
+  },
+
+  'DELETE /subjects/:subject': async (call, { store }) =>
+    store.write({
+      kind: 'delete-subject',
+      subject: call.subject(await store.sync(), 'DELETE'),
+      isPermanent: call.flag('permanent'),
+    }),
+
+  'GET /subjects/:subject/metadata': (call, parts) =>
+    parts.store.read(async inspection => {
+      const subject = call.subject(inspection.state, 'DESCRIBE')
+      const values = call.query.getAll('value')
+      const wanted = [
+        ...new Map(
+          call.query
+            .getAll('key')
+            .slice(0, values.length)
+            .map((key, index) => [key, values[index]]),
+        ),
+      ]
+      const version = inspection.state
+        .versionsOf(subject)
+        .findLast(
+          ({ deletion, schema: { definition } }) =>
+            (!deletion || call.flag('deleted')) &&
+            definition.metadata &&
+            wanted.every(([key, value]) => propertyOf(definition, key) === value),
+        )
+      if (!version) throw missingSchema(inspection.state, subject, call.flag('deleted'))
+      return reformat(call, parts, inspection, subject, describeVersion(version))
+    }),
+
+  'GET /subjects/:subject/versions': (call, { store }) =>
+    store.read(({ state }) => {
+      const subject = call.subject(state, 'DESCRIBE')
+      const [isOnly, includesDeleted, isNegative] = ['deletedOnly', 'deleted', 'deletedAsNegative'].map(
+        name => call.flag(name),
+      )
+      if (!hasSubject(state, subject, isOnly! || includesDeleted!)) throw subjectNotFound(subject)
+      return call.page([...state.versionsOf(subject)], ({ version, deletion }) => {
+        if (isNegative) return [deletion ? -version : version]
+        return (isOnly ? deletion : includesDeleted || !deletion) ? [version] : []
+      })
+    }),
+
+  async 'POST /subjects/:subject/versions'(call, parts) {
+    const { store } = parts
+    const { fields, ...proposal } = await call.proposal()
+    const subject = call.subjectFor(proposal, await store.sync(), 'WRITE')
+    const [id = -1, version = 0] = [optional(fields, 'id', int32), optional(fields, 'version', int32)]
+    if (id >= 0) call.rights.requireAdministrator()
+    if (fields.schemaTagsToAdd?.toString() || fields.schemaTagsToRemove?.toString())
+      throw new RegistryError(
+        Code.INVALID_SCHEMA,
+        'this registry does not edit the tags of a schema: write them into its text',
+      )
+    const numbers = {
+      id: id >= 0 ? id : undefined,
+      version: version === 0 ? undefined : Math.max(version, LATEST),
+    }
+    const registered = (await store.write({
+      kind: 'register',
+      subject,
+      ...proposal,
+      ...numbers,
+    })) as Registered
+    return call.query.has('format')
+      ? store.read(view => reformat(call, parts, view, subject, registered))
+      : registered
+  },
+
+  'GET /subjects/:subject/versions/:version': readVersion,
+  'GET /subjects/:subject/versions/:version/schema': async (call, parts) =>
+    new RawText((await readVersion(call, parts)).schema),
+
+  'GET /subjects/:subject/versions/:version/referencedby': (call, { store }) =>
+    store.read(({ state }) => {
+      const referrers = [...state.referrersOf(requireVersion(call, state, true))].sort((a, b) => a.id - b.id)
+      const isShown = ({ deletion, subject }: Version) =>
+        (!deletion || call.flag('deleted')) && call.rights.maySee(subject)
+      return call.page(referrers, ({ id, versions }) => (versions.some(isShown) ? [id] : []), SCHEMAS_MAX)
+    }),
+
+  async 'DELETE /subjects/:subject/versions/:version'(call, { store }) {
+    const { version } = call
+    const subject = call.subject(await store.sync(), 'DELETE')
+    return store.write({ kind: 'delete-version', subject, version, isPermanent: call.flag('permanent') })
+  },
+
+  'POST /compatibility/subjects/:subject/versions': (call, parts) =>
+    testCompatibility(call, parts, liveVersionsOf),
+
+  'POST /compatibility/subjects/:subject/versions/:version': (call, parts) =>
+    testCompatibility(call, parts, (state, subject) => {
+      const version = findVersion(state, subject, call.version, false)
+      if (!version && call.version !== LATEST) throw versionNotFound(call.version)
+      return version ? [version] : []
+    }),
+}
+
+function readVersion(call: Call, parts: Parts) {
+  return parts.store.read(view => {
+    const version = requireVersion(call, view.state, call.flag('deleted'))
+    return reformat(call, parts, view, version.subject, describeVersion(version))
+  })
+}
+
+/** Returns the version in the path. A subject that names no context is looked for in all. */
+function requireVersion(call: Call, state: RegistryState, includesDeleted: boolean): Version {
+  const { version: number } = call
+  const subject = call.subject(state, 'DESCRIBE')
+  for (const namesake of namesakesOf(state, subject)) {
+    const version = findVersion(state, namesake, number, includesDeleted)
+    if (version) return version
+  }
+  throw missingVersion(state, subject, number, includesDeleted)
+}
+
+async function lookUpInContexts(
+  inspection: Inspection,
+  proposal: Proposal,
+  includesDeleted: boolean,
+): Promise<Match | undefined> {
+  const isEmpty = proposal.definition.schema.trim() === ''
+  for (const subject of isEmpty ? [] : namesakesOf(inspection.state, proposal.subject)) {
+    const isOther = subject !== proposal.subject
+    if (isOther && !hasSubject(inspection.state, subject, includesDeleted)) continue
+    const match = await lookUp(inspection, { ...proposal, subject }, includesDeleted).catch(error => {
+      // Another context need not have what the schema refers to.
+      if (!isOther || !isInvalidSchema(error)) throw error
+    })
+    if (match) return match
+  }
+  return undefined
+}
+
+async function testCompatibility(
+  call: Call,
+  { store }: Parts,
+  versionsOf: (state: RegistryState, subject: string) => readonly Version[],
+) {
+  const proposal = await call.proposal()
+  const isVerbose = call.flag('verbose')
+  const messages = await store.read(async inspection => {
+    const subject = call.subjectFor(proposal, inspection.state, 'DESCRIBE')
+    const versions = versionsOf(inspection.state, subject)
+    try {
+      const prepared = await prepare(inspection, { ...proposal, subject }, true)
+      const conflict = await findConflict(inspection, configOf(inspection, subject), prepared, versions)
+      return conflict?.reasons.map(reason => `against version ${conflict.version}: ${reason}`) ?? []
+    } catch (error) {
+      if (isVerbose && isInvalidSchema(error)) return [error.message]
+      throw error
+    }
+  })
+  return { is_compatible: messages.length === 0, ...(isVerbose && { messages }) }
+}
+
+function isInvalidSchema(error: unknown): error is RegistryError {
+  return error instanceof RegistryError && error.code === Code.INVALID_SCHEMA
+}
+
+function missingSchema(state: RegistryState, subject: string, includesDeleted: boolean): RegistryError {
+  if (!hasSubject(state, subject, includesDeleted)) return subjectNotFound(subject)
+  return new RegistryError(Code.SCHEMA_NOT_FOUND, `Schema not found in subject '${subject}'.`)
+}

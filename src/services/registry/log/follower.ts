@@ -1,0 +1,215 @@
+/**
+ * Keeps this broker's copy of the state in step with `_schemas`, whoever writes there.
+ *
+ * On the leader, the state also has the records that are not committed yet, so that the next decision can
+ * build on them, and many writes share one sync. If one of them fails, the copy is stale, and is built again.
+ *
+ * Invariants:
+ * - After `sync`, the state has every record that was committed before the call.
+ * - Nothing that was read from a state may be told to a client before `whenCommitted` has resolved with true.
+ * - A copy has every record since it was built. A gap in the offsets makes it stale, because compaction may
+ * have
+ *   removed a tombstone there.
+ */
+import { type Clock, nextTurn, pause, type Timer, withinTime } from '../../../base/clock.ts'
+import type { Logger } from '../../../base/logger.ts'
+import { Queue } from '../../../base/queue.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
+import type { LogPlace, SharedLog, SharedRecord } from '../../../broker/internal-topics/shared-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { type LoggedText, RegistryState } from '../state/state.ts'
+
+/** Time after which a broker without requests hears of a deletion, and no longer finds its id. */
+const POLL_MS = 1_000
+const TIMEOUT_MS = 5_000
+const RETRY_MS = 2
+
+/** A state, and the topic from which it was built. */
+export class Copy {
+  readonly topicId: string | undefined
+  readonly state: RegistryState
+  isStale = false
+  /** The batches in the state that are not known to be committed. One that fails stays here. */
+  readonly #pending = new Queue<number>()
+  #lastCommit: Promise<void> | undefined
+
+  constructor(topicId: string | undefined, state: RegistryState) {
+    this.topicId = topicId
+    this.state = state
+  }
+
+  /** The offset below which the state has only committed records. */
+  get committedEnd(): number {
+    return this.#pending.peek() ?? this.state.end
+  }
+
+  /** Resolves when it is known whether all that the state has now is committed. Undefined if it is. */
+  get commit(): Promise<void> | undefined {
+    return this.#pending.length > 0 ? this.#lastCommit : undefined
+  }
+
+  /** Applies a batch that this broker has appended. */
+  applyAhead(records: readonly LoggedText[], committed: Promise<void>): void {
+    this.#pending.push(records[0]!.offset)
+    for (const record of records) if (record.offset >= this.state.end) this.state.apply(record)
+    const outcome = committed.then(
+      () => true,
+      () => false,
+    )
+    this.#lastCommit = Promise.all([outcome, this.#lastCommit]).then(([isCommitted]) => {
+      if (!isCommitted) this.isStale = true
+      if (!this.isStale) this.#pending.shift()
+    })
+  }
+}
+
+export interface FollowerOptions {
+  readonly log: SharedLog
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+export class Follower {
+  readonly #options: FollowerOptions
+  readonly #reading = new Semaphore(1)
+  #copy = new Copy(undefined, new RegistryState())
+  /** The highest ids of the topics that were deleted while this broker ran. */
+  #earlierIds: ReadonlyMap<string, number> = new Map()
+  /** The question to the leader that is under way, and the one for which later callers wait. */
+  #asking: Promise<Copy> | undefined
+  #next: Promise<Copy> | undefined
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(options: FollowerOptions) {
+    this.#options = options
+  }
+
+  /** The newest copy. It may be behind, stale, or of a deleted topic. */
+  get copy(): Copy {
+    return this.#copy
+  }
+
+  /**
+   * The copy, if its topic still exists. Without any question to the leader, only an id is safe to read in
+   * it.
+   */
+  get currentCopy(): Copy | undefined {
+    return this.#copy.topicId === this.#options.log.topicId ? this.#copy : undefined
+  }
+
+  /** Reads what this broker's own replica has, which needs no leader, and begins to poll. */
+  async start(afterPoll: () => void): Promise<void> {
+    const { log, clock } = this.#options
+    const { topicId, localEnd } = log
+    // If this fails, the first request tries again, and gets the error.
+    if (topicId !== undefined && localEnd > 0)
+      await this.#catchUp({ topicId, offset: localEnd }).catch(() => {})
+    const poll = async () => {
+      if ((log.topicId ?? this.#copy.topicId) !== undefined) await this.sync().catch(() => {})
+      if (this.#isClosed) return
+      afterPoll()
+      this.#timer = clock.after(POLL_MS, poll, 'follow-schemas')
+    }
+    this.#timer = clock.after(0, poll, 'follow-schemas')
+  }
+
+  /** Resolves with a copy that has all that was committed before the call. Callers share their questions. */
+  sync(): Promise<Copy> {
+    const ask = () => {
+      this.#next = undefined
+      this.#asking = this.#ask().finally(() => {
+        this.#asking = undefined
+      })
+      return this.#asking
+    }
+    if (!this.#asking && !this.#next) return ask()
+    this.#next ??= this.#asking!.then(ask, ask)
+    return this.#next
+  }
+
+  /** Resolves with whether all that a copy has now is committed. If not, the caller must read again. */
+  async whenCommitted(copy: Copy): Promise<boolean> {
+    const { commit } = copy
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'too few replicas of _schemas answer')
+    if (commit) await withinTime(this.#options.clock, TIMEOUT_MS, commit, late, 'commit-schemas')
+    return !copy.isStale
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  async #ask(): Promise<Copy> {
+    while (true) {
+      const known = this.#copy
+      const { committedEnd } = known
+      const place = await this.#options.log.readIndex()
+      // The log has lost records, in a forced recovery.
+      if (place && place.topicId === known.topicId && place.offset < committedEnd) known.isStale = true
+      try {
+        return await this.#catchUp(place)
+      } catch (error) {
+        if (!(error instanceof KafkaError) || error.error !== 'UNKNOWN_TOPIC_ID') throw error
+      }
+    }
+  }
+
+  async #catchUp(place: LogPlace | undefined): Promise<Copy> {
+    const isUsable = () => this.#copy.topicId === place?.topicId && !this.#copy.isStale
+    if (isUsable() && this.#copy.state.end >= (place?.offset ?? 0)) return this.#copy
+    return this.#reading.run(async () => {
+      if (place && isUsable()) await this.#read(this.#copy, place, false)
+      if (isUsable()) return this.#copy
+      if (this.#copy.topicId !== place?.topicId && this.#copy.topicId !== undefined) this.#leaveTopic()
+      // Until the new copy is whole, the old one answers for ids.
+      const copy = new Copy(place?.topicId, new RegistryState(this.#earlierIds))
+      if (place) await this.#read(copy, place, true)
+      this.#copy = copy
+      return copy
+    })
+  }
+
+  #leaveTopic(): void {
+    const { highestIds, subjects } = this.#copy.state
+    this.#earlierIds = highestIds
+    const text = `the topic _schemas was deleted, and with it ${subjects.size} subjects: records with their ids can no longer be read, unless you restore them`
+    if (subjects.size > 0)
+      this.#options.logger.warn({ event: 'schemas-deleted', subjects: subjects.size }, text)
+    this.#copy = new Copy(undefined, new RegistryState(highestIds))
+  }
+
+  async #read(copy: Copy, { topicId, offset }: LogPlace, allowsGaps: boolean): Promise<void> {
+    const { log, clock } = this.#options
+    const { state } = copy
+    for (let movedAt = clock.mono(); state.end < offset && !copy.isStale; ) {
+      if (this.#isClosed || clock.mono() - movedAt > TIMEOUT_MS)
+        throw new KafkaError('REQUEST_TIMED_OUT', '_schemas cannot be read')
+      const from = state.end
+      const { records, end } = await log.read({ topicId, offset: from })
+      if (!allowsGaps && records.length !== end - from) copy.isStale = true
+      else for (const record of records) if (record.offset >= state.end) this.#apply(state, record)
+      if (!copy.isStale) state.end = Math.max(state.end, end)
+      if (end > from) movedAt = clock.mono()
+      // The leader's own disk may be slower than the majority.
+      if (state.end < offset) await (end > from ? nextTurn(clock) : pause(clock, RETRY_MS, 'read-schemas'))
+    }
+  }
+
+  #apply(state: RegistryState, { offset, timestamp, key, value }: SharedRecord): void {
+    const reason = state.apply({
+      offset,
+      timestamp,
+      key: key?.toString() ?? null,
+      value: value?.toString() ?? null,
+    })
+    if (reason === undefined) return
+    const fields = { event: 'schema-record-skipped', offset, reason }
+    this.#options.logger.limited(
+      'schema-record-skipped',
+      fields,
+      `the record at offset ${offset} of _schemas is skipped: ${reason}`,
+    )
+  }
+}

@@ -1,0 +1,122 @@
+/** The reads and writes that the registry offers to its API and to the check of records. */
+import type { Clock } from '../../../base/clock.ts'
+import type { Logger } from '../../../base/logger.ts'
+import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
+import { type Command, decide } from '../state/decisions.ts'
+import { RegistryError } from '../state/errors.ts'
+import type { Analyzer, Inspection } from '../state/matching.ts'
+import type { View } from '../state/queries.ts'
+import type { RegistryState, Version } from '../state/state.ts'
+import { Follower } from './follower.ts'
+import { DECISION_MS, Writer } from './writer.ts'
+
+export interface SchemaStoreOptions extends Omit<View, 'state'> {
+  readonly log: SharedLog
+  readonly clock: Clock
+  readonly logger: Logger
+  analyzerUntil(deadlineMs: number): Analyzer
+}
+
+/** Its methods reject with a `RegistryError`, or with a `KafkaError` if `_schemas` has no leader. */
+export class SchemaStore {
+  readonly #options: SchemaStoreOptions
+  readonly #follower: Follower
+  readonly #writer: Writer
+  #obstacle: string | undefined
+
+  constructor(options: SchemaStoreOptions) {
+    const { log, clock, logger } = options
+    const follower = new Follower({ log, clock, logger })
+    this.#options = options
+    this.#follower = follower
+    this.#writer = new Writer({
+      log,
+      follower,
+      clock,
+      decide: (state, command, deadlineMs) => decide(this.#inspect(state, deadlineMs), command),
+    })
+  }
+
+  /** The newest state, for metrics. */
+  get state(): RegistryState {
+    return this.#follower.copy.state
+  }
+
+  /** Why no write can be taken now, with the remedy. */
+  get obstacle(): string | undefined {
+    return this.#writer.findObstacle(this.state)
+  }
+
+  start(): Promise<void> {
+    return this.#follower.start(() => this.#warnOfObstacle())
+  }
+
+  /**
+   * Returns a version that `find` finds by its id or its GUID, without a question to the leader. An id never
+   * changes its meaning, so only a miss needs `read`.
+   */
+  peek(find: (state: RegistryState) => Version | undefined): Version | undefined {
+    const copy = this.#follower.currentCopy
+    const version = copy && find(copy.state)
+    return version && version.offset < copy.committedEnd ? version : undefined
+  }
+
+  /** Returns what a version that `peek` has found belongs to. */
+  get view(): View {
+    const { limits, defaultLevel } = this.#options
+    return { state: this.state, limits, defaultLevel }
+  }
+
+  /**
+   * Lets `look` read a state with every write that has ended before, on any broker. It may be called again.
+   * `isFresh` spares the question to the leader: an earlier read has asked it late enough.
+   */
+  async read<T>(look: (inspection: Inspection) => T | Promise<T>, isFresh = false): Promise<T> {
+    const deadlineMs = this.#options.clock.mono() + DECISION_MS
+    while (true) {
+      const known = isFresh ? this.#follower.currentCopy : undefined
+      const copy = known && !known.isStale ? known : await this.#follower.sync()
+      try {
+        const result = await look(this.#inspect(copy.state, deadlineMs))
+        if (await this.#follower.whenCommitted(copy)) return result
+      } catch (error) {
+        if (!(error instanceof RegistryError) || (await this.#follower.whenCommitted(copy))) throw error
+      }
+    }
+  }
+
+  /** Resolves with a state that has every write that has ended before. It may have uncommitted ones too. */
+  async sync(): Promise<RegistryState> {
+    return (await this.#follower.sync()).state
+  }
+
+  async write(command: Command): Promise<unknown> {
+    const response = await this.#writer.write(command)
+    // The client that has deleted an id must not find it here afterwards.
+    if (command.kind.startsWith('delete-')) await this.#follower.sync().catch(() => {})
+    return response
+  }
+
+  serve(request: Buffer): Promise<Buffer> {
+    return this.#writer.serve(request)
+  }
+
+  close(): void {
+    this.#follower.close()
+  }
+
+  #inspect(state: RegistryState, deadlineMs: number): Inspection {
+    const { limits, defaultLevel, analyzerUntil } = this.#options
+    return { state, limits, defaultLevel, analyzer: analyzerUntil(deadlineMs) }
+  }
+
+  #warnOfObstacle(): void {
+    const { obstacle } = this
+    if (obstacle && obstacle !== this.#obstacle)
+      this.#options.logger.warn(
+        { event: 'schemas-not-writable' },
+        `the schema registry takes no writes: ${obstacle}`,
+      )
+    this.#obstacle = obstacle
+  }
+}

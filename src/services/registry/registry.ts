@@ -1,0 +1,91 @@
+/**
+ * Opens the registry, and connects its parts:
+ *
+ *     http/ ─────────┐                 ┌─► state/    what the records amount to, and the decisions
+ *                    ├─► log/store ────┤
+ *     record-check ──┘                 └─► SharedLog of `_schemas`
+ *
+ *     analyzer ─► threads with `src/schemas`, for all work on the texts of schemas
+ */
+import { TurnBudget } from '../../base/clock.ts'
+import type { Service, ServiceHost } from '../service.ts'
+import { ThreadedAnalyzer } from './analyzer.ts'
+import { registryApi } from './http/api.ts'
+import { SchemaStore } from './log/store.ts'
+import { RecordCheck } from './record-check.ts'
+import { LIMITS, type settings } from './settings.ts'
+import type { Limits } from './state/errors.ts'
+
+export async function open(host: ServiceHost<typeof settings>): Promise<Service> {
+  const { clock, logger, openThread } = host
+  const limits = Object.fromEntries(
+    Object.entries(LIMITS).map(([name, setting]) => [name, host.settings.value(setting)]),
+  ) as Limits
+  const analyzer = new ThreadedAnalyzer({ limits, clock, openThread })
+  const store = new SchemaStore({
+    log: await host.sharedLog(),
+    clock,
+    logger,
+    limits,
+    defaultLevel: host.settings.value('loggerhead.schemas.compatibility'),
+    analyzerUntil: deadlineMs => analyzer.until(deadlineMs),
+  })
+  await store.start()
+  const turns = new TurnBudget(clock)
+  const recordCheck = new RecordCheck(store, analyzer, turns)
+  const responses = new Map<number, number>([[200, 0]])
+  registerMetrics(host, store, recordCheck, responses)
+  const parts = { store, texts: analyzer, turns, clusterId: () => host.membership.clusterId }
+  return {
+    http: registryApi(host, parts, (status, error) => {
+      responses.set(status, (responses.get(status) ?? 0) + 1)
+      if (error?.limit) host.noteLimit(LIMITS[error.limit])
+    }),
+    needsLogin: () => host.needsLogin,
+    serve: request => store.serve(request),
+    checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),
+    // All brokers have the same obstacle. If they were not ready, no client could reach them to remove it.
+    health: () =>
+      store.obstacle ? [{ name: 'schemas', ok: true, reason: `takes no writes: ${store.obstacle}` }] : [],
+    close() {
+      store.close()
+      analyzer.close()
+    },
+  }
+}
+
+function registerMetrics(
+  { metrics }: Pick<ServiceHost, 'metrics'>,
+  store: SchemaStore,
+  recordCheck: RecordCheck,
+  responses: ReadonlyMap<number, number>,
+): void {
+  metrics.gauge(
+    'loggerhead_schemas_subjects',
+    'Subjects in the schema registry, with the soft-deleted ones.',
+    () => store.state.subjects.size,
+  )
+  metrics.gauge('loggerhead_schemas_versions', 'Versions in the schema registry that are not deleted.', () =>
+    store.state.countLive(),
+  )
+  metrics.gauge(
+    'loggerhead_schemas_bytes',
+    'Size of the schema registry, as loggerhead.schemas.bytes.max counts it.',
+    () => store.state.bytes,
+  )
+  metrics.gauge(
+    'loggerhead_schemas_writable',
+    '0 if the settings or a record of _schemas keep the registry from taking writes, and otherwise 1.',
+    () => (store.obstacle ? 0 : 1),
+  )
+  metrics.counter(
+    'loggerhead_schemas_responses_total',
+    'Responses of the schema registry on this broker, by HTTP status.',
+    () => Array.from(responses, ([status, value]) => ({ labels: { status: String(status) }, value })),
+  )
+  metrics.counter(
+    'loggerhead_schemas_refused_batches_total',
+    'Batches that this broker has refused, because a record did not have or fit a registered schema.',
+    () => recordCheck.refusals,
+  )
+}

@@ -1,0 +1,58 @@
+/** The config and the mode of a scope: a subject, a context, or the whole registry. */
+import type { Demand } from '../../../schemas/tasks.ts'
+import { readMetadata, readRuleSet } from './annotations.ts'
+import { type Fields, flag, optional, text, unlessEmpty, word } from './fields.ts'
+
+export const LEVELS = [
+  'NONE',
+  'BACKWARD',
+  'BACKWARD_TRANSITIVE',
+  'FORWARD',
+  'FORWARD_TRANSITIVE',
+  'FULL',
+  'FULL_TRANSITIVE',
+] as const
+export type Level = (typeof LEVELS)[number]
+
+/** Only a record of Confluent's commercial registry has FORWARD. */
+export const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT', 'FORWARD'] as const
+export type Mode = (typeof MODES)[number]
+
+export type Config = Partial<ReturnType<typeof readConfig>>
+
+/** Reads a config. Its fields have the names and the order of Confluent's JSON. */
+export function readConfig(fields: Fields) {
+  const some = (name: string) => unlessEmpty(optional(fields, name, text))
+  return {
+    alias: some('alias'),
+    aliasForDeks: some('aliasForDeks'),
+    normalize: optional(fields, 'normalize', flag),
+    validateFields: optional(fields, 'validateFields', flag),
+    validateNewSchemas: optional(fields, 'validateNewSchemas', flag),
+    validateRules: optional(fields, 'validateRules', flag),
+    compatibilityLevel: optional(fields, 'compatibilityLevel', word(LEVELS)),
+    compatibilityPolicy: some('compatibilityPolicy')?.toUpperCase(),
+    compatibilityGroup: some('compatibilityGroup'),
+    defaultMetadata: optional(fields, 'defaultMetadata', readMetadata),
+    overrideMetadata: optional(fields, 'overrideMetadata', readMetadata),
+    defaultRuleSet: optional(fields, 'defaultRuleSet', readRuleSet),
+    overrideRuleSet: optional(fields, 'overrideRuleSet', readRuleSet),
+  }
+}
+
+/** Returns what a config demands of a new version, and whether of more old ones than the latest. */
+export function demandOf({
+  compatibilityLevel: level = 'NONE',
+  compatibilityPolicy,
+}: Config): Demand & { isTransitive: boolean } {
+  return {
+    isBackward: /^(?:BACKWARD|FULL)/.test(level),
+    isForward: /^(?:FORWARD|FULL)/.test(level),
+    isTransitive: level.endsWith('_TRANSITIVE'),
+    isLenient: compatibilityPolicy === 'LENIENT',
+  }
+}
+
+export function isImporting(mode: Mode): boolean {
+  return mode === 'IMPORT' || mode === 'FORWARD'
+}

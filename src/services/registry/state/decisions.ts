@@ -1,0 +1,246 @@
+/**
+ * Decides a write: from a command and the state, it makes the records to append and the response. It changes
+ * nothing itself, and a refusal is a `RegistryError`. `registration` has the largest decision.
+ *
+ * Invariant: any prefix of the records of a decision leaves a valid state, before and after compaction.
+ */
+import { requireRunnable } from './annotations.ts'
+import { type Config, type Mode, readConfig } from './config.ts'
+import { Code, RegistryError, subjectNotFound } from './errors.ts'
+import type { Fields } from './fields.ts'
+import type { Inspection } from './matching.ts'
+import {
+  findVersion,
+  liveVersionsOf,
+  missingVersion,
+  modeOf,
+  ownConfigOf,
+  ownModeOf,
+  type View,
+} from './queries.ts'
+import { type Key, type RegistryRecord, records } from './records.ts'
+import { type Decision, type Registration, register, requireRoom, requireWritable } from './registration.ts'
+import type { RegistryState, Version } from './state.ts'
+import { contextOf, GLOBAL_SCOPE, isContext, isWithin, joinSubject, requireScope } from './subjects.ts'
+
+/** A write, as plain data that can travel to the leader. */
+export type Command =
+  | ({ readonly kind: 'register' } & Registration)
+  | {
+      readonly kind: 'delete-version'
+      readonly subject: string
+      readonly version: number
+      readonly isPermanent: boolean
+    }
+  | { readonly kind: 'delete-subject'; readonly subject: string; readonly isPermanent: boolean }
+  /** A field that is null in `changes` is removed, and one that is missing stays. */
+  | { readonly kind: 'set-config'; readonly scope: string; readonly changes: Fields }
+  | { readonly kind: 'delete-config'; readonly scope: string }
+  | {
+      readonly kind: 'set-mode'
+      readonly scope: string
+      readonly mode: Mode | undefined
+      readonly isForced: boolean
+    }
+  | { readonly kind: 'delete-mode'; readonly scope: string; readonly isRecursive: boolean }
+  | { readonly kind: 'delete-context'; readonly context: string }
+
+export async function decide(inspection: Inspection, command: Command): Promise<Decision> {
+  const { state } = inspection
+  switch (command.kind) {
+    case 'register':
+      return register(inspection, command)
+    case 'delete-version':
+      return deleteVersion(state, command.subject, command.version, command.isPermanent)
+    case 'delete-subject':
+      return deleteSubject(state, command.subject, command.isPermanent)
+    case 'set-config':
+      return setConfig(inspection, command.scope, command.changes)
+    case 'delete-config':
+      return deleteConfig(inspection, command.scope)
+    case 'set-mode':
+      return setMode(inspection, command.scope, command.mode, command.isForced)
+    case 'delete-mode':
+      return deleteMode(state, command.scope, command.isRecursive)
+    case 'delete-context':
+      return deleteContext(state, command.context)
+  }
+}
+
+function deleteVersion(
+  state: RegistryState,
+  subject: string,
+  number: number,
+  isPermanent: boolean,
+): Decision {
+  const version = findVersion(state, subject, number, true)
+  if (!version) throw missingVersion(state, subject, number, true)
+  const name = `version ${version.version} of ${subject}`
+  if (version.deletion && !isPermanent)
+    throw new RegistryError(
+      Code.VERSION_SOFT_DELETED,
+      `${name} is soft-deleted already: add permanent=true to remove it for good`,
+    )
+  requireWritable(state, subject)
+  requireUnreferenced(state, version, referrer => isPermanent || !referrer.deletion)
+  if (isPermanent && !version.deletion)
+    throw new RegistryError(
+      Code.VERSION_NOT_SOFT_DELETED,
+      `${name} is in use: delete it without permanent=true first`,
+    )
+  const { id, definition } = version.schema
+  const isLast = state.versionsOf(subject).length === 1
+  return {
+    records: isPermanent
+      ? removal(state, [version], isLast ? settingsOf(state, subject) : [])
+      : [records.schema(subject, version.version, id, definition, true)],
+    response: version.version,
+  }
+}
+
+function deleteSubject(state: RegistryState, subject: string, isPermanent: boolean): Decision {
+  const [all, live] = [state.versionsOf(subject), liveVersionsOf(state, subject)]
+  if (all.length === 0) throw subjectNotFound(subject)
+  if (live.length === 0 && !isPermanent)
+    throw new RegistryError(
+      Code.SUBJECT_SOFT_DELETED,
+      `${subject} is soft-deleted already: add permanent=true to remove it for good`,
+    )
+  requireWritable(state, subject)
+  const versions = isPermanent ? all : live
+  for (const version of versions) {
+    requireUnreferenced(
+      state,
+      version,
+      referrer => referrer.subject !== subject && (isPermanent || !referrer.deletion),
+    )
+    if (isPermanent && !version.deletion)
+      throw new RegistryError(
+        Code.SUBJECT_NOT_SOFT_DELETED,
+        `${subject} is in use: delete it without permanent=true first`,
+      )
+  }
+  const response = versions.map(({ version }) => version)
+  if (isPermanent) return { records: removal(state, all.toReversed(), settingsOf(state, subject)), response }
+  // Compaction keeps only the last of these records. So it must also cover what an earlier one has deleted.
+  const last = all.findLast(({ deletion }) => deletion !== 'version')!
+  return { records: [records.deleteSubject(subject, last.version)], response }
+}
+
+/** Throws if a version that counts refers to another one. */
+function requireUnreferenced(
+  state: RegistryState,
+  target: Version,
+  counts: (referrer: Version) => boolean,
+): void {
+  for (const { id, versions } of state.referrersOf(target)) {
+    if (!versions.some(counts)) continue
+    const text = `the schema with id ${id} refers to version ${target.version} of ${target.subject}: delete that schema first`
+    throw new RegistryError(Code.REFERENCE_EXISTS, text)
+  }
+}
+
+/** Yields the records that remove some versions for good, and then some more keys. */
+function* removal(
+  state: RegistryState,
+  versions: readonly Version[],
+  more: readonly Key[] = [],
+): Generator<RegistryRecord> {
+  const { highestIds, savedIds } = state
+  const isUnsaved = ({ schema: { context, id } }: Version) => id > (savedIds.get(context) ?? 0)
+  if (versions.some(isUnsaved)) yield records.ids(highestIds)
+  for (const { subject, version } of versions)
+    yield* state.tombstonesOf({ keytype: 'SCHEMA', subject, version })
+  for (const key of more) yield* state.tombstonesOf(key)
+}
+
+/** Returns the keys of the mode and the config that a subject has. */
+function settingsOf({ modes, configs }: RegistryState, subject: string): Key[] {
+  return [
+    ...(modes.has(subject) ? [{ keytype: 'MODE', subject } as const] : []),
+    ...(configs.has(subject) ? [{ keytype: 'CONFIG', subject } as const] : []),
+  ]
+}
+
+function setConfig(view: View, scope: string, changes: Fields): Decision {
+  requireScope(scope)
+  const present = view.state.configs.get(scope)
+  const config: Config = readConfig({ ...present, ...changes })
+  for (const ruleSet of [config.defaultRuleSet, config.overrideRuleSet]) requireRunnable(ruleSet)
+  requireWritable(view.state, scope)
+  const record = records.config(scope, config)
+  // The level of a subject can still be changed in a registry that is full.
+  if (!present || Object.values(changes).some(value => typeof value === 'object' && value))
+    requireRoom(view, record.value!.length)
+  return { records: [record], response: config }
+}
+
+function deleteConfig(view: View, scope: string): Decision {
+  const config = ownConfigOf(view, scope)
+  if (!config) throw subjectNotFound(scope)
+  requireWritable(view.state, scope)
+  const isStored = view.state.configs.has(scope)
+  return {
+    records: isStored ? view.state.tombstonesOf({ keytype: 'CONFIG', subject: scope }) : [],
+    response: config,
+  }
+}
+
+function setMode(view: View, scope: string, mode: Mode | undefined, isForced: boolean): Decision {
+  const { state } = view
+  requireScope(scope)
+  if (!mode) return { records: state.tombstonesOf({ keytype: 'MODE', subject: scope }), response: {} }
+  if (!state.modes.has(scope) && !isContext(scope)) requireRoom(view, scope.length)
+  const set = records.mode(scope, mode)
+  if (mode !== 'IMPORT' || isForced || modeOf(state, scope) === 'IMPORT')
+    return { records: [set], response: { mode } }
+  const isAll = scope === '' || scope === GLOBAL_SCOPE
+  const live = isContext(scope)
+    ? state.countLive(isAll ? undefined : contextOf(scope))
+    : liveVersionsOf(state, scope).length
+  if (live > 0) {
+    const text = `${scope || 'the registry'} has schemas, whose ids an import could contradict: delete them, or add force=true`
+    throw new RegistryError(Code.NOT_PERMITTED, text)
+  }
+  const deleted = isContext(scope)
+    ? [...state.deleted].filter(({ subject }) => isWithin(subject, scope))
+    : state.versionsOf(scope)
+  for (const version of deleted) requireUnreferenced(state, version, () => true)
+  function* clearAndSet() {
+    yield* removal(state, [...deleted])
+    yield* [records.clearSubject(scope), set]
+  }
+  return { records: clearAndSet(), response: { mode } }
+}
+
+function deleteMode(state: RegistryState, scope: string, isRecursive: boolean): Decision {
+  const mode = ownModeOf(state, scope)
+  if (!mode && !isRecursive) throw subjectNotFound(scope)
+  const isInside = (other: string) => joinSubject(contextOf(other), '') === scope
+  const scopes =
+    isRecursive && isContext(scope)
+      ? [...state.modes.keys()].filter(isInside)
+      : [scope].filter(one => state.modes.has(one))
+  return {
+    records: removal(
+      state,
+      [],
+      scopes.map(subject => ({ keytype: 'MODE', subject })),
+    ),
+    response: { mode },
+  }
+}
+
+function deleteContext(state: RegistryState, context: string): Decision {
+  const scope = joinSubject(context, '')
+  const [first] = state.subjects.from(scope)
+  if (first?.startsWith(scope))
+    throw new RegistryError(
+      Code.CONTEXT_NOT_EMPTY,
+      `the context ${context} has subjects: delete them for good first`,
+    )
+  return {
+    records: state.contexts.has(context) ? state.tombstonesOf({ keytype: 'CONTEXT', context }) : [],
+    response: null,
+  }
+}

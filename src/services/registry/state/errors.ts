@@ -1,0 +1,79 @@
+/**
+ * The errors of the registry, with the codes of Confluent's API. The first three digits are the HTTP status.
+ */
+import { LIMITS } from '../settings.ts'
+
+export const Code = {
+  BAD_REQUEST: 400,
+  NOT_FOUND: 404,
+  METHOD_NOT_ALLOWED: 405,
+  NOT_ACCEPTABLE: 406,
+  UNSUPPORTED_MEDIA_TYPE: 415,
+  NO_BODY: 422,
+  FORBIDDEN: 40301,
+  SUBJECT_NOT_FOUND: 40401,
+  VERSION_NOT_FOUND: 40402,
+  SCHEMA_NOT_FOUND: 40403,
+  SUBJECT_SOFT_DELETED: 40404,
+  SUBJECT_NOT_SOFT_DELETED: 40405,
+  VERSION_SOFT_DELETED: 40406,
+  VERSION_NOT_SOFT_DELETED: 40407,
+  NO_CONFIG: 40408,
+  NO_MODE: 40409,
+  INCOMPATIBLE_SCHEMA: 40901,
+  INVALID_SCHEMA: 42201,
+  INVALID_VERSION: 42202,
+  INVALID_LEVEL: 42203,
+  INVALID_MODE: 42204,
+  NOT_PERMITTED: 42205,
+  REFERENCE_EXISTS: 42206,
+  INVALID_SUBJECT: 42208,
+  SCHEMA_TOO_LARGE: 42209,
+  INVALID_RULES: 42210,
+  CONTEXT_NOT_EMPTY: 42211,
+  STORE_ERROR: 50001,
+  TIMEOUT: 50002,
+  NO_LEADER: 50004,
+} as const
+
+export type Limits = Readonly<Record<keyof typeof LIMITS, number>>
+
+export class RegistryError extends Error {
+  override name = 'RegistryError'
+  readonly code: number
+  /** The limit that was reached, if that is the cause. */
+  readonly limit: keyof Limits | undefined
+
+  constructor(code: number, message: string, limit?: keyof Limits) {
+    super(message)
+    this.code = code
+    this.limit = limit
+  }
+
+  get status(): number {
+    return this.code < 1_000 ? this.code : Math.floor(this.code / 100)
+  }
+}
+
+/** Returns the error for a limit. It says what is too much, and names the setting with its value. */
+export function limitError(
+  code: number,
+  limits: Limits,
+  limit: keyof Limits,
+  problem: string,
+  remedy: string,
+): RegistryError {
+  return new RegistryError(
+    code,
+    `${problem}, and ${LIMITS[limit]} is ${limits[limit]}: ${remedy}, or raise the setting`,
+    limit,
+  )
+}
+
+export function subjectNotFound(subject: string): RegistryError {
+  return new RegistryError(Code.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
+}
+
+export function versionNotFound(version: number): RegistryError {
+  return new RegistryError(Code.VERSION_NOT_FOUND, `Version ${version} not found.`)
+}

@@ -1,0 +1,215 @@
+/**
+ * Answers questions about the state by the rules of Confluent's registry: which config applies, where an id
+ * or a subject is looked for, and what a schema depends on. Pure.
+ */
+import type { Config, Level, Mode } from './config.ts'
+import { Code, type Limits, limitError, RegistryError, subjectNotFound, versionNotFound } from './errors.ts'
+import { type Definition, LATEST, type Reference } from './schema-definition.ts'
+import { type RegistryState, type StoredSchema, type Version, versionsIn } from './state.ts'
+import {
+  ANY_CONTEXT,
+  contextOf,
+  DEFAULT_CONTEXT,
+  GLOBAL_SCOPE,
+  isContext,
+  joinSubject,
+  qualify,
+  splitSubject,
+} from './subjects.ts'
+
+/** A state, with the settings of the broker that reads it. */
+export interface View {
+  readonly state: RegistryState
+  readonly limits: Limits
+  readonly defaultLevel: Level
+}
+
+/** Returns the value of a scope, or else that of its context, or else the global one. They are not merged. */
+function inherited<Value>(values: ReadonlyMap<string, Value>, scope: string): Value | undefined {
+  return values.get(scope) ?? values.get(joinSubject(contextOf(scope), '')) ?? values.get(GLOBAL_SCOPE)
+}
+
+/** Returns whether a scope has a config and a mode even if no record has any. */
+export function hasDefaults(scope: string): boolean {
+  return scope === '' || scope === GLOBAL_SCOPE
+}
+
+/** Returns the config that applies to a scope. */
+export function configOf(view: View, scope: string): Config {
+  return withLevel(view, inherited(view.state.configs, scope))
+}
+
+export function ownConfigOf(view: View, scope: string): Config | undefined {
+  const config = view.state.configs.get(scope)
+  return config || hasDefaults(scope) ? withLevel(view, config) : undefined
+}
+
+function withLevel({ defaultLevel }: View, config: Config = {}): Config {
+  return { ...config, compatibilityLevel: config.compatibilityLevel ?? defaultLevel }
+}
+
+export function modeOf(state: RegistryState, scope: string): Mode {
+  return inherited(state.modes, scope) ?? 'READWRITE'
+}
+
+export function ownModeOf(state: RegistryState, scope: string): Mode | undefined {
+  return state.modes.get(scope) ?? (hasDefaults(scope) ? 'READWRITE' : undefined)
+}
+
+/** Returns the subject for which another one is an alias, or else that one itself. */
+export function resolveAlias(state: RegistryState, subject: string): string {
+  const alias = isContext(subject) ? undefined : state.configs.get(subject)?.alias
+  return alias ? qualify(alias, contextOf(subject)) : subject
+}
+
+/** Yields a subject, and then its namesakes in the other contexts, unless it names a context. */
+export function* namesakesOf(state: RegistryState, subject: string): Generator<string> {
+  yield subject
+  if (contextOf(subject) !== DEFAULT_CONTEXT) return
+  for (const context of state.contexts.from()) yield joinSubject(context, subject)
+}
+
+/**
+ * Yields the subjects with a prefix in their order. The prefix is in `context`, unless it names one or all.
+ * Yields undefined for each other subject that it passes, so that its caller can pause.
+ */
+export function* subjectsWith(
+  state: RegistryState,
+  prefix: string,
+  context = DEFAULT_CONTEXT,
+): Generator<string | undefined> {
+  const start = qualify(prefix, context)
+  const wanted = splitSubject(start)
+  const isAny = wanted.context === ANY_CONTEXT
+  for (const subject of state.subjects.from(isAny ? '' : start)) {
+    if (!isAny && !subject.startsWith(start)) return
+    const { context, name } = splitSubject(subject)
+    yield (isAny ? name.startsWith(wanted.name) : context === wanted.context) ? subject : undefined
+  }
+}
+
+export function liveVersionsOf(state: RegistryState, subject: string): Version[] {
+  return state.versionsOf(subject).filter(({ deletion }) => !deletion)
+}
+
+export function hasSubject(state: RegistryState, subject: string, includesDeleted: boolean): boolean {
+  return state.versionsOf(subject).some(({ deletion }) => includesDeleted || !deletion)
+}
+
+/** Returns a version of a subject. The latest one is never a deleted one. */
+export function findVersion(
+  state: RegistryState,
+  subject: string,
+  number: number,
+  includesDeleted: boolean,
+): Version | undefined {
+  if (number === LATEST) return state.versionsOf(subject).findLast(({ deletion }) => !deletion)
+  const version = state.findVersion(subject, number)
+  return includesDeleted || !version?.deletion ? version : undefined
+}
+
+/** Returns the error for a version that was not found. */
+export function missingVersion(
+  state: RegistryState,
+  subject: string,
+  number: number,
+  includesDeleted: boolean,
+): RegistryError {
+  return hasSubject(state, subject, includesDeleted) ? versionNotFound(number) : subjectNotFound(subject)
+}
+
+/** Returns the version in which a subject has the schema with an id or a GUID. It may be soft-deleted. */
+export function findInSubject(
+  state: RegistryState,
+  subject: string,
+  id: number | string,
+): Version | undefined {
+  const schemas = typeof id === 'string' ? state.findByGuid(id) : [state.findById(contextOf(subject), id)]
+  for (const schema of schemas) {
+    const version = schema && versionsIn(schema, subject).at(-1)
+    if (version) return version
+  }
+  return undefined
+}
+
+/**
+ * Returns a version that has an id. `scope` is a hint: a context, or a subject. The name of a subject alone
+ * also finds ids in other contexts, and those of other subjects in the default context.
+ */
+export function findById(state: RegistryState, id: number, scope: string): Version | undefined {
+  if (isContext(scope)) return state.findById(contextOf(scope), id)?.versions[0]
+  for (const subject of namesakesOf(state, scope)) {
+    const version = findInSubject(state, subject, id)
+    if (version) return version
+  }
+  return contextOf(scope) === DEFAULT_CONTEXT ? state.findById(DEFAULT_CONTEXT, id)?.versions[0] : undefined
+}
+
+/** A definition together with the versions that it needs, each after those that it needs itself. */
+export interface Resolved {
+  readonly definition: Definition
+  readonly dependencies: readonly { readonly name: string; readonly version: Version }[]
+}
+
+/** Many schemas may refer to the same ones. These links cost less than a schema, but not nothing. */
+const LINKS_PER_REFERENCE = 20
+/** A schema with all that it needs may be this many times as large as one alone. */
+const SIZE_FACTOR = 4
+
+/**
+ * Finds what a definition in a context refers to. In the result, a reference to the latest version has that
+ * version's number. Throws if a version is missing, or if there are too many.
+ */
+export function resolve(
+  { state, limits }: View,
+  context: string,
+  definition: Definition,
+  includesDeleted: boolean,
+): Resolved {
+  if (!definition.references) return { definition, dependencies: [] }
+  const dependencies: { name: string; version: Version }[] = []
+  const names = new Set<string>()
+  let [links, bytes] = [0, definition.schema.length]
+  const require = (context: string, { subject, version }: Reference) => {
+    const found = findVersion(state, qualify(subject, context), version, includesDeleted)
+    if (found) return found
+    const text = `the schema refers to version ${version} of ${qualify(subject, context)}, which does not exist: register that first`
+    throw new RegistryError(Code.INVALID_SCHEMA, text)
+  }
+  const visit = (from: Pick<StoredSchema, 'context' | 'definition'>) => {
+    for (const reference of from.definition.references ?? []) {
+      const isNew = !names.has(reference.name)
+      if (
+        names.add(reference.name).size > limits.referencesMax ||
+        ++links > LINKS_PER_REFERENCE * limits.referencesMax
+      )
+        throw limitError(
+          Code.INVALID_SCHEMA,
+          limits,
+          'referencesMax',
+          'the schema refers to too many others',
+          'use fewer',
+        )
+      if (!isNew) continue
+      const version = require(from.context, reference)
+      visit(version.schema)
+      dependencies.push({ name: reference.name, version })
+      bytes += version.schema.definition.schema.length
+    }
+  }
+  visit({ context, definition })
+  if (bytes > SIZE_FACTOR * limits.schemaBytesMax) {
+    const problem = `with its references, the schema has ${bytes} bytes, more than ${SIZE_FACTOR} times the limit for one`
+    throw limitError(Code.SCHEMA_TOO_LARGE, limits, 'schemaBytesMax', problem, 'refer to less')
+  }
+  const references = definition.references.map(one => ({ ...one, version: require(context, one).version }))
+  return { definition: { ...definition, references }, dependencies }
+}
+
+/** Finds what a stored schema refers to. */
+export function resolveStored(
+  view: View,
+  { context, definition }: Pick<StoredSchema, 'context' | 'definition'>,
+): Resolved {
+  return { definition, dependencies: resolve(view, context, definition, true).dependencies }
+}

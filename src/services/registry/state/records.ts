@@ -1,0 +1,102 @@
+/**
+ * Writes and reads the records of `_schemas`. They are those of Confluent's registry, byte for byte, and one
+ * more that it ignores. docs/formats/schemas-topic.md lists them.
+ *
+ * Compaction compares keys as bytes, but other writers have spelled the same key in other ways. So a `Key`
+ * has what a key means, and `keyText` is our spelling of it.
+ */
+import { type Config, MODES, type Mode, readConfig } from './config.ts'
+import { type Fields, flag, int32, mapOf, object, optional, required, text, word } from './fields.ts'
+import { type Definition, readDefinition } from './schema-definition.ts'
+import { qualify } from './subjects.ts'
+
+export type Key =
+  | { readonly keytype: 'SCHEMA'; readonly subject: string; readonly version: number }
+  | { readonly keytype: 'DELETE_SUBJECT' | 'CLEAR_SUBJECT' | 'CONFIG' | 'MODE'; readonly subject: string }
+  | { readonly keytype: 'CONTEXT'; readonly context: string }
+  /** The highest id of each context, which would otherwise be lost with the schema that has it. */
+  | { readonly keytype: 'NOOP' }
+
+/** A record to write. Its value is null in a tombstone. */
+export interface RegistryRecord {
+  readonly key: string
+  readonly value: string | null
+}
+
+const TENANT = 'default'
+
+export function keyText(key: Key): string {
+  const { keytype } = key
+  if (keytype === 'NOOP') return JSON.stringify({ keytype, magic: 0, loggerhead: 'ids' })
+  if (keytype === 'CONTEXT')
+    return JSON.stringify({ keytype, tenant: TENANT, context: key.context, magic: 0 })
+  if (keytype === 'SCHEMA')
+    return JSON.stringify({ keytype, subject: key.subject, version: key.version, magic: 1 })
+  return JSON.stringify({ keytype, subject: key.subject || undefined, magic: 0 })
+}
+
+function record(key: Key, value: object): RegistryRecord {
+  return { key: keyText(key), value: JSON.stringify(value) }
+}
+
+export const records = {
+  schema: (subject: string, version: number, id: number, definition: Definition, deleted: boolean) =>
+    record(
+      { keytype: 'SCHEMA', subject, version },
+      { subject, version, id, ...readDefinition({ ...definition }), deleted },
+    ),
+  /** Soft-deletes the versions up to `version`. */
+  deleteSubject: (subject: string, version: number) =>
+    record({ keytype: 'DELETE_SUBJECT', subject }, { subject, version }),
+  /** Removes the soft-deleted versions of a scope. */
+  clearSubject: (scope: string) =>
+    record({ keytype: 'CLEAR_SUBJECT', subject: scope }, { subject: scope || undefined }),
+  config: (scope: string, config: Config) =>
+    record({ keytype: 'CONFIG', subject: scope }, { subject: scope || undefined, ...config }),
+  mode: (scope: string, mode: Mode) =>
+    record({ keytype: 'MODE', subject: scope }, { subject: scope || undefined, mode }),
+  context: (context: string) => record({ keytype: 'CONTEXT', context }, { tenant: TENANT, context }),
+  ids: (highest: ReadonlyMap<string, number>) =>
+    record({ keytype: 'NOOP' }, { ids: Object.fromEntries(highest) }),
+}
+
+/**
+ * Returns what a key means, or undefined if the registry has no use for its record. Throws if it is broken.
+ */
+export function readKey(fields: Fields): Key | undefined {
+  const { keytype } = fields
+  switch (keytype) {
+    case 'SCHEMA':
+      return {
+        keytype,
+        subject: qualify(required(fields, 'subject', text)),
+        version: required(fields, 'version', int32),
+      }
+    case 'DELETE_SUBJECT':
+    case 'CLEAR_SUBJECT':
+    case 'CONFIG':
+    case 'MODE':
+      return { keytype, subject: qualify(optional(fields, 'subject', text) ?? '') }
+    case 'CONTEXT':
+      return { keytype, context: required(fields, 'context', text) }
+    default:
+      return keytype === 'NOOP' && fields.loggerhead === 'ids' ? { keytype } : undefined
+  }
+}
+
+/** Reads the value of each type of key. These throw if it is broken. */
+export const values = {
+  schema: (fields: Fields) => ({
+    id: required(fields, 'id', int32),
+    definition: { ...readDefinition(fields), schema: required(fields, 'schema', text) },
+    isDeleted: optional(fields, 'deleted', flag) ?? false,
+  }),
+  deleteSubject: (fields: Fields) => required(fields, 'version', int32),
+  config: readConfig,
+  mode: (fields: Fields) => required(fields, 'mode', word(MODES)),
+  ids: (fields: Fields) => Object.entries(required(fields, 'ids', mapOf(int32))),
+}
+
+export function parseFields(json: string): Fields {
+  return object(JSON.parse(json), 'it')
+}

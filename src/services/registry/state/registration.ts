@@ -1,0 +1,215 @@
+/**
+ * Decides what becomes of a schema that a client registers:
+ *
+ *     the subject has it already ─► that version, in any mode
+ *     the mode forbids it, or it is invalid or incompatible ─► a refusal, which uses no number
+ *     otherwise ─► the next version, with the id that its context has for it, or else with a new one
+ *
+ * An import names the id, and may name the version. It is not checked for compatibility.
+ */
+import { propertyOf, requireRunnable, VERSION_PROPERTY, withVersion } from './annotations.ts'
+import { isImporting } from './config.ts'
+import { Code, limitError, RegistryError } from './errors.ts'
+import {
+  annotate,
+  findConflict,
+  findMatch,
+  type Inspection,
+  type Match,
+  type Prepared,
+  type Proposal,
+  prepare,
+} from './matching.ts'
+import { configOf, findVersion, liveVersionsOf, modeOf, type View } from './queries.ts'
+import { type RegistryRecord, records } from './records.ts'
+import { bytesOf, type Definition, guidOf, isSameDefinition, LATEST } from './schema-definition.ts'
+import { ENTRY_BYTES, type RegistryState, type Version, versionsIn } from './state.ts'
+import { contextOf, DEFAULT_CONTEXT, requireSubject } from './subjects.ts'
+
+export interface Decision {
+  /** They may be made one by one, while the earlier ones are applied. */
+  readonly records: Iterable<RegistryRecord>
+  readonly response: unknown
+}
+
+export interface Registration extends Proposal {
+  /** Only an import has one. */
+  readonly id: number | undefined
+  /** The number that the new version must get, or `LATEST` for a new one unless the latest is the same. */
+  readonly version: number | undefined
+}
+
+/** The response to a registration, in Confluent's JSON. */
+export interface Registered extends Definition {
+  readonly id: number
+  readonly version: number
+  readonly guid: string
+}
+
+const INT32_MAX = 2 ** 31 - 1
+/** Number of reasons in the message of a refusal. */
+const REASONS_MAX = 10
+
+export async function register(inspection: Inspection, registration: Registration): Promise<Decision> {
+  const { state } = inspection
+  const { subject } = registration
+  requireRunnable(registration.definition.ruleSet)
+  requireSubject(subject)
+  const present = await findPresent(inspection, registration)
+  if (present) return { records: [], response: describeMatch(present) }
+  requireMode(state, registration)
+  const isImport = registration.id !== undefined
+  const next = (state.versionsOf(subject).at(-1)?.version ?? 0) + 1
+  const definition = isImport ? registration.definition : complete(inspection, registration, next)
+  const prepared = await prepare(inspection, { ...registration, definition }, true)
+  const id = registration.id ?? state.findByDefinition(contextOf(subject), prepared.definition).at(-1)?.id
+  if (registration.version === undefined) {
+    const isWanted = ({ deletion, schema }: Version) => !deletion && (id === undefined || id === schema.id)
+    const same = await findMatch(inspection, subject, prepared, isWanted)
+    if (same) return { records: [], response: describeMatch({ ...same, isExact: true }) }
+  }
+  if (!isImport) await requireCompatible(inspection, subject, prepared)
+  const version =
+    registration.version === undefined || registration.version === LATEST ? next : registration.version
+  if (version !== next && !isImport)
+    throw new RegistryError(
+      Code.INVALID_SCHEMA,
+      `the next version of ${subject} is ${next}, not ${version}: name that one, or none`,
+    )
+  return addVersion(inspection, subject, version, id ?? state.nextId(contextOf(subject)), prepared.definition)
+}
+
+/** Returns the version that a registration only repeats. */
+async function findPresent(inspection: Inspection, registration: Registration): Promise<Match | undefined> {
+  const { subject, definition, id, version } = registration
+  const { defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet } = configOf(inspection, subject)
+  const latest = findVersion(inspection.state, subject, LATEST, false)
+  if (!latest || definition.schema.trim() === '') return undefined
+  // The config may have changed since the schema was registered, and would then make a new version of it.
+  if (id === undefined && (defaultMetadata ?? overrideMetadata ?? defaultRuleSet ?? overrideRuleSet))
+    return undefined
+  if (id === undefined && version !== undefined && version !== LATEST) return undefined
+  const isWanted = (one: Version) =>
+    !one.deletion &&
+    (id === undefined || id === one.schema.id) &&
+    (version === undefined || one.version === (version === LATEST ? latest.version : version))
+  const match = await findMatch(inspection, subject, await prepare(inspection, registration, false), isWanted)
+  return match && version === LATEST ? { ...match, isExact: false } : match
+}
+
+export function requireWritable(state: RegistryState, scope: string): void {
+  const mode = modeOf(state, scope)
+  if (mode === 'READONLY' || mode === 'READONLY_OVERRIDE')
+    throw new RegistryError(
+      Code.NOT_PERMITTED,
+      `${scope || 'the registry'} has the mode ${mode}: set READWRITE to change it`,
+    )
+}
+
+function requireMode(state: RegistryState, { subject, id }: Registration): void {
+  requireWritable(state, subject)
+  if (isImporting(modeOf(state, subject)) === (id !== undefined)) return
+  const text =
+    id === undefined
+      ? `${subject} has the mode IMPORT: name the id of the schema, or set READWRITE`
+      : `only an import may name an id: leave it out, or set the mode IMPORT for ${subject}`
+  throw new RegistryError(Code.NOT_PERMITTED, text)
+}
+
+/** Adds what a new version inherits. A request without a text changes only the annotations of the latest. */
+function complete(view: View, { subject, definition, version }: Registration, next: number): Definition {
+  const latest = findVersion(view.state, subject, LATEST, false)?.schema.definition
+  const { metadata, ruleSet } = definition
+  const own = latest && definition.schema.trim() === '' ? { ...latest, metadata, ruleSet } : definition
+  const annotated = annotate(view, subject, own)
+  const namesVersion = version !== undefined || propertyOf(annotated, VERSION_PROPERTY) !== undefined
+  return namesVersion ? { ...annotated, metadata: withVersion(annotated.metadata, next) } : annotated
+}
+
+async function requireCompatible(inspection: Inspection, subject: string, prepared: Prepared): Promise<void> {
+  const config = configOf(inspection, subject)
+  const conflict = await findConflict(inspection, config, prepared, liveVersionsOf(inspection.state, subject))
+  if (!conflict) return
+  const { version, reasons } = conflict
+  const more = reasons.length > REASONS_MAX ? [`and ${reasons.length - REASONS_MAX} more`] : []
+  const text = `the schema is incompatible with version ${version} of ${subject} (${config.compatibilityLevel}): ${[...reasons.slice(0, REASONS_MAX), ...more].join('; ')}`
+  throw new RegistryError(Code.INCOMPATIBLE_SCHEMA, text)
+}
+
+function addVersion(
+  view: View,
+  subject: string,
+  version: number,
+  id: number,
+  definition: Definition,
+): Decision {
+  const { state } = view
+  const context = contextOf(subject)
+  const known = state.findById(context, id)
+  const refuse = (text: string) => new RegistryError(Code.NOT_PERMITTED, text)
+  if (id > INT32_MAX || version > INT32_MAX)
+    throw refuse(`${subject} has no ids or versions left: use another context`)
+  if (known && !isSameDefinition(known.definition, definition))
+    throw refuse(`the id ${id} has another schema in the context ${context}: import into another context`)
+  const taken = state.findVersion(subject, version)
+  if (taken && taken.schema !== known)
+    throw refuse(
+      `version ${version} of ${subject} has the id ${taken.schema.id}: delete it for good first, or name another version`,
+    )
+  // A soft-deleted version with the same id gives way, unless a schema refers to it.
+  const replaced = (known ? versionsIn(known, subject) : []).filter(
+    one => one.deletion && one.version < version && [...state.referrersOf(one)].length === 0,
+  )
+  const isNewContext = context !== DEFAULT_CONTEXT && !state.contexts.has(context)
+  if (!taken && replaced.length === 0)
+    requireRoomForVersion(view, subject, isNewContext, known ? 0 : bytesOf(definition))
+  return {
+    records: [
+      ...(isNewContext ? [records.context(context)] : []),
+      records.schema(subject, version, id, definition, false),
+      // After the new version, so that the id is never without one.
+      ...replaced.flatMap(one => state.tombstonesOf({ keytype: 'SCHEMA', subject, version: one.version })),
+    ],
+    response: { id, version, guid: guidOf(definition), ...definition } satisfies Registered,
+  }
+}
+
+function requireRoomForVersion(view: View, subject: string, isNewContext: boolean, bytes: number): void {
+  const { state, limits } = view
+  const { length } = state.versionsOf(subject)
+  const refuse = (limit: 'subjectsMax' | 'versionsMax' | 'contextsMax', problem: string) =>
+    limitError(Code.NOT_PERMITTED, limits, limit, problem, 'delete some for good')
+  if (length >= limits.versionsMax) throw refuse('versionsMax', `${subject} has ${length} versions`)
+  if (length === 0 && state.subjects.size >= limits.subjectsMax)
+    throw refuse('subjectsMax', `the registry has ${state.subjects.size} subjects`)
+  if (isNewContext && state.contexts.size >= limits.contextsMax)
+    throw refuse('contextsMax', `the registry has ${state.contexts.size} contexts`)
+  requireRoom(view, subject.length + bytes)
+}
+
+/** Throws unless the state may grow by an entry with some bytes. */
+export function requireRoom({ state, limits }: View, bytes: number): void {
+  if (state.bytes + ENTRY_BYTES + bytes > limits.bytesMax)
+    throw limitError(
+      Code.NOT_PERMITTED,
+      limits,
+      'bytesMax',
+      `the registry has ${state.bytes} bytes`,
+      'delete schemas for good',
+    )
+}
+
+/** Describes a version as Confluent does, which leaves out its time and its deletion after an exact match. */
+export function describeMatch({
+  version: { version, schema, timestamp, deletion },
+  isExact,
+}: Match): Registered {
+  const { id, guid, definition } = schema
+  return {
+    id,
+    version,
+    guid,
+    ...definition,
+    ...(!isExact && { ts: timestamp, deleted: deletion !== undefined }),
+  }
+}

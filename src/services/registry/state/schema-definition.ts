@@ -1,0 +1,76 @@
+/** The definition of a schema: all that its id stands for. */
+
+import { formatGuid } from '../../../schemas/wire-format.ts'
+import { hash } from '../../../security/hashes.ts'
+import { type Annotations, guidInputOf, readMetadata, readRuleSet } from './annotations.ts'
+import { Code, RegistryError } from './errors.ts'
+import { type Fields, int32, listOf, object, optional, text, unlessEmpty } from './fields.ts'
+
+/** The fields have the names and the order of Confluent's JSON. */
+export interface Definition extends Annotations {
+  /** A stored schema may have a format that this build does not know. */
+  readonly schemaType: string
+  readonly references?: readonly Reference[] | undefined
+  readonly schema: string
+}
+
+export interface Reference {
+  /** The name by which the text of the schema refers to it. */
+  readonly name: string
+  /** Without a context, it is in that of the schema. */
+  readonly subject: string
+  readonly version: number
+}
+
+/** The number that stands for the latest version. */
+export const LATEST = -1
+
+/** Reads a definition from a request or a record. Its `schema` is empty if there is none. */
+export function readDefinition(fields: Fields): Definition {
+  return {
+    schemaType: optional(fields, 'schemaType', text) ?? 'AVRO',
+    references: unlessEmpty(optional(fields, 'references', listOf(readReference))),
+    metadata: optional(fields, 'metadata', readMetadata),
+    ruleSet: optional(fields, 'ruleSet', readRuleSet),
+    schema: optional(fields, 'schema', text) ?? '',
+  }
+}
+
+function readReference(value: unknown, place: string): Reference {
+  const fields = object(value, place)
+  const [name, subject] = [optional(fields, 'name', text), optional(fields, 'subject', text)]
+  const version = optional(fields, 'version', int32)
+  if (name !== undefined && subject !== undefined && version !== undefined) return { name, subject, version }
+  throw new RegistryError(Code.INVALID_SCHEMA, 'each reference needs a name, a subject and a version')
+}
+
+/** Returns the GUID that Confluent's registry gives a schema. It is an MD5, so two schemas may share one. */
+export function guidOf(definition: Definition): string {
+  const { schema, references = [], metadata, ruleSet } = definition
+  const parts = [Buffer.from(schema)]
+  for (const { name, subject, version } of references) {
+    const number = Buffer.allocUnsafe(4)
+    number.writeInt32BE(version)
+    parts.push(Buffer.from(name + subject), number)
+  }
+  if (metadata || ruleSet) parts.push(Buffer.from(guidInputOf(definition)))
+  return formatGuid(hash('md5', parts.length === 1 ? parts[0]! : Buffer.concat(parts)).toString('hex'))
+}
+
+export function isSameDefinition(a: Definition, b: Definition): boolean {
+  return a.schema === b.schema && a.schemaType === b.schemaType && isSameJson(besideText(a), besideText(b))
+}
+
+/** Returns about the bytes of memory that a definition takes. */
+export function bytesOf(definition: Definition): number {
+  const beside = besideText(definition)
+  return definition.schema.length + (beside.some(Boolean) ? 4 * JSON.stringify(beside).length : 0)
+}
+
+export function isSameJson(a: unknown, b: unknown): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b)
+}
+
+function besideText({ references, metadata, ruleSet }: Definition): unknown[] {
+  return [references, metadata, ruleSet]
+}

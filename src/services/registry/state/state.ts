@@ -1,0 +1,338 @@
+/**
+ * The state of the registry: what the records of `_schemas` amount to. Pure.
+ *
+ *     subject ─► versions ─► schema ◄─ context and id
+ *                              ▲ └───► definition, which equal schemas share
+ *                            GUID
+ *
+ * Invariants:
+ * - Only `apply` changes the state. It parses no schema, and demands no order that compaction could destroy.
+ *   So the state is the same after any compaction.
+ * - A schema exists while a version has it, even a soft-deleted one. Its id never means another one
+ * meanwhile.
+ * - `nextId` is above every id that a record has ever had, and above those of records that were lost.
+ */
+import { countBelow, SortedSet } from '../../../base/collections/sorted-set.ts'
+import { jumpFrom } from '../../../base/counter-jump.ts'
+import type { Config, Mode } from './config.ts'
+import type { Fields } from './fields.ts'
+import { type Key, keyText, parseFields, type RegistryRecord, readKey, values } from './records.ts'
+import { bytesOf, type Definition, guidOf, isSameDefinition } from './schema-definition.ts'
+import { ANY_CONTEXT, contextOf, isWithin, qualify } from './subjects.ts'
+
+export interface StoredSchema {
+  readonly context: string
+  readonly id: number
+  readonly guid: string
+  readonly definition: Definition
+  /** In the order of their subjects and numbers. Never empty. */
+  readonly versions: readonly Version[]
+}
+
+export interface Version {
+  readonly subject: string
+  readonly version: number
+  readonly schema: StoredSchema
+  /** What has soft-deleted it: its own record, or one for its whole subject. */
+  readonly deletion: 'version' | 'subject' | undefined
+  readonly timestamp: number
+  /** Offset of the last record that has changed it. */
+  readonly offset: number
+}
+
+/** A record of the log. One without a key only takes up its offset. */
+export interface LoggedText {
+  readonly offset: number
+  readonly timestamp: number
+  readonly key: string | null
+  readonly value: string | null
+}
+
+type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
+
+/** Memory for a version or a setting in the maps, beside its texts. */
+export const ENTRY_BYTES = 400
+/** After a restore or a forced recovery, offsets jump by more than this. Compaction leaves no such gap. */
+const LOSS_OFFSETS = 500_000_000
+const NONE: readonly never[] = []
+
+export class RegistryState {
+  /** The offset of the next record. */
+  end = 0
+  /** About the memory that the state takes. */
+  bytes = 0
+  readonly subjects = new SortedSet()
+  /** The contexts that records have declared. */
+  readonly contexts = new SortedSet()
+  readonly configs = new Map<string, Config>()
+  readonly modes = new Map<string, Mode>()
+  /** The highest id that each context has had. The entry for `ANY_CONTEXT` counts for all of them. */
+  readonly highestIds: Map<string, number>
+  /** The same, as far as a record of its own has it. */
+  readonly savedIds = new Map<string, number>()
+  /** The offsets of the records of schemas that cannot be read, by their keys. Their ids are unknown. */
+  readonly broken = new Map<string, number>()
+  /** The versions that are soft-deleted. */
+  readonly deleted = new Set<Version>()
+  readonly #versions = new Map<string, Version[]>()
+  readonly #byId = new Map<string, Map<number, StoredSchema>>()
+  readonly #byGuid = new Map<string, StoredSchema[]>()
+  readonly #referrers = new Map<string, Set<StoredSchema>>()
+  readonly #liveVersions = new Map<string, number>()
+  /** Other spellings of a key than ours, for which the log has records. */
+  readonly #spellings = new Map<string, Set<string>>()
+
+  /** `highestIds` are those of an earlier topic, which clients may still have in their caches. */
+  constructor(highestIds: ReadonlyMap<string, number> = new Map()) {
+    this.highestIds = new Map(highestIds)
+  }
+
+  /** Returns the versions of a subject in their order, with the soft-deleted ones. */
+  versionsOf(subject: string): readonly Version[] {
+    return this.#versions.get(subject) ?? NONE
+  }
+
+  findVersion(subject: string, version: number): Version | undefined {
+    const versions = this.versionsOf(subject)
+    const found = versions[placeOf(versions, { subject, version })]
+    return found?.version === version ? found : undefined
+  }
+
+  findById(context: string, id: number): StoredSchema | undefined {
+    return this.#byId.get(context)?.get(id)
+  }
+
+  /** Returns the schemas with a GUID, in the order of their contexts and ids. */
+  findByGuid(guid: string): readonly StoredSchema[] {
+    return this.#byGuid.get(guid) ?? NONE
+  }
+
+  /** Returns the schemas of a context that have a definition. Only an import makes that more than one. */
+  findByDefinition(context: string, definition: Definition): StoredSchema[] {
+    return this.findByGuid(guidOf(definition)).filter(
+      one => one.context === context && isSameDefinition(one.definition, definition),
+    )
+  }
+
+  /** Returns the schemas that refer to a version. */
+  referrersOf({ subject, version }: Version): Iterable<StoredSchema> {
+    return this.#referrers.get(`${version} ${subject}`) ?? NONE
+  }
+
+  /** Returns how many versions are not deleted, in one context or in all. */
+  countLive(context?: string): number {
+    if (context !== undefined) return this.#liveVersions.get(context) ?? 0
+    return [...this.#liveVersions.values()].reduce((sum, count) => sum + count, 0)
+  }
+
+  nextId(context: string): number {
+    return 1 + Math.max(this.highestIds.get(context) ?? 0, this.highestIds.get(ANY_CONTEXT) ?? 0)
+  }
+
+  /** Returns the tombstones that remove a key for good: one for each of its spellings. */
+  tombstonesOf(key: Key): RegistryRecord[] {
+    const ours = keyText(key)
+    return [ours, ...(this.#spellings.get(ours) ?? NONE)].map(key => ({ key, value: null }))
+  }
+
+  /** Applies the next record. Returns why it was skipped, if it should have had an effect. */
+  apply(record: LoggedText): string | undefined {
+    if (record.offset - this.end > LOSS_OFFSETS) {
+      const highest = Math.max(0, ...this.highestIds.values())
+      this.highestIds.set(ANY_CONTEXT, jumpFrom(highest, record.timestamp, 1))
+    }
+    this.end = record.offset + 1
+    if (record.key === null) return undefined
+    this.broken.delete(record.key)
+    let fields: Fields | undefined
+    try {
+      fields = parseFields(record.key)
+      const key = readKey(fields)
+      if (!key) return undefined
+      this.#noteSpelling(keyText(key), record.key, record.value !== null)
+      return this.#change(key, record.value === null ? undefined : parseFields(record.value), record)
+    } catch (error) {
+      if (record.value === null) return undefined
+      if (fields?.keytype === 'SCHEMA') this.broken.set(record.key, record.offset)
+      return (error as Error).message
+    }
+  }
+
+  /** Throws before it has changed anything, if the value is broken. */
+  #change(key: Key, value: Fields | undefined, record: LoggedText): string | undefined {
+    switch (key.keytype) {
+      case 'SCHEMA':
+        if (value) return this.#put(key, values.schema(value), record)
+        return void this.#remove(this.findVersion(key.subject, key.version))
+      case 'DELETE_SUBJECT':
+        return void (value && this.#deleteSubject(key.subject, values.deleteSubject(value), record.offset))
+      case 'CLEAR_SUBJECT':
+        for (const version of value ? this.deleted : NONE)
+          if (isWithin(version.subject, key.subject)) this.#remove(version)
+        return undefined
+      case 'CONFIG':
+        return void this.#set(this.configs, key.subject, value && values.config(value))
+      case 'MODE':
+        return void this.#set(this.modes, key.subject, value && values.mode(value))
+      case 'CONTEXT':
+        return void (value ? this.contexts.add(key.context) : this.contexts.delete(key.context))
+      case 'NOOP':
+        this.savedIds.clear()
+        for (const [context, id] of value ? values.ids(value) : NONE) {
+          this.savedIds.set(context, id)
+          this.#noteId(context, id)
+        }
+        return undefined
+    }
+  }
+
+  #put(
+    { subject, version: number }: Key & { keytype: 'SCHEMA' },
+    { id, definition, isDeleted }: ReturnType<typeof values.schema>,
+    { offset, timestamp }: LoggedText,
+  ): string | undefined {
+    const context = contextOf(subject)
+    const known = this.findById(context, id)
+    // Two registries have taken writes at once. Confluent's also keeps the first.
+    if (known && known.definition.schema !== definition.schema)
+      return `the id ${id} already has another schema`
+    this.#remove(this.findVersion(subject, number))
+    const schema = this.findById(context, id) ?? this.#addSchema(context, id, definition)
+    const version: Version = {
+      subject,
+      version: number,
+      schema,
+      deletion: isDeleted ? 'version' : undefined,
+      timestamp,
+      offset,
+    }
+    const versions = this.#versions.get(subject)
+    if (versions) insert(versions, version)
+    else {
+      this.#versions.set(subject, [version])
+      this.subjects.add(subject)
+    }
+    insert(schema.versions as Version[], version)
+    this.#count(version, 1)
+    return undefined
+  }
+
+  #remove(version: Version | undefined): void {
+    if (!version) return
+    const { subject, schema } = version
+    const versions = this.#versions.get(subject)!
+    for (const list of [versions, schema.versions as Version[]]) list.splice(placeOf(list, version), 1)
+    this.#count(version, -1)
+    if (schema.versions.length === 0) this.#removeSchema(schema)
+    if (versions.length > 0) return
+    this.#versions.delete(subject)
+    this.subjects.delete(subject)
+  }
+
+  #deleteSubject(subject: string, lastVersion: number, offset: number): void {
+    for (const version of this.versionsOf(subject) as Mutable<Version>[]) {
+      if (version.deletion || version.version > lastVersion) continue
+      this.#count(version, -1)
+      Object.assign(version, { deletion: 'subject', offset })
+      this.#count(version, 1)
+    }
+  }
+
+  /** Adds a version to the totals, or takes it out. */
+  #count(version: Version, sign: 1 | -1): void {
+    const { context } = version.schema
+    this.bytes += sign * (ENTRY_BYTES + version.subject.length)
+    if (version.deletion) return void (sign > 0 ? this.deleted.add(version) : this.deleted.delete(version))
+    const live = this.countLive(context) + sign
+    if (live > 0) this.#liveVersions.set(context, live)
+    else this.#liveVersions.delete(context)
+  }
+
+  #addSchema(context: string, id: number, wanted: Definition): StoredSchema {
+    const guid = guidOf(wanted)
+    const namesakes = this.findByGuid(guid)
+    const equal = namesakes.find(one => isSameDefinition(one.definition, wanted))
+    const schema = { context, id, guid, definition: equal?.definition ?? wanted, versions: [] }
+    const at = countBelow(
+      namesakes.length,
+      at => (compare(namesakes[at]!.context, context) || namesakes[at]!.id - id) < 0,
+    )
+    this.#byGuid.set(guid, namesakes.toSpliced(at, 0, schema))
+    this.#byId.set(context, (this.#byId.get(context) ?? new Map()).set(id, schema))
+    for (const target of targetsOf(schema))
+      this.#referrers.set(target, (this.#referrers.get(target) ?? new Set()).add(schema))
+    this.#noteId(context, id)
+    this.bytes += bytesOf(wanted)
+    return schema
+  }
+
+  #removeSchema(schema: StoredSchema): void {
+    const { context, id, guid } = schema
+    const others = this.findByGuid(guid).filter(one => one !== schema)
+    if (others.length > 0) this.#byGuid.set(guid, others)
+    else this.#byGuid.delete(guid)
+    deleteFrom(this.#byId, context, id)
+    for (const target of targetsOf(schema)) deleteFrom(this.#referrers, target, schema)
+    this.bytes -= bytesOf(schema.definition)
+  }
+
+  #noteId(context: string, id: number): void {
+    this.highestIds.set(context, Math.max(id, this.highestIds.get(context) ?? 0))
+  }
+
+  #set<Value>(map: Map<string, Value>, scope: string, value: Value | undefined): void {
+    const bytes = (value: Value | undefined) =>
+      value ? ENTRY_BYTES + scope.length + 4 * JSON.stringify(value).length : 0
+    this.bytes += bytes(value) - bytes(map.get(scope))
+    if (value) map.set(scope, value)
+    else map.delete(scope)
+  }
+
+  #noteSpelling(ours: string, spelling: string, hasValue: boolean): void {
+    if (spelling === ours) return
+    if (hasValue) this.#spellings.set(ours, (this.#spellings.get(ours) ?? new Set()).add(spelling))
+    else deleteFrom(this.#spellings, ours, spelling)
+  }
+}
+
+/** Returns the versions of a schema that a subject has. */
+export function versionsIn({ versions }: StoredSchema, subject: string): readonly Version[] {
+  return versions.slice(
+    placeOf(versions, { subject, version: -Infinity }),
+    placeOf(versions, { subject, version: Infinity }),
+  )
+}
+
+function placeOf(
+  versions: readonly Version[],
+  { subject, version }: Pick<Version, 'subject' | 'version'>,
+): number {
+  return countBelow(
+    versions.length,
+    at => (compare(versions[at]!.subject, subject) || versions[at]!.version - version) < 0,
+  )
+}
+
+function insert(versions: Version[], version: Version): void {
+  versions.splice(placeOf(versions, version), 0, version)
+}
+
+function compare(a: string, b: string): number {
+  return a === b ? 0 : a < b ? -1 : 1
+}
+
+function targetsOf({ context, definition }: StoredSchema): string[] {
+  return (definition.references ?? NONE).map(
+    ({ subject, version }) => `${version} ${qualify(subject, context)}`,
+  )
+}
+
+/** Deletes an element from one of some collections, and then that collection if it is empty. */
+function deleteFrom<Element>(
+  map: Map<string, Set<Element> | Map<Element, unknown>>,
+  name: string,
+  element: Element,
+): void {
+  const elements = map.get(name)
+  if (elements?.delete(element) && elements.size === 0) map.delete(name)
+}
