@@ -55,8 +55,15 @@ export function parseJson(text: string, options?: JsonOptions): Json {
 export function printJson(value: Json): string {
   if (value === null || typeof value !== 'object') return JSON.stringify(value)
   if (value instanceof JsonNumber) return value.text
-  if (isJsonArray(value)) return `[${value.map(printJson).join(',')}]`
-  return `{${Array.from(value, ([name, member]) => `${JSON.stringify(name)}:${printJson(member)}`).join(',')}}`
+  if (isJsonArray(value)) return `[${joined(value, printJson)}]`
+  return `{${joined(value, ([name, member]) => `${JSON.stringify(name)}:${printJson(member)}`)}}`
+}
+
+/** Returns the texts of items with commas between them. `join` would copy a nested text at every level. */
+export function joined<Item>(items: Iterable<Item>, print: (item: Item) => string): string {
+  let text: string | undefined
+  for (const item of items) text = text === undefined ? print(item) : `${text},${print(item)}`
+  return text ?? ''
 }
 
 export function isJsonArray(value: Json | undefined): value is readonly Json[] {
