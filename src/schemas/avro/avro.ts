@@ -75,7 +75,7 @@ class AvroSchema implements Schema {
     return format === 'resolved' ? print(this.root, 'stored') : undefined
   }
 
-  recordName(): string | undefined {
+  recordName(_: MessageIndexes): string | undefined {
     return this.root.kind === 'record' ? this.root.name.full : undefined
   }
 
@@ -114,7 +114,7 @@ function readJson(text: string, budget: Budget): Json {
     if (/[^\0- ]/.test(parser.rest)) throw new JsonError('it goes on after its value')
     return json
   } catch (error) {
-    throw error instanceof JsonError ? new SchemaError(`the text is not JSON: ${error.message}`) : error
+    throw error instanceof JsonError ? new SchemaError(`its JSON cannot be read: ${error.message}`) : error
   }
 }
 

@@ -107,6 +107,7 @@ class Encoder {
 
   #union(union: Union, value: Json, isDefault: boolean): void {
     const { branches } = union
+    this.#budget.spend(branches.length >> 3)
     const wrapped = isDefault ? -1 : wrappedBranch(union, value, this.#budget)
     let index = wrapped
     if (isDefault)

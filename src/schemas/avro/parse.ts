@@ -43,6 +43,8 @@ const IDENTIFIER = /^[A-Za-z_]\w*$/
 const ORDER = /^(?:ascending|descending|ignore)$/i
 /** A string that Java takes as the default of a float or a double. */
 const QUOTED_DOUBLE = /^([+-]?(?:NaN|Infinity))$|^([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)[fFdD]?$/
+/** V8 hashes a very long string only by its length, so many such names would make maps slow. */
+const NAME_LENGTH_MAX = 4_096
 const FIXED_BYTES_MAX = 2 ** 31 - 9
 
 /** Parses a schema after those on which it depends. All of them share one set of names. */
@@ -265,6 +267,8 @@ export class Parser {
     const namespace = dot < 0 ? outer : text.slice(0, dot)
     // A text may inherit a long namespace many times, and some printed forms repeat it each time.
     this.#budget.spend(1 + (namespace.length >> 4))
+    if (namespace.length + short.length > NAME_LENGTH_MAX)
+      this.#fail(`the name ${quote(short)} and its namespace have more than ${NAME_LENGTH_MAX} characters`)
     return { short, namespace, full: namespace ? `${namespace}.${short}` : short }
   }
 

@@ -9,6 +9,7 @@ import {
   isJsonObject,
   type Json,
   type JsonObject,
+  joined,
   printJson,
 } from '../../base/json/json-parser.ts'
 import {
@@ -56,7 +57,7 @@ class Printer {
   }
 
   type(type: Type, namespace: string): string {
-    if (type.kind === 'union') return `[${type.branches.map(branch => this.type(branch, namespace)).join()}]`
+    if (type.kind === 'union') return `[${joined(type.branches, branch => this.type(branch, namespace))}]`
     if (isNamed(type)) return this.#named(type, namespace)
     const properties = this.#properties(type.properties)
     if (type.kind !== 'array' && type.kind !== 'map')
@@ -75,7 +76,7 @@ class Printer {
     if (namespace !== outer) text += attribute('namespace', namespace)
     text += this.#note('doc', type.doc)
     if (type.kind === 'record')
-      text += `,"fields":[${type.fields.map(field => this.#field(field, namespace)).join()}]`
+      text += `,"fields":[${joined(type.fields, field => this.#field(field, namespace))}]`
     else if (type.kind === 'fixed') text += `,"size":${type.size}`
     else text += attribute('symbols', type.symbols) + this.#note('default', type.default)
     const aliases = type.aliases.map(alias => this.#relative(alias, namespace))

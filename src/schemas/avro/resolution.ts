@@ -12,7 +12,6 @@ import {
   type EnumType,
   type Field,
   isNamed,
-  labelOf,
   type NamedType,
   quote,
   type RecordType,
@@ -25,15 +24,6 @@ type Differences = readonly Difference[]
 const NONE: Differences = []
 const DIFFERENCES_MAX = 100
 const SYMBOLS_SHOWN = 10
-
-/** The other types that can read a type. */
-const PROMOTIONS: Partial<Record<Type['kind'], readonly string[]>> = {
-  int: ['long', 'float', 'double'],
-  long: ['float', 'double'],
-  float: ['double'],
-  string: ['bytes'],
-  bytes: ['string'],
-}
 
 /** Returns why `reader` cannot read what `writer` writes. The advice says how to change the `newer` one. */
 export function resolve(
@@ -70,7 +60,7 @@ class Resolution {
       return this.#each(writer.branches, branch => this.compare(reader, branch, depth))
     if (reader.kind === 'union') return this.#anyBranch(reader, writer, depth)
     if (reader.kind !== writer.kind)
-      return PROMOTIONS[writer.kind]?.includes(reader.kind) ? NONE : this.#mismatch(reader, writer)
+      return isPromotion(reader, writer) ? NONE : this.#mismatch(reader, writer)
     if (isNamed(reader)) return this.#once(reader, writer as NamedType, depth)
     if (reader.kind !== 'array' && reader.kind !== 'map') return NONE
     this.#path.push(ELEMENT_KEYS[reader.kind])
@@ -95,11 +85,16 @@ class Resolution {
   }
 
   #anyBranch(reader: Union, writer: Type, depth: number): Differences {
+    if (!isNamed(writer)) {
+      this.#budget.spend(reader.branches.length >> 3)
+      if (reader.branches.some(branch => isPromotion(branch, writer))) return NONE
+    }
     let cause: Difference | undefined
-    for (const branch of this.#candidates(reader, writer)) {
+    for (const branch of isNamed(writer) ? this.#namesakes(reader, writer) : reader.branches) {
+      if (branch.kind !== writer.kind) continue
       const differences = this.compare(branch, writer, depth)
       if (differences.length === 0) return NONE
-      if (branch.kind === writer.kind) cause ??= differences[0]
+      cause ??= differences[0]
     }
     if (cause) return [{ ...cause, kind: 'MISSING_UNION_BRANCH' }]
     const type = describe(writer)
@@ -110,25 +105,21 @@ class Resolution {
     )
   }
 
-  /** Returns the branches that might read a type. An index keeps large unions from taking quadratic time. */
-  #candidates(union: Union, writer: Type): readonly Type[] {
-    if (!isNamed(writer) && union.branches.length <= 4) return union.branches.filter(one => !isNamed(one))
+  /** Returns the branches whose names match, the exact one first. Large unions need the index. */
+  #namesakes(union: Union, { name }: NamedType): readonly Type[] {
     let index = this.#indexes.get(union)
     if (!index) {
       index = new Map()
       this.#indexes.set(union, index)
-      for (const branch of union.branches) {
-        const keys = isNamed(branch) ? [`*.${branch.name.short}`, ...aliasesOf(branch)] : []
-        for (const key of [labelOf(branch), ...keys]) {
-          this.#budget.spend()
+      for (const branch of union.branches.filter(isNamed)) {
+        this.#budget.spend(2 + branch.aliases.length)
+        for (const key of [branch.name.full, `*.${branch.name.short}`, ...aliasesOf(branch)])
           if (!index.get(key)?.push(branch)) index.set(key, [branch])
-        }
       }
     }
-    const others = isNamed(writer) ? [`*.${writer.name.short}`] : (PROMOTIONS[writer.kind] ?? [])
-    const candidates = [labelOf(writer), ...others].flatMap(key => index.get(key) ?? [])
-    this.#budget.spend(candidates.length >> 4)
-    return candidates
+    const namesakes = (index.get(name.full) ?? []).concat(index.get(`*.${name.short}`) ?? [])
+    this.#budget.spend(namesakes.length >> 5)
+    return namesakes
   }
 
   #once(reader: NamedType, writer: NamedType, depth: number): Differences {
@@ -260,4 +251,12 @@ class Resolution {
 /** Returns the full names of the aliases that count. In Java, none can leave a namespace for the null one. */
 function aliasesOf({ name, aliases }: NamedType): string[] {
   return aliases.filter(alias => alias.namespace || !name.namespace).map(alias => alias.full)
+}
+
+/** Returns whether a primitive type can read another one. */
+function isPromotion({ kind: reader }: Type, { kind: writer }: Type): boolean {
+  if (reader === 'double') return writer === 'float' || writer === 'long' || writer === 'int'
+  if (reader === 'float') return writer === 'long' || writer === 'int'
+  if (reader === 'long') return writer === 'int'
+  return (reader === 'bytes' && writer === 'string') || (reader === 'string' && writer === 'bytes')
 }

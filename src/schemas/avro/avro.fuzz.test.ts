@@ -1,0 +1,174 @@
+/** Tests the format on random schemas and values, with the library avsc as a second opinion. */
+import avsc from 'avsc'
+import { expect, test } from 'vitest'
+import { pairOf } from '../../../test/support/avro-pairs.ts'
+import { byEffort } from '../../../test/support/effort.ts'
+import { broken } from '../../../test/support/mutations.ts'
+import { forEachSeed, isRepetition } from '../../../test/support/seeds.ts'
+import { type Random, SeededRandom } from '../../base/random.ts'
+import { Budget, SchemaError } from '../format.ts'
+import { avro } from './avro.ts'
+import type { Type } from './model.ts'
+
+const SEEDS = byEffort({ quick: 100, ci: 1_000, long: 30_000 })
+const options = { timeout: byEffort({ quick: 10_000, ci: 60_000, long: 1_200_000 }) }
+
+/** Returns undefined if the action throws a `SchemaError`. Any other error fails the test. */
+function attempt<T>(action: () => T): T | undefined {
+  try {
+    return action()
+  } catch (error) {
+    if (error instanceof SchemaError) return undefined
+    throw error
+  }
+}
+
+const parse = (text: string) => attempt(() => avro.parse({ text, dependencies: [] }, new Budget()))
+
+/** Returns undefined if avsc refuses the schema. Its rules are stricter than Confluent's. */
+function avscOf(text: string): avsc.Type | undefined {
+  try {
+    return avsc.Type.forSchema(JSON.parse(text), { wrapUnions: true })
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns a random value in the form that avsc takes. Throws a `SchemaError` if the value does not end. */
+function randomValue(type: Type, random: Random, depth = 0): unknown {
+  const inner = (type: Type) => randomValue(type, random, depth + 1)
+  const text = () => ['', 'a', 'int', 'é€😀', 'A', 'NaN'][random.below(6)]!
+  const count = depth < 5 ? random.below(3) : 0
+  if (depth > 12) throw new SchemaError('the value does not end')
+  switch (type.kind) {
+    case 'null':
+      return null
+    case 'boolean':
+      return random.below(2) === 0
+    case 'int':
+      return random.u32() >> random.below(32)
+    case 'long':
+      return (random.u32() >> random.below(32)) * 2 ** random.below(21)
+    case 'float':
+    case 'double':
+      return random.below(2) ? random.below(5) : random.bytes(4).readFloatLE() || Number.NaN
+    case 'string':
+      return text()
+    case 'bytes':
+    case 'fixed':
+      return random.bytes(type.kind === 'fixed' ? type.size : count)
+    case 'enum':
+      return type.symbols[random.below(type.symbols.length)]
+    case 'array':
+      return Array.from({ length: count }, () => inner(type.element))
+    case 'map':
+      return Object.fromEntries(Array.from({ length: count }, () => [text(), inner(type.element)]))
+    case 'record':
+      return Object.fromEntries(type.fields.map(field => [field.name, inner(field.type)]))
+    case 'union': {
+      const branch = type.branches[random.below(type.branches.length)]!
+      return branch.kind === 'null'
+        ? null
+        : { ['name' in branch ? branch.name.full : branch.kind]: inner(branch) }
+    }
+  }
+}
+
+/** Returns a value of avsc with plain objects, and without the wrappers of unions. */
+function plain(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return value
+  if (Array.isArray(value)) return value.map(plain)
+  if ('unwrap' in value) return plain((value as { unwrap(): unknown }).unwrap())
+  return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, plain(member)]))
+}
+
+/** Calls `play` with pairs that avsc takes too, and with payloads that avsc has written for the older one. */
+async function forEachSample(
+  play: (sample: NonNullable<ReturnType<typeof sampleOf>>) => boolean | undefined,
+) {
+  let played = 0
+  await forEachSeed(SEEDS, seed => {
+    const sample = sampleOf(new SeededRandom(seed))
+    if (sample && play(sample) !== false) played++
+  })
+  if (!isRepetition) expect(played).toBeGreaterThan(SEEDS / 6)
+}
+
+function sampleOf(random: Random) {
+  const { older, newer } = pairOf(random, false)
+  // avsc cannot hold a field `__proto__`. And it adds a length to the schema "bytes", unlike Confluent.
+  const [writer, reader] = [older, newer].map(({ text }) => parse(text.replaceAll('__proto__', 'proto')))
+  if (!writer || !reader || writer.root.kind === 'bytes') return undefined
+  // This form spells all names in full. avsc resolves some short ones differently.
+  const [theirWriter, theirReader] = [writer, reader].map(schema => avscOf(schema.identity()))
+  if (!theirWriter || !theirReader) return undefined
+  const values = Array.from({ length: 5 }, () => attempt(() => randomValue(writer.root, random)))
+  const payloads = values.filter(value => value !== undefined).map(value => theirWriter.toBuffer(value))
+  return payloads.length > 0 ? { random, writer, reader, theirWriter, theirReader, payloads } : undefined
+}
+
+test('reads and writes the same payloads as avsc', options, () =>
+  forEachSample(({ writer, theirWriter, payloads }) => {
+    for (const payload of payloads) {
+      writer.check(payload, [], new Budget())
+      const theirs = theirWriter.fromBuffer(payload)
+      expect(writer.decode(payload, [], new Budget())).toEqual(plain(theirs))
+      expect(writer.encode(writer.toJson(payload, [], new Budget()), [], new Budget())).toEqual(payload)
+    }
+  }),
+)
+
+test('calls a pair compatible only if avsc can read the values of the writer', options, () =>
+  forEachSample(({ writer, reader, theirWriter, theirReader, payloads }) => {
+    if (avro.differences(reader, writer, 'reader', new Budget()).length > 0) return false
+    const resolver = theirReader.createResolver(theirWriter, { ignoreNamespaces: true })
+    try {
+      for (const payload of payloads) theirReader.fromBuffer(payload, resolver)
+      return true
+    } catch (error) {
+      // A bug of avsc: it caches the unfinished resolver of a branch that did not match.
+      if ((error as Error).message.endsWith('_read is not a function')) return false
+      throw error
+    }
+  }),
+)
+
+test('refuses a damaged payload in all three walks, or in none', options, () =>
+  forEachSample(({ random, writer, payloads }) => {
+    for (const intact of payloads) {
+      const payload = broken(intact, random, () => payloads[0]!)
+      const json = attempt(() => writer.toJson(payload, [], new Budget()))
+      const value = attempt(() => writer.decode(payload, [], new Budget()))
+      const isValid = attempt(() => writer.check(payload, [], new Budget()) ?? true) ?? false
+      expect([json !== undefined, value !== undefined]).toEqual([isValid, isValid])
+      if (json) expect(writer.decode(writer.encode(json, [], new Budget()), [], new Budget())).toEqual(value)
+      const text = Buffer.from(writer.toJson(intact, [], new Budget()))
+      const encoded = attempt(() => writer.encode(String(broken(text, random, () => text)), [], new Budget()))
+      if (encoded) writer.check(encoded, [], new Budget())
+    }
+  }),
+)
+
+test('throws only a SchemaError for a damaged schema, and can use one that it takes', options, () =>
+  forEachSeed(SEEDS, seed => {
+    const random = new SeededRandom(seed)
+    const { older, newer } = pairOf(random)
+    const other = attempt(() => avro.parse(older, new Budget()))
+    // Changes of bytes test the syntax. Words that change places keep it, and reach the rules of Avro.
+    const words = newer.text.match(/"\w*"/g) ?? ['']
+    const swap = (word: string) => (random.below(words.length) ? word : words[random.below(words.length)]!)
+    for (let round = 0; round < 10; round++) {
+      const text =
+        round < 3
+          ? String(broken(Buffer.from(newer.text), random, () => Buffer.from(older.text)))
+          : newer.text.replace(/"\w*"/g, swap)
+      const schema = attempt(() => avro.parse({ ...newer, text }, new Budget(), round % 2 ? 'new' : 'stored'))
+      if (!schema) continue
+      for (const printed of [schema.canonical(), schema.identity(), attempt(() => schema.normalized())])
+        JSON.parse(printed ?? 'null')
+      if (other) avro.differences(schema, other, 'reader', new Budget())
+      attempt(() => schema.toJson(Buffer.alloc(random.below(8)), [], new Budget()))
+      attempt(() => schema.encode('{}', [], new Budget()))
+    }
+  }),
+)
