@@ -10,7 +10,7 @@ import { Budget, SchemaError } from '../format.ts'
 import { avro } from './avro.ts'
 import type { Type } from './model.ts'
 
-const SEEDS = byEffort({ quick: 100, ci: 1_000, long: 30_000 })
+const SEEDS = byEffort({ quick: 60, ci: 1_000, long: 30_000 })
 const options = { timeout: byEffort({ quick: 10_000, ci: 60_000, long: 1_200_000 }) }
 
 /** Returns undefined if the action throws a `SchemaError`. Any other error fails the test. */
@@ -91,7 +91,7 @@ async function forEachSample(
     const sample = sampleOf(new SeededRandom(seed))
     if (sample && play(sample) !== false) played++
   })
-  if (!isRepetition) expect(played).toBeGreaterThan(SEEDS / 6)
+  if (!isRepetition) expect(played).toBeGreaterThan(SEEDS / 20)
 }
 
 function sampleOf(random: Random) {

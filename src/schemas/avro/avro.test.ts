@@ -73,7 +73,7 @@ describe('a schema', () => {
   })
 
   test.each(['lookup', 'stored'] as const)('may have the faults that older registries took: %s', checks => {
-    const old = { ...withField('string', { default: null }), namespace: 'my-shop' }
+    const old = { ...withField('string', { default: null }), name: 'Bücher', namespace: 'my-shop' }
     expect(JSON.parse(parse(old, [], checks).canonical())).toEqual(old)
     expect(JSON.parse(parse(old, [], checks).normalized())).toEqual(old)
   })

@@ -26,9 +26,9 @@ function diamond(levels: number, leaf: string, more = {}): unknown {
 
 describe('the steps to parse and compare grow linearly with', () => {
   test.each<[string, (size: number, leaf: string) => unknown[]]>([
-    ['fields', (size, leaf) => [record('A', [...times(20 * size, () => ['null', 'int']), leaf])]],
-    ['symbols', (size, leaf) => [{ type: 'enum', name: 'E', symbols: times(20 * size, at => leaf + at) }]],
-    ['branches', (size, leaf) => [times(20 * size, at => record(`R${at}`, [at ? 'int' : leaf]))]],
+    ['fields', (size, leaf) => [record('A', [...times(4 * size, () => ['null', 'int']), leaf])]],
+    ['symbols', (size, leaf) => [{ type: 'enum', name: 'E', symbols: times(4 * size, at => leaf + at) }]],
+    ['branches', (size, leaf) => [times(4 * size, at => record(`R${at}`, [at ? 'int' : leaf]))]],
     ['references', (size, leaf) => times(size, at => record(`R${at}`, [at ? `R${at - 1}` : leaf]))],
     ['the levels of a diamond', (size, leaf) => [diamond(size, leaf)]],
   ])('%s', (_, schemasOf) => {

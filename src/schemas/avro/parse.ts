@@ -40,10 +40,11 @@ const ENUM_KEYS = new Set([...TYPE_KEYS, 'default'])
 const FIELD_KEYS = new Set(['name', 'type', 'doc', 'default', 'order', 'aliases'])
 
 const IDENTIFIER = /^[A-Za-z_]\w*$/
+const LENIENT_IDENTIFIER = /^[\p{L}_][\p{L}\p{Nd}_]*$/u
 const ORDER = /^(?:ascending|descending|ignore)$/i
 /** A string that Java takes as the default of a float or a double. */
 const QUOTED_DOUBLE = /^([+-]?(?:NaN|Infinity))$|^([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)[fFdD]?$/
-/** V8 hashes a very long string only by its length, so many such names would make maps slow. */
+/** V8 hashes a very long string only by its length, which makes a map of such names slow. */
 const NAME_LENGTH_MAX = 4_096
 const FIXED_BYTES_MAX = 2 ** 31 - 9
 
@@ -63,7 +64,7 @@ export class Parser {
   /** The field or the named type that is being read, for messages. */
   #place: { readonly owner: Name; readonly field?: string } | undefined
 
-  /** A lenient parser takes invalid defaults, namespaces and aliases, as older registries did. */
+  /** A lenient parser takes any default, namespace and alias, and all letters, as older registries did. */
   constructor(budget: Budget, isLenient: boolean) {
     this.#budget = budget
     this.#isLenient = isLenient
@@ -273,7 +274,7 @@ export class Parser {
   }
 
   #identifier(text: string, what: string): string {
-    if (IDENTIFIER.test(text)) return text
+    if (IDENTIFIER.test(text) || (this.#isLenient && LENIENT_IDENTIFIER.test(text))) return text
     this.#fail(`${quote(text)} is no valid ${what}: use only A-Z, a-z, 0-9 and _, and begin with no digit`)
   }
 
