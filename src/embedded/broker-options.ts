@@ -24,7 +24,7 @@ export interface BrokerOptions {
   tls?: boolean
   /**
    * The password of each user, such as `{ app: 'secret' }`. Clients must then log in, with PLAIN,
-   * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd must log in, too.
+   * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd and of the schema registry must log in, too.
    */
   users?: Readonly<Record<string, string>>
   /**
@@ -42,6 +42,11 @@ export interface BrokerOptions {
    * itself can use the store, with `broker.kv`.
    */
   kvPort?: number
+  /**
+   * Whether the schema registry listens, at the URL in `broker.schemaRegistry`. `true` means any free port,
+   * and a number means that port. The default is false.
+   */
+  schemaRegistry?: boolean | number
   /**
    * Topics to create before `createBroker` resolves. If only a name is given, the topic has the broker's
    * default settings.
@@ -74,6 +79,7 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   dev: true,
   httpPort: true,
   kvPort: true,
+  schemaRegistry: true,
   topics: true,
   config: true,
   extraConfig: true,
@@ -125,6 +131,15 @@ export function securityOf(
   return { protocol: `SASL_${transport}`, settings: { ...certificate, ...logins } }
 }
 
+/** Returns the port of the schema registry, which is 0 for any free one. Undefined if it stays closed. */
+export function registryPortOf({
+  schemaRegistry = false,
+}: Pick<BrokerOptions, 'schemaRegistry'>): number | undefined {
+  if (typeof schemaRegistry === 'boolean') return schemaRegistry ? 0 : undefined
+  if (!Number.isInteger(schemaRegistry)) refuse('schemaRegistry', schemaRegistry, 'true, false or a port')
+  return schemaRegistry
+}
+
 /** Returns the settings of a broker with these options. */
 export function configOf(options: BrokerOptions, issued?: IssuedCertificate, services?: Services): Config {
   requireKnownOptions(options, OPTIONS, 'createBroker', services)
@@ -137,6 +152,7 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
     dev = dataDir === undefined,
   } = options
   const security = securityOf(options, issued)
+  const registryPort = registryPortOf(options)
   const overrides = {
     listeners: `${security.protocol}://${formatAddress({ host, port })}`,
     ...security.settings,
@@ -147,6 +163,9 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
     ...closedPorts(services),
     ...(kvPort !== undefined && {
       'loggerhead.kv.listeners': `http://${formatAddress({ host, port: kvPort })}`,
+    }),
+    ...(registryPort !== undefined && {
+      'loggerhead.schemas.listeners': `http://${formatAddress({ host, port: registryPort })}`,
     }),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),

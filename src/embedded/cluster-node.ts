@@ -147,7 +147,8 @@ export class ClusterNode {
       resetServices: served.resetServices,
       whileRunning: work => run.world.outlive(work, () => killed(this.id)),
     }
-    this.#ports = { clients: run.embedded.port, store: served.ports.kv![0]?.port }
+    const { kv, schemas } = served.ports
+    this.#ports = { clients: run.embedded.port, store: kv![0]?.port, registry: schemas![0]?.port }
   }
 
   /** Removes what is left of a broker that could not start. */

@@ -3,7 +3,7 @@
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
-import { type BrokerOptions, requireKnownOptions, securityOf } from './broker-options.ts'
+import { type BrokerOptions, registryPortOf, requireKnownOptions, securityOf } from './broker-options.ts'
 import { settingTextsOf } from './settings.ts'
 
 /** The options of `createCluster`. Those without a comment are the same as for `createBroker`. */
@@ -22,6 +22,11 @@ export interface ClusterOptions extends Omit<BrokerOptions, 'host' | 'httpPort'>
    * default, only the program itself can use the key-value store, with `cluster.kv`.
    */
   kvPort?: number
+  /**
+   * Whether each broker serves the schema registry. `true` means any free ports. A number is the port of the
+   * first broker, and the others count up. The default is false.
+   */
+  schemaRegistry?: boolean | number
 }
 
 /** The ports of one broker. 0 means any free port. */
@@ -29,6 +34,8 @@ export interface NodePorts {
   readonly clients: number
   /** The port of the key-value store. Undefined if it is not served. */
   readonly store: number | undefined
+  /** The port of the schema registry. Undefined if it is not served. */
+  readonly registry: number | undefined
 }
 
 /** How one broker starts. */
@@ -47,6 +54,7 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   tls: true,
   users: true,
   kvPort: true,
+  schemaRegistry: true,
   dev: true,
   topics: true,
   config: true,
@@ -66,8 +74,9 @@ export function nodeIdsOf(options: ClusterOptions): number[] {
   const { nodes = 3, port = 0, kvPort = 0 } = options
   if (!Number.isInteger(nodes) || nodes < 2 || nodes > NODES_MAX)
     throw new RangeError(`nodes is ${nodes}, but must be a whole number from 2 to ${NODES_MAX}`)
+  const schemaRegistry = registryPortOf(options) ?? 0
   const portMax = 65_536 - nodes
-  for (const [name, value] of Object.entries({ port, kvPort })) {
+  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry })) {
     if (!Number.isInteger(value) || value < 0 || value > portMax)
       throw new RangeError(`${name} is ${value}, but must be a whole number from 0 to ${portMax}`)
   }
@@ -75,9 +84,13 @@ export function nodeIdsOf(options: ClusterOptions): number[] {
 }
 
 /** Returns the ports with which a broker starts for the first time. */
-export function firstPortsOf({ port = 0, kvPort }: ClusterOptions, nodeId: number): NodePorts {
-  const countUp = (first: number) => (first === 0 ? 0 : first + nodeId - 1)
-  return { clients: countUp(port), store: kvPort === undefined ? undefined : countUp(kvPort) }
+export function firstPortsOf(options: ClusterOptions, nodeId: number): NodePorts {
+  const countUp = (first: number | undefined) => first && first + nodeId - 1
+  return {
+    clients: countUp(options.port) ?? 0,
+    store: countUp(options.kvPort),
+    registry: countUp(registryPortOf(options)),
+  }
 }
 
 /** Returns the name of a broker's host in the network between the brokers. */
@@ -98,6 +111,9 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     'loggerhead.http.port': -1,
     ...closedPorts(),
     ...(ports.store !== undefined && { 'loggerhead.kv.listeners': `http://localhost:${ports.store}` }),
+    ...(ports.registry !== undefined && {
+      'loggerhead.schemas.listeners': `http://localhost:${ports.registry}`,
+    }),
     // The brokers have names in their own network, but clients find all of them on this machine.
     ...Object.fromEntries(advertised.map(name => [name, 'http://localhost:0'])),
     // Tests expect a partition to stay on the brokers where they have seen it.

@@ -37,17 +37,32 @@ export interface EmbeddedBroker extends Contents {
   /** The URL for clients of etcd, such as `http://127.0.0.1:2379`. Undefined without the option `kvPort`. */
   readonly kvAddress: string | undefined
   /**
+   * The URL of the schema registry, such as `http://127.0.0.1:8081`. Throws without the option
+   * `schemaRegistry`.
+   *
+   * @example
+   * ```ts
+   * import { createBroker } from 'loggerhead'
+   *
+   * await using broker = await createBroker({ schemaRegistry: true })
+   * const subjects = await fetch(`${broker.schemaRegistry}/subjects`)
+   * ```
+   */
+  readonly schemaRegistry: string
+  /**
    * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
-   * have the address. With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
+   * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY have
+   * its URL. With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
    */
   readonly env: Readonly<Record<string, string>>
   /** Injects errors, delays and dropped connections into the requests that you choose. */
   readonly faults: Faults
 
   /**
-   * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys and faults.
-   * Then the topics and users in the options of `createBroker` exist again. The port and all connections stay
-   * open. With `keepClients`, consumers and producers that run go on as if nothing had happened.
+   * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys, schemas
+   * and faults. Then the topics and users in the options of `createBroker` exist again. The port and all
+   * connections stay open. With `keepClients`, consumers and producers that run go on as if nothing had
+   * happened.
    *
    * @example
    * ```ts
@@ -100,9 +115,13 @@ export async function startEmbeddedBroker(
 }
 
 /** Returns the variables in which applications, and our own commands, look for their brokers. */
-export function envOf(addresses: readonly string[]): Record<string, string> {
-  const list = addresses.join(',')
-  return { KAFKA_BROKERS: list, KAFKA_BOOTSTRAP_SERVERS: list, LOGGERHEAD_BROKERS: list }
+export function envOf(brokers: readonly Embedded[]): Record<string, string> {
+  const list = brokers.map(({ address }) => address).join(',')
+  const env = { KAFKA_BROKERS: list, KAFKA_BOOTSTRAP_SERVERS: list, LOGGERHEAD_BROKERS: list }
+  const urls = brokers.flatMap(({ registryAddress }) => registryAddress ?? [])
+  if (urls.length === 0) return env
+  // Many clients take only one URL.
+  return { ...env, SCHEMA_REGISTRY_URL: urls[0]!, LOGGERHEAD_SCHEMA_REGISTRY: urls.join(',') }
 }
 
 /** Operations that a broker in a cluster does not do alone. */
@@ -126,6 +145,8 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly clusterId: string
   readonly httpAddress: string | undefined
   readonly kvAddress: string | undefined
+  /** The URL of the schema registry. Undefined if it is not served. */
+  readonly registryAddress: string | undefined
   readonly env: Readonly<Record<string, string>>
   readonly faults: FaultInjector
   readonly #broker: Broker
@@ -139,17 +160,29 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.port = first!.port
     this.authority = shared.authority
     this.httpAddress = http[0] && `${httpScheme(config)}://${formatAddress(http[0])}`
-    const [store] = ports.kv!
-    const [url = ''] = config.anyValue('loggerhead.kv.listeners') as readonly string[]
-    this.kvAddress = store && `${parseEndpoint(url).scheme}://${formatAddress(store)}`
+    const urlOf = (setting: string, [address]: readonly Address[] = []) => {
+      if (!address) return undefined
+      const [wanted] = config.anyValue(setting) as readonly string[]
+      return `${parseEndpoint(wanted!).scheme}://${formatAddress(address)}`
+    }
+    this.kvAddress = urlOf('loggerhead.kv.listeners', ports.kv)
+    this.registryAddress = urlOf('loggerhead.schemas.listeners', ports.schemas)
     this.listeners = broker.listeners
     this.clusterId = broker.clusterId
-    this.env = envOf([this.address])
+    this.env = envOf([this])
     broker.context.consumerObserver = nodes.consumers
     this.faults = new FaultInjector(broker.context, handlers)
     broker.context.gaps = shared.gaps
     this.#broker = broker
     this.#actions = actions
+  }
+
+  /** Node cannot bind an address synchronously, so this getter cannot open the port. */
+  get schemaRegistry(): string {
+    if (this.registryAddress !== undefined) return this.registryAddress
+    throw new Error(
+      'the schema registry does not listen: start the broker with the option `schemaRegistry: true`, or with `loggerhead run --schema-registry`',
+    )
   }
 
   reset(options?: ResetOptions): Promise<void> {

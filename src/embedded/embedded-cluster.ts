@@ -21,7 +21,7 @@ import {
 } from './cluster-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { findCluster } from './data-kind.ts'
-import { type EmbeddedBroker, envOf } from './embedded-broker.ts'
+import { type Embedded, type EmbeddedBroker, envOf } from './embedded-broker.ts'
 import { nodeLogger } from './node-logger.ts'
 import { Nodes } from './nodes.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
@@ -32,6 +32,11 @@ import { createTopics, type NewTopic } from './topics.ts'
 export interface EmbeddedCluster extends Contents {
   /** The address of each broker that runs as `host:port`, for a client's list of brokers. */
   readonly brokers: string[]
+  /**
+   * The URL of the schema registry on the first broker that runs. Each broker serves it:
+   * `cluster.node(2).schemaRegistry`. Throws without the option `schemaRegistry`.
+   */
+  readonly schemaRegistry: string
   /** Environment variables for other processes, as in `broker.env`. They name the brokers that run. */
   readonly env: Readonly<Record<string, string>>
   /** The certificate that clients must trust, in the PEM format. Undefined without the option `tls`. */
@@ -164,11 +169,15 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   }
 
   get brokers(): string[] {
-    return [...this.#members.values()].flatMap(({ embedded }) => embedded?.address ?? [])
+    return this.#serving.map(({ address }) => address)
+  }
+
+  get schemaRegistry(): string {
+    return (this.#serving[0] ?? this.node(1)).schemaRegistry
   }
 
   get env(): Record<string, string> {
-    return envOf(this.brokers)
+    return envOf(this.#serving)
   }
 
   node(id: number): EmbeddedBroker {
@@ -233,6 +242,11 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** The brokers that accept clients. */
+  get #serving(): Embedded[] {
+    return [...this.#members.values()].flatMap(({ embedded }) => embedded ?? [])
   }
 
   #repair(): Promise<void> {

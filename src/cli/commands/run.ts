@@ -21,6 +21,7 @@ interface RunOptions {
   nodes?: string
   port?: string
   kvPort?: string
+  schemaRegistry?: string | true
   data?: string
   logLevel?: BrokerOptions['logLevel']
 }
@@ -28,6 +29,7 @@ interface RunOptions {
 const examples = `
 The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS. With
 LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
+With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY have the URL of the registry.
 
 Examples:
   loggerhead run -- npm test
@@ -53,6 +55,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--nodes <count>', 'run a cluster of this many brokers')
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
     .option('--kv-port <port>', 'serve clients of etcd on this port')
+    .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
     .option('-d, --data <folder>', 'keep the data in this folder (default: in memory)')
     .addOption(
       new Option('--log-level <level>', 'let the broker log').choices(['debug', 'info', 'warn', 'error']),
@@ -79,7 +82,7 @@ async function run(command: readonly string[], options: RunOptions, terminal: Te
 }
 
 function brokerOptionsOf(options: RunOptions): ClusterOptions {
-  const { topic, set, user, nodes, port, kvPort, data, logLevel } = options
+  const { topic, set, user, nodes, port, kvPort, schemaRegistry, data, logLevel } = options
   return {
     control: true,
     topics: topic.map(parseTopic),
@@ -88,6 +91,10 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
     ...(port !== undefined && { port: parseWhole(port, '--port') }),
     ...(kvPort !== undefined && { kvPort: parseWhole(kvPort, '--kv-port') }),
+    schemaRegistry:
+      typeof schemaRegistry === 'string'
+        ? parseWhole(schemaRegistry, '--schema-registry')
+        : schemaRegistry === true,
     ...(data !== undefined && { dataDir: data }),
     ...(logLevel !== undefined && { logLevel }),
   }
