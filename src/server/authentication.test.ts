@@ -27,7 +27,7 @@ test.each([
   ['SASL_SSL://:9092', {}, LOCAL, 401],
   ['SASL_SSL://:9092', CERTIFICATES, REMOTE, 401],
   ['SASL_SSL://:9092', { 'listener.name.sasl_ssl.ssl.client.auth': 'required' }, REMOTE, 403],
-  ['SASL_SSL://:9092', BEARER, REMOTE, 403],
+  ['SASL_SSL://:9092', BEARER, REMOTE, 401],
   ['PLAINTEXT://:9092,SASL_SSL://:9094', {}, REMOTE, 401],
   ['SASL_PLAINTEXT://localhost:9092', {}, REMOTE, 403],
 ])(

@@ -1,9 +1,10 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type OneLog, openOneLog, readAll } from '../../../test/support/one-log.ts'
 import { serve } from '../../../test/support/one-partition.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { SeededRandom } from '../../base/random.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { stampCrc } from '../../protocol/record-batch.ts'
 import { Replica } from '../replica/replica.ts'
@@ -50,6 +51,61 @@ test('a refused large batch does not hold up later batches', async () => {
   await done
   expect(baseOffset).toBe(0)
   expect(await keysOf(one)).toEqual(['b'])
+})
+
+/** Makes the check of each batch wait until the test lets it pass or fail. */
+function holdChecks(partition: Partition): PromiseWithResolvers<void>[] {
+  const checks: PromiseWithResolvers<void>[] = []
+  const checkRecords = () => checks[checks.push(Promise.withResolvers()) - 1]!.promise
+  partition.rules = { ...partition.rules, checkRecords }
+  return checks
+}
+
+test('a batch that is refused while an earlier one waits leaves no rejection unhandled', async () => {
+  const { one, partition } = await openPartition()
+  const checks = holdChecks(partition)
+  const onUnhandled = vi.fn()
+  process.once('unhandledRejection', onUnhandled)
+  const answers = Promise.allSettled([
+    partition.append(smallBatch('a'), null),
+    partition.append(smallBatch('b'), null),
+  ])
+  checks[1]!.reject(new KafkaError('INVALID_RECORD'))
+  await new Promise(setImmediate)
+  checks[0]!.resolve()
+  expect((await answers).map(({ status }) => status)).toEqual(['fulfilled', 'rejected'])
+  process.off('unhandledRejection', onUnhandled)
+  expect(onUnhandled).not.toHaveBeenCalled()
+  expect(one.log.endOffset).toBe(1)
+})
+
+test('the second batch of a new producer does not overtake a first one that must be sent again', async () => {
+  const { one, partition } = await openPartition()
+  const checks = holdChecks(partition)
+  const send = async (key: string, baseSequence: number) =>
+    (await partition.append(buildBatch([{ key }], { producerId: 7, producerEpoch: 0, baseSequence }), null))
+      .done
+  const first = Promise.allSettled([send('a', 0), send('b', 1)])
+  checks[0]!.reject(new KafkaError('NOT_ENOUGH_REPLICAS'))
+  checks[1]!.resolve()
+  expect(await first).toMatchObject([
+    { reason: { error: 'NOT_ENOUGH_REPLICAS' } },
+    { reason: { error: 'OUT_OF_ORDER_SEQUENCE_NUMBER' } },
+  ])
+  const again = Promise.all([send('a', 0), send('b', 1)])
+  for (const check of checks) check.resolve()
+  await again
+  expect(await keysOf(one)).toEqual(['a', 'b'])
+})
+
+test('a conditional append takes place only at the end and in the term that its caller has seen', async () => {
+  const { one, partition } = await openPartition()
+  const term = partition.leaderEpoch
+  await partition.appendOwn(smallBatch('other'))
+  expect(await partition.appendAt(smallBatch('late'), term, 0)).toBeUndefined()
+  expect(await partition.appendAt(smallBatch('deposed'), term - 1, 1)).toBeUndefined()
+  await (await partition.appendAt(smallBatch('own'), term, 1))!.committed
+  expect(await keysOf(one)).toEqual(['other', 'own'])
 })
 
 test('a batch that is sent again while the first is being validated is a duplicate', async () => {

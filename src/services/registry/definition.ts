@@ -4,12 +4,12 @@
  */
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { ServiceDefinition } from '../service.ts'
-import { LIMITS, settings } from './settings.ts'
+import { settings } from './settings.ts'
 
 export const registry = {
   name: 'registry',
   settings,
-  limits: Object.values(LIMITS),
+  limits: Object.keys(settings).filter(name => name.endsWith('.max')),
   port: {
     name: 'schemas',
     title: 'the schema registry',

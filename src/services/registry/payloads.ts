@@ -4,7 +4,7 @@ import type { MessageIndexes } from '../../schemas/format.ts'
 import type { KeyedSource } from '../../schemas/tasks.ts'
 import type { RecordPart } from '../../schemas/wire-format.ts'
 import { costOf, TASK_BYTES, type ThreadedAnalyzer } from './analyzer.ts'
-import { LIMITS } from './settings.ts'
+import { LIMITS } from './state/errors.ts'
 import type { StoredSchema } from './state/state.ts'
 
 /** The schema that a key or a value names, and the place of its payload in the records. */

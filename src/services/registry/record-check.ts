@@ -187,7 +187,7 @@ export class RecordCheck {
     if (isByTopic) return tagged
     const name = this.#names.get(schema)?.get(prefix.indexes.join())
     if (name === undefined) return { unnamed: tagged }
-    if (name === null) return `has the schema ${id}, which gives it no record name for ${strategy}Strategy`
+    if (name === null) return `has the schema ${id}, which has no record name for ${strategy}Strategy`
     const subject = strategy === 'RecordName' ? name : `${rules.topic}-${name}`
     return inSubject(subject) ? tagged : unknown(subject)
   }

@@ -13,8 +13,8 @@ import { ThreadedAnalyzer } from './analyzer.ts'
 import { registryApi } from './http/api.ts'
 import { SchemaStore } from './log/store.ts'
 import { RecordCheck } from './record-check.ts'
-import { LIMITS, type settings } from './settings.ts'
-import type { Limits } from './state/errors.ts'
+import type { settings } from './settings.ts'
+import { LIMITS, type Limits } from './state/errors.ts'
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service> {
   const { clock, logger, openThread } = host

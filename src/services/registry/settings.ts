@@ -58,15 +58,3 @@ export const settings = {
     doc: 'Maximum number of versions of one subject, with the soft-deleted ones.',
   }),
 }
-
-/** The setting of each limit, by its name in the source. */
-export const LIMITS = {
-  bytesMax: 'loggerhead.schemas.bytes.max',
-  contextsMax: 'loggerhead.schemas.contexts.max',
-  depthMax: 'loggerhead.schemas.depth.max',
-  referencesMax: 'loggerhead.schemas.references.max',
-  schemaBytesMax: 'loggerhead.schemas.schema.bytes.max',
-  stepsMax: 'loggerhead.schemas.steps.max',
-  subjectsMax: 'loggerhead.schemas.subjects.max',
-  versionsMax: 'loggerhead.schemas.versions.max',
-} as const

@@ -10,7 +10,7 @@ import { boolean, string } from '../setting.ts'
 /** The subject under which the schema of a key or a value must be registered. */
 export type SubjectStrategy = 'TopicName' | 'RecordName' | 'TopicRecordName'
 
-/** What a topic demands of its records. A key or a value without a strategy is not checked. */
+/** The demands of a topic on its records. A key or a value without a strategy is not checked. */
 export interface SchemaRules {
   readonly topic: string
   readonly key: SubjectStrategy | undefined
@@ -73,7 +73,7 @@ export function schemaRulesOf(
     return (STRATEGY.exec(name ?? '')?.[1] ?? 'TopicName') as SubjectStrategy
   }
   const key = isKeyChecked ? strategyOf('key') : undefined
-  // Whoever asks only for the check of payloads means the values.
+  // A topic that asks only for the check of payloads means the values.
   const value = isValueChecked || (checksPayloads && !isKeyChecked) ? strategyOf('value') : undefined
   return key || value ? { topic, key, value, checksPayloads } : undefined
 }

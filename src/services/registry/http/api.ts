@@ -20,7 +20,7 @@ import { schemaRoutes } from './schemas.ts'
 import { contextNamed, scopeRoutes } from './scopes.ts'
 import { subjectRoutes } from './subjects.ts'
 
-/** The version of Confluent's registry whose answers this one gives. */
+/** The version of Confluent's registry whose responses this one has. */
 const API_VERSION = '8.3.1'
 
 const otherRoutes: Routes<Route> = {

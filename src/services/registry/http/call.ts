@@ -93,7 +93,7 @@ export class Call {
   }
 
   /**
-   * Returns the part of a list that `offset` and `limit` ask for. `select` gives the entries for each item,
+   * Returns the part of a list that `offset` and `limit` ask for. `select` returns the entries for each item,
    * and none for one that is hidden. A long list takes several turns of the event loop.
    */
   async page<Item, Entry>(

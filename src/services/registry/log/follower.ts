@@ -1,5 +1,5 @@
 /**
- * Keeps this broker's copy of the state in step with `_schemas`, whoever writes there.
+ * Keeps this broker's copy of the state in step with `_schemas`, also if another program writes there.
  *
  * On the leader, the state also has the records that are not committed yet, so that the next decision can
  * build on them, and many writes share one sync. If one of them fails, the copy is stale, and is built again.
@@ -85,7 +85,7 @@ export class Follower {
     this.#options = options
   }
 
-  /** The newest copy. It may be behind, stale, or of a deleted topic. */
+  /** The newest copy. It may lag, be stale, or be of a deleted topic. */
   get copy(): Copy {
     return this.#copy
   }

@@ -29,7 +29,7 @@ export interface WriterOptions {
   decide(state: RegistryState, command: Command, deadlineMs: number): Promise<Decision>
 }
 
-/** What the leader answers. */
+/** The answer of the leader. */
 type Outcome = { readonly response: unknown } | Pick<RegistryError, 'code' | 'message' | 'limit'>
 
 type Tail = NonNullable<SharedLog['tail']>

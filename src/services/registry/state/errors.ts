@@ -1,7 +1,6 @@
 /**
  * The errors of the registry, with the codes of Confluent's API. The first three digits are the HTTP status.
  */
-import { LIMITS } from '../settings.ts'
 
 export const Code = {
   BAD_REQUEST: 400,
@@ -34,6 +33,18 @@ export const Code = {
   STORE_ERROR: 50001,
   TIMEOUT: 50002,
   NO_LEADER: 50004,
+} as const
+
+/** The setting of each limit, by its name in the source. */
+export const LIMITS = {
+  bytesMax: 'loggerhead.schemas.bytes.max',
+  contextsMax: 'loggerhead.schemas.contexts.max',
+  depthMax: 'loggerhead.schemas.depth.max',
+  referencesMax: 'loggerhead.schemas.references.max',
+  schemaBytesMax: 'loggerhead.schemas.schema.bytes.max',
+  stepsMax: 'loggerhead.schemas.steps.max',
+  subjectsMax: 'loggerhead.schemas.subjects.max',
+  versionsMax: 'loggerhead.schemas.versions.max',
 } as const
 
 export type Limits = Readonly<Record<keyof typeof LIMITS, number>>

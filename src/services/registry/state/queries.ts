@@ -30,7 +30,7 @@ function inherited<Value>(values: ReadonlyMap<string, Value>, scope: string): Va
 }
 
 /** Returns whether a scope has a config and a mode even if no record has any. */
-export function hasDefaults(scope: string): boolean {
+function hasDefaults(scope: string): boolean {
   return scope === '' || scope === GLOBAL_SCOPE
 }
 

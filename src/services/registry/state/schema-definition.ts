@@ -44,7 +44,9 @@ function readReference(value: unknown, place: string): Reference {
   throw new RegistryError(Code.INVALID_SCHEMA, 'each reference needs a name, a subject and a version')
 }
 
-/** Returns the GUID that Confluent's registry gives a schema. It is an MD5, so two schemas may share one. */
+/**
+ * Returns the GUID that Confluent's registry has for a schema. It is an MD5, so two schemas may share one.
+ */
 export function guidOf(definition: Definition): string {
   const { schema, references = [], metadata, ruleSet } = definition
   const parts = [Buffer.from(schema)]

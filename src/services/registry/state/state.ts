@@ -33,7 +33,7 @@ export interface Version {
   readonly subject: string
   readonly version: number
   readonly schema: StoredSchema
-  /** What has soft-deleted it: its own record, or one for its whole subject. */
+  /** The record that has soft-deleted it: its own, or one for its whole subject. */
   readonly deletion: 'version' | 'subject' | undefined
   readonly timestamp: number
   /** Offset of the last record that has changed it. */

@@ -1,0 +1,231 @@
+import { expect, test, vi } from 'vitest'
+import { RegistryScene, recordWith } from '../../../test/support/registry-scene.ts'
+import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { deleteTopics, growTopics } from '../../client/topics.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { records } from './state/records.ts'
+
+const { play } = RegistryScene
+const othersThan = (nodeId: number) => [1, 2, 3].filter(other => other !== nodeId) as [number, number]
+const foreign = (subject: string, id: number, schema: string) =>
+  records.schema(subject, 1, id, { schemaType: 'AVRO', schema }, false)
+
+test('reads and refused writes create no topic, and the first schema creates a compacted one', () =>
+  play(async scene => {
+    const { metadata } = scene.cluster.brokers.get(1)!.context.cluster
+    expect(await scene.call(2, 'GET /subjects')).toEqual([])
+    expect(await scene.call(2, 'DELETE /subjects/orders')).toMatchObject({ error_code: 40401 })
+    expect(await scene.register(2, 'orders', '{')).toMatchObject({ error_code: 42201 })
+    expect(metadata.findTopic('_schemas')).toBeUndefined()
+    expect(await scene.register(2, 'orders', '"string"')).toMatchObject({
+      id: 1,
+      guid: '095d71cf-1255-6b9d-5e33-0ad575b3df5d',
+    })
+    expect(metadata.findTopic('_schemas')!.partitions.map(({ voters }) => voters.length)).toEqual([3])
+  }))
+
+test('every broker finds an id at once, also one without a replica', () =>
+  play(
+    async scene => {
+      for (const nodeId of scene.cluster.nodes) {
+        const schema = recordWith(`field${nodeId}`)
+        const { id } = await scene.register(nodeId, `subject-${nodeId}`, schema)
+        const found = await Promise.all(
+          scene.cluster.nodes.map(other => scene.call(other, `GET /schemas/ids/${id}`)),
+        )
+        expect(found.map(one => one.schema)).toEqual(Array(5).fill(schema))
+      }
+    },
+    undefined,
+    5,
+  ))
+
+test('a refusal says what to change', () =>
+  play(async scene => {
+    await scene.register(1, 'orders-value', recordWith('id'))
+    const { error_code, message } = await scene.register(2, 'orders-value', recordWith('id', 'note'))
+    expect(error_code).toBe(40901)
+    expect(message).toMatch(
+      /^the schema is incompatible with version 1 of orders-value \(BACKWARD\): .*default.*`note`|`note`.*default/,
+    )
+  }))
+
+test('of two incompatible rivals, one wins', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', recordWith('id'))
+    const rival = (type: string) =>
+      JSON.stringify({
+        type: 'record',
+        name: 'Order',
+        fields: [{ name: 'total', type, default: type === 'int' ? 0 : '' }],
+      })
+    const answers = await Promise.all([
+      scene.register(2, 'orders', rival('int')),
+      scene.register(3, 'orders', rival('string')),
+    ])
+    expect(answers.map(({ version, error_code }) => version ?? error_code).sort()).toEqual([2, 40901])
+  }))
+
+test('writes that wait share a sync', () =>
+  play(async scene => {
+    await scene.register(1, 'first', '"int"')
+    const { clock } = scene.cluster.client
+    const timeOf = async (count: number) => {
+      const begin = clock.mono()
+      await Promise.all(
+        Array.from({ length: count }, (_, index) =>
+          scene.register(scene.leader, `s${count}-${index}`, '"int"'),
+        ),
+      )
+      return clock.mono() - begin
+    }
+    expect(await timeOf(60)).toBeLessThan(10 * (await timeOf(1)))
+  }))
+
+test('without a leader, a known id is still found, and nothing gets a 404', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"string"')
+    const [survivor, other] = othersThan(scene.leader)
+    await scene.call(survivor, 'GET /subjects')
+    for (const nodeId of [scene.leader, other]) scene.cluster.hosts.get(nodeId)!.cutPower()
+    await scene.cluster.pause(5_000)
+    expect(await scene.call(survivor, 'GET /schemas/ids/1')).toMatchObject({ schema: '"string"' })
+    const answers = await Promise.all([
+      scene.call(survivor, 'GET /schemas/ids/2'),
+      scene.call(survivor, 'GET /subjects/other/versions'),
+      scene.register(survivor, 'other', '"int"'),
+    ])
+    expect(answers.map(({ error_code }) => error_code)).toEqual([50004, 50004, 50004])
+  }))
+
+test('a leader that is cut off tells nobody of a schema that it could not commit', () =>
+  play(async scene => {
+    await scene.register(1, 'first', '"string"')
+    const { leader, cluster } = scene
+    const others = othersThan(leader)
+    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('_schemas', 0)!
+    const appendAt = partition.appendAt.bind(partition)
+    vi.spyOn(partition, 'appendAt').mockImplementationOnce((...parts) => {
+      for (const other of others) cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
+      return appendAt(...parts)
+    })
+    const lost = scene.register(leader, 'lost', '"int"')
+    await cluster.until(() => partition.log.endOffset === 2)
+    const answers = await Promise.all([lost, scene.call(leader, 'GET /schemas/ids/2')])
+    expect(answers.map(({ error_code }) => Math.floor(error_code / 100))).toEqual([500, 500])
+    expect(await scene.register(others[0], 'kept', '"long"')).toMatchObject({ id: 2 })
+    cluster.simulation.network.heal()
+    await cluster.pause(3_000)
+    expect(await scene.call(leader, 'GET /schemas/ids/2')).toMatchObject({ schema: '"long"' })
+    expect(await scene.call(leader, 'GET /subjects')).toEqual(['first', 'kept'])
+  }))
+
+test('a deleted id is gone at once where it was deleted, and soon on the others', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"string"')
+    const [one, other] = othersThan(scene.leader)
+    for (const nodeId of [one, other]) await scene.call(nodeId, 'GET /schemas/ids/1')
+    await scene.deleteForGood(one, 'orders')
+    expect(await scene.call(one, 'GET /schemas/ids/1')).toMatchObject({ error_code: 40403 })
+    await scene.cluster.pause(1_100)
+    expect(await scene.call(other, 'GET /schemas/ids/1')).toMatchObject({ error_code: 40403 })
+  }))
+
+test('the records of another writer count, and ids go on above them', () =>
+  play(async scene => {
+    await scene.register(1, 'ours', '"int"')
+    await scene.produce(scene.leader, '_schemas', [foreign('theirs', 41, '{"type": "string"}')], {
+      compression: 'gzip',
+    })
+    expect(await scene.call(2, 'POST /subjects/theirs', { schema: '"string"' })).toMatchObject({
+      id: 41,
+      schema: '{"type": "string"}',
+    })
+    expect(await scene.register(3, 'next', '"long"')).toMatchObject({ id: 42 })
+  }))
+
+test('a broken record of a schema stops writes, but not reads, until a tombstone repairs it', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"int"')
+    const { key } = foreign('broken', 2, '"long"')
+    await scene.produce(scene.leader, '_schemas', [
+      { key: 'no JSON', value: '?' },
+      { key, value: '{"id":' },
+    ])
+    const refusal = await scene.register(2, 'other', '"long"')
+    expect(refusal).toMatchObject({ error_code: 50001, message: expect.stringContaining('at offset 2') })
+    expect(refusal.message).toContain(key)
+    expect(await scene.register(2, 'orders', '"int"')).toMatchObject({ id: 1 })
+    expect(await scene.metric(2, 'loggerhead_schemas_writable')).toBe(0)
+    await scene.produce(scene.leader, '_schemas', [{ key, value: null }])
+    expect(await scene.register(2, 'other', '"long"')).toMatchObject({ id: 2 })
+  }))
+
+test('a topic that would lose schemas takes no writes, and the refusal has the remedy', () =>
+  play(async scene => {
+    await scene.cluster.createTopic('_schemas', [[1, 2, 3]])
+    expect((await scene.register(2, 'orders', '"int"')).message).toContain('cleanup.policy=compact')
+    await scene.configure('_schemas', { 'cleanup.policy': 'compact' })
+    expect(await scene.register(2, 'orders', '"int"')).toMatchObject({ id: 1 })
+    await growTopics(scene.cluster.client, new Map([['_schemas', 2]]))
+    expect((await scene.register(2, 'other', '"int"')).message).toContain('has 2 partitions')
+    expect(await scene.call(3, 'GET /subjects')).toEqual(['orders'])
+  }))
+
+test('a deleted topic empties the registry with a warning, and its ids are not used again', () =>
+  play(async scene => {
+    const warn = vi.fn()
+    scene.cluster.logger = Object.assign(Object.create(silentLogger), { warn })
+    await scene.cluster.brokers.get(1)!.close()
+    await scene.cluster.start(1)
+    await scene.register(1, 'orders', '"int"')
+    for (const nodeId of [1, 2, 3]) await scene.call(nodeId, 'GET /subjects')
+    await deleteTopics(scene.cluster.client, ['_schemas'])
+    expect(await scene.call(1, 'GET /schemas/ids/1')).toMatchObject({ error_code: 40403 })
+    expect(await scene.register(2, 'orders', '"long"')).toMatchObject({ id: 2, version: 1 })
+    expect(warn).toHaveBeenCalledWith({ event: 'schemas-deleted', subjects: 1 }, expect.any(String))
+  }))
+
+test('below its feature level, the registry and the check of records name the upgrade', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const scene = new RegistryScene(cluster)
+      await cluster.createTopic('orders', [[1, 2, 3]])
+      expect((await scene.call(2, 'GET /subjects')).message).toContain('loggerhead cluster upgrade')
+      const refusal = await scene.configure('orders', { 'confluent.value.schema.validation': 'true' })
+      expect(refusal?.message).toContain('loggerhead cluster upgrade')
+    },
+    nodeId => ({ 'loggerhead.schemas.listeners': `http://broker-${nodeId}:8081` }),
+    1,
+    { oldest: FeatureLevel.FIRST, newest: FeatureLevel.SCHEMAS - 1 },
+  ))
+
+test('stores rules and returns them, because clients run them', () =>
+  play(async scene => {
+    const rule = {
+      name: 'encrypt',
+      kind: 'TRANSFORM',
+      mode: 'WRITEREAD',
+      type: 'ENCRYPT',
+      tags: ['PII'],
+      disabled: false,
+    }
+    await scene.register(1, 'orders', { schema: recordWith('id'), ruleSet: { domainRules: [rule] } })
+    await scene.register(1, 'orders', recordWith('id', 'note?'))
+    expect(await scene.call(2, 'GET /subjects/orders/versions/2')).toMatchObject({
+      ruleSet: { domainRules: [rule] },
+    })
+    const nameless = { schema: '"int"', ruleSet: { domainRules: [{ type: 'CEL' }] } }
+    expect(await scene.register(1, 'other', nameless)).toMatchObject({ error_code: 42210 })
+  }))
+
+test('an import never replaces a version that has another id', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"int"')
+    await scene.call(1, 'PUT /mode/orders?force=true', { mode: 'IMPORT' })
+    expect(await scene.register(1, 'orders', { schema: '"long"', id: 7, version: 1 })).toMatchObject({
+      error_code: 42205,
+    })
+    expect(await scene.call(1, 'GET /schemas/ids/1')).toMatchObject({ schema: '"int"' })
+  }))
