@@ -12,7 +12,8 @@ import { rightOf } from '../src/broker/requests/rights.ts'
 import type { TableEntry } from '../src/broker/settings/broker-settings.ts'
 import { clientMetricsSettings } from '../src/broker/settings/client-metrics-settings.ts'
 import { findGroupDefault, groupSettings } from '../src/broker/settings/group-settings.ts'
-import { topicSettings, whyIgnored } from '../src/broker/settings/topic-settings.ts'
+import { findTopicSetting, topicSettings, whyIgnored } from '../src/broker/settings/topic-settings.ts'
+import { schemaSettings } from '../src/broker/settings/topics/schema-settings.ts'
 import { apis } from '../src/protocol/messages/index.ts'
 import { Operation } from '../src/security/acl.ts'
 import { allSettings } from '../src/services/catalogue.ts'
@@ -142,7 +143,7 @@ ${settingTable(ignoredAs(undefined).filter(entry => !isOwn(entry)))}
 
 ## Topic settings
 
-A setting of a topic takes precedence over the broker setting in the column "Default from".
+A setting of a topic takes precedence over the broker setting in the column "Default from". The last nine let the broker [check records against the schema registry](schemas.md#the-check-of-records).
 
 | Topic setting | Type | Allowed | Default from | |
 | --- | --- | --- | --- | --- |
@@ -194,7 +195,8 @@ function settingTable(entries: readonly TableEntry[]): string {
 }
 
 function topicRows(): string[] {
-  return Object.entries(topicSettings).map(([name, { broker, setting }]) => {
+  return [...Object.keys(topicSettings), ...Object.keys(schemaSettings)].map(name => {
+    const { broker, setting } = findTopicSetting(name)!
     const source = broker === null ? code(setting.default) : code(broker)
     const ignored = whyIgnored(name)
     const note = ignored ? { planned: 'no effect yet', unneeded: 'no effect' }[ignored] : ''

@@ -26,7 +26,7 @@ export const guides: readonly Guide[] = listFiles('docs/guides').map(path => {
 })
 
 /** Returns whether the program needs a client for Kafka, which only `compat-tests` installs. */
-export const needsNodeClient = ({ program }: Guide) => /from '(kafkajs|@confluentinc)/.test(program)
+export const needsNodeClient = ({ program }: Guide) => /from '(@?kafkajs|@confluentinc)/.test(program)
 
 export const needsDocker = ({ program }: Guide) => program.startsWith('docker ')
 
