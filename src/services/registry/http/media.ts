@@ -25,12 +25,12 @@ export function responseTypeOf(header: string | undefined): string {
       type: range.split(';', 1)[0]!.trim(),
       quality: Number(/;\s*q=([\d.]+)/.exec(range)?.[1] ?? 1),
     }))
-  // A type that is named beats a wildcard of the same quality.
+  // As in Confluent's registry, a type that is named does not beat a wildcard of the same quality.
   const scoreOf = (wanted: string) =>
     Math.max(
       0,
       ...ranges.map(({ type, quality }) =>
-        type === wanted ? quality * 1.0001 : /^(?:\*|(?:\*|application)\/\*)$/.test(type) ? quality : 0,
+        type === wanted || /^(?:\*|(?:\*|application)\/\*)$/.test(type) ? quality : 0,
       ),
     )
   const scores = TYPES.map(scoreOf)

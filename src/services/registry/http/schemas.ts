@@ -3,7 +3,7 @@ import { SCHEMA_TYPES } from '../../../schemas/formats.ts'
 import type { Routes } from '../../router.ts'
 import { rulesOf } from '../state/annotations.ts'
 import { Code, RegistryError } from '../state/errors.ts'
-import { findById, resolveAlias, subjectsWith, type View } from '../state/queries.ts'
+import { findById, hasPrefix, resolveAlias, subjectsWith, type View } from '../state/queries.ts'
 import type { RegistryState, StoredSchema, Version } from '../state/state.ts'
 import { qualify } from '../state/subjects.ts'
 import { type Call, type Parts, RawText, type Route } from './call.ts'
@@ -127,10 +127,11 @@ async function listSchemas(call: Call, state: RegistryState) {
     call.flag('latestOnly'),
     call.query.get('ruleType'),
   ]
+  const prefix = call.query.get('subjectPrefix') ?? ''
   const aliases = new Map<string, string[]>()
   await call.find(call.flag('aliases') ? [...state.configs.keys()] : [], alias => {
     const subject = resolveAlias(state, alias)
-    if (subject !== alias && call.rights.maySee(alias))
+    if (subject !== alias && hasPrefix(alias, qualify(prefix, call.context)) && call.rights.maySee(alias))
       aliases.get(subject)?.push(alias) ?? aliases.set(subject, [alias])
     return false
   })
@@ -141,9 +142,20 @@ async function listSchemas(call: Call, state: RegistryState) {
       .filter(
         ({ schema }) => !ruleType || rulesOf(schema.definition.ruleSet).some(({ type }) => type === ruleType),
       )
-  const subjects = subjectsWith(state, call.query.get('subjectPrefix') ?? '', call.context)
+  const subjects = union(subjectsWith(state, prefix, call.context), [...aliases.keys()].sort())
   const versions = await call.page(subjects, versionsOf, SCHEMAS_MAX)
   return versions.map(version => ({ ...describeVersion(version), aliases: aliases.get(version.subject) }))
+}
+
+/** Merges two sorted lists of subjects. Passes on each undefined, at which the caller can pause. */
+function* union(subjects: Iterable<string | undefined>, others: readonly string[]) {
+  let at = 0
+  for (const subject of subjects) {
+    for (; subject !== undefined && at < others.length && others[at]! <= subject; at++)
+      if (others[at] !== subject) yield others[at]
+    yield subject
+  }
+  yield* others.slice(at)
 }
 
 function schemaNotFound({ parameters }: Call): RegistryError {

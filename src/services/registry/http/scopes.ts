@@ -104,16 +104,18 @@ function readMode(call: Call, { store }: Parts) {
 async function setMode(call: Call, { store }: Parts) {
   const { scope } = call
   call.rights.requireOwner(scope)
-  const wanted = optional(await call.fields(), 'mode', text)
+  const fields = await call.fields()
+  const wanted = optional(fields, 'mode', text)
   const mode = OWN_MODES.find(mode => mode === wanted?.toUpperCase())
-  if (wanted !== undefined && !mode)
+  // Null removes the mode. A misspelled field must not do that.
+  if (!mode && fields.mode !== null)
     throw new RegistryError(
       Code.INVALID_MODE,
-      `mode is ${wanted}, and must be one of ${OWN_MODES.join(', ')}`,
+      `mode is ${wanted ?? 'missing'}, and must be one of ${OWN_MODES.join(', ')}`,
     )
   if (mode === 'IMPORT') call.rights.requireAdministrator()
   await store.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') })
-  return { mode: wanted }
+  return { mode: wanted ?? null }
 }
 
 function deleteMode(call: Call, { store }: Parts) {

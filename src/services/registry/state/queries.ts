@@ -79,13 +79,17 @@ export function* subjectsWith(
   context = DEFAULT_CONTEXT,
 ): Generator<string | undefined> {
   const start = qualify(prefix, context)
-  const wanted = splitSubject(start)
-  const isAny = wanted.context === ANY_CONTEXT
+  const isAny = contextOf(start) === ANY_CONTEXT
   for (const subject of state.subjects.from(isAny ? '' : start)) {
     if (!isAny && !subject.startsWith(start)) return
-    const { context, name } = splitSubject(subject)
-    yield (isAny ? name.startsWith(wanted.name) : context === wanted.context) ? subject : undefined
+    yield hasPrefix(subject, start) ? subject : undefined
   }
+}
+
+/** Returns whether a subject is in the context of a qualified prefix, and its name begins with the rest. */
+export function hasPrefix(subject: string, prefix: string): boolean {
+  const [{ context, name }, wanted] = [splitSubject(subject), splitSubject(prefix)]
+  return (wanted.context === ANY_CONTEXT || wanted.context === context) && name.startsWith(wanted.name)
 }
 
 export function liveVersionsOf(state: RegistryState, subject: string): Version[] {

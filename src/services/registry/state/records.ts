@@ -25,18 +25,27 @@ export interface RegistryRecord {
 
 const TENANT = 'default'
 
+/** Returns JSON as Confluent spells it: both halves of an emoji are escaped, and escapes have capitals. */
+function jsonText(value: object): string {
+  return JSON.stringify(value).replace(
+    /\\u(\w{4})|\\\\|([\ud800-\udfff])/g,
+    (match, digits?: string, half?: string) => {
+      const hex = digits ?? half?.charCodeAt(0).toString(16)
+      return hex ? `\\u${hex.toUpperCase()}` : match
+    },
+  )
+}
+
 export function keyText(key: Key): string {
   const { keytype } = key
-  if (keytype === 'NOOP') return JSON.stringify({ keytype, magic: 0, loggerhead: 'ids' })
-  if (keytype === 'CONTEXT')
-    return JSON.stringify({ keytype, tenant: TENANT, context: key.context, magic: 0 })
-  if (keytype === 'SCHEMA')
-    return JSON.stringify({ keytype, subject: key.subject, version: key.version, magic: 1 })
-  return JSON.stringify({ keytype, subject: key.subject || undefined, magic: 0 })
+  if (keytype === 'NOOP') return jsonText({ keytype, magic: 0, loggerhead: 'ids' })
+  if (keytype === 'CONTEXT') return jsonText({ keytype, tenant: TENANT, context: key.context, magic: 0 })
+  if (keytype === 'SCHEMA') return jsonText({ keytype, subject: key.subject, version: key.version, magic: 1 })
+  return jsonText({ keytype, subject: key.subject || undefined, magic: 0 })
 }
 
 function record(key: Key, value: object): RegistryRecord {
-  return { key: keyText(key), value: JSON.stringify(value) }
+  return { key: keyText(key), value: jsonText(value) }
 }
 
 export const records = {
