@@ -23,7 +23,13 @@ const imports = (name: string) => (suite: string) =>
  * Suites that every run of `.ci/run` has: kafkajs, raw frames, and a smoke test of each service and the
  * image.
  */
-export const isAlwaysRun = oneOf('kafkajs/**', 'raw-frames/**', 'etcd/etcd3.test.ts', 'docker/run.test.ts')
+export const isAlwaysRun = oneOf(
+  'kafkajs/**',
+  'raw-frames/**',
+  'etcd/etcd3.test.ts',
+  'registry/rest.test.ts',
+  'docker/run.test.ts',
+)
 
 /** Suites that need a Docker engine. They run only with --docker. */
 export const isOfImage = oneOf('docker/**')
