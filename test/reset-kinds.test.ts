@@ -67,6 +67,7 @@ async function openScene(): Promise<Scene> {
     {
       host: '127.0.0.1',
       kvPort: 0,
+      schemaRegistry: true,
       users: { admin: 'secret' },
       topics: ['orders', 'payments', 'doomed', 'guestbook'],
       config: {

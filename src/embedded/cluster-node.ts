@@ -123,7 +123,14 @@ export class ClusterNode {
       const peerNetwork = peers.host(peerHostOf(this.id), world.clock)
       const config = configOf(this.#ports)
       const disk = skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
-      return startServedBroker({ config, ...world, disk, peerNetwork, logger })
+      return startServedBroker({
+        config,
+        ...world,
+        disk,
+        peerNetwork,
+        logger,
+        pastTopics: this.#nodes.pastTopics,
+      })
     }
     const run: Run = { world, started: world.outlive(start(), () => killed(this.id)) }
     run.started.then(
@@ -144,6 +151,7 @@ export class ClusterNode {
     )
     run.node = {
       context,
+      service: served.service,
       resetServices: served.resetServices,
       whileRunning: work => run.world.outlive(work, () => killed(this.id)),
     }

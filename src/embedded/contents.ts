@@ -12,6 +12,7 @@ import {
   asBuffers,
   asJson,
   asText,
+  type Encoding,
   type ReadOptions,
   type RecordMetadata,
   readRecords,
@@ -54,7 +55,7 @@ export interface Contents extends Waits {
 
   /**
    * Returns the records that a consumer with `read_committed` can read now. `as` selects text (the default),
-   * buffers, or values parsed from JSON.
+   * buffers, values parsed from JSON, or values that are decoded with their schemas from the registry.
    *
    * @example
    * ```ts
@@ -72,6 +73,10 @@ export interface Contents extends Waits {
     topic: string,
     options: ReadOptions & { as: 'json' },
   ): Promise<TopicRecord<Value>[]>
+  records<Value = unknown, Key = string>(
+    topic: string,
+    options: ReadOptions & { as: 'schema' },
+  ): Promise<TopicRecord<Value, string, Key>[]>
   /**
    * Appends one record or several, and returns the partition and offset of each. Creates a missing topic,
    * unless `auto.create.topics.enable` is off. Throws a `KafkaError` if the broker refuses the records.
@@ -157,7 +162,15 @@ export class LiveContents implements Contents {
     options: ReadOptions & { as: 'buffer' },
   ): Promise<TopicRecord<Buffer | null, Buffer>[]>
   records<Value>(topic: string, options: ReadOptions & { as: 'json' }): Promise<TopicRecord<Value>[]>
-  records(topic: string, options: ReadOptions & { as?: 'text' | 'buffer' | 'json' } = {}): Promise<unknown> {
+  records<Value, Key>(
+    topic: string,
+    options: ReadOptions & { as: 'schema' },
+  ): Promise<TopicRecord<Value, string, Key>[]>
+  async records(topic: string, options: ReadOptions & { as?: Encoding } = {}): Promise<unknown> {
+    if (options.as === 'schema') {
+      const { asSchema } = await import('./schema-records.ts')
+      return readRecords(this.nodes, topic, options, asSchema(this.nodes, topic))
+    }
     if (options.as === 'buffer') return readRecords(this.nodes, topic, options, asBuffers)
     if (options.as === 'json') return readRecords(this.nodes, topic, options, asJson)
     return readRecords(this.nodes, topic, options, asText)

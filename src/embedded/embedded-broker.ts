@@ -87,11 +87,13 @@ export async function startEmbeddedBroker(
 ): Promise<EmbeddedBroker> {
   const topics = newTopicsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
-  const served = await startServedBroker({ config: configOf(options, issued, world.services), ...world })
-  const { context } = served.broker
-  const nodes = new Nodes(world, () => [
-    { context, resetServices: served.resetServices, whileRunning: work => work },
+  const nodes: Nodes = new Nodes(world, () => [
+    { context, service, resetServices, whileRunning: work => work },
   ])
+  const config = configOf(options, issued, world.services)
+  const served = await startServedBroker({ config, ...world, pastTopics: nodes.pastTopics })
+  const { service, resetServices } = served
+  const { context } = served.broker
   const gaps = new ResetGaps()
   const resets: Resets = new Resets({ nodes, topics, gaps, repair: () => embedded.faults.clear() })
   const actions = {

@@ -11,11 +11,13 @@ import type { BrokerContext } from '../broker/context.ts'
 import type { TopicImage } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
+import { PastTopics, type Service } from '../services/service.ts'
 import { ConsumerActivity } from './consumer-activity.ts'
 
 /** A broker that runs in this process. */
 export interface Node {
   readonly context: BrokerContext
+  readonly service: (name: string) => Promise<Service>
   readonly resetServices: () => Promise<void>
   /** Returns the result of the broker's work. Rejects with a temporary error if the broker dies first. */
   readonly whileRunning: <T>(work: Promise<T>) => Promise<T>
@@ -45,6 +47,7 @@ export class Nodes {
   readonly clock: Clock
   readonly random: Random
   readonly consumers = new ConsumerActivity()
+  readonly pastTopics = new PastTopics()
   readonly #running: () => readonly Node[]
 
   /** `running` returns the brokers that run now. The clock must go on when a broker is killed. */
@@ -77,6 +80,14 @@ export class Nodes {
   /** Lets the services of all running brokers forget what they have in memory. */
   async resetServices(): Promise<void> {
     await Promise.all(this.#running().map(node => node.whileRunning(node.resetServices())))
+  }
+
+  /** Calls `run` with the schema registry of a broker that is not cut off, and loads that if necessary. */
+  onRegistry<T>(run: (registry: Service) => Promise<T>): Promise<T> {
+    return this.retrying(() => {
+      const { service, whileRunning } = this.findLeader('_schemas') ?? this.newestNode
+      return whileRunning(service('registry').then(run))
+    })
   }
 
   /** Calls `run` with the broker that decides changes of topics, settings and quotas. */

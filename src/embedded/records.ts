@@ -20,8 +20,8 @@ export interface RecordMetadata {
 }
 
 /** A record that was read. Keys, headers and values have the requested type. */
-export interface TopicRecord<Value = string | null, Text = string> extends RecordMetadata {
-  readonly key: Text | null
+export interface TopicRecord<Value = string | null, Text = string, Key = Text> extends RecordMetadata {
+  readonly key: Key | null
   readonly value: Value
   /** The header values by name. If several headers have the same name, their values are in a list. */
   readonly headers: Readonly<Record<string, Text | null | readonly (Text | null)[]>>
@@ -41,27 +41,33 @@ export interface ReadOptions {
   isolation?: 'read_committed' | 'read_uncommitted'
 }
 
-type Decode<Text, Value> = {
-  text: (bytes: Buffer) => Text
-  value: (bytes: Buffer | null, place: RecordMetadata) => Value
+/** The values of the option `as`. */
+export type Encoding = 'text' | 'buffer' | 'json' | 'schema'
+
+type Parts<Key, Value> = Pick<TopicRecord<Value, unknown, Key>, 'key' | 'value'>
+
+/** How a record is read: `text` converts its headers, and `parts` its key and its value. */
+export interface Decode<Text, Value, Key = Text> {
+  text(bytes: Buffer): Text
+  parts(record: BatchRecord, partition: number): Parts<Key, Value> | Promise<Parts<Key, Value>>
 }
 
 export const asText: Decode<string, string | null> = {
   text: bytes => bytes.toString(),
-  value: bytes => bytes?.toString() ?? null,
+  parts: ({ key, value }) => ({ key: key?.toString() ?? null, value: value?.toString() ?? null }),
 }
 
 /** Copies the bytes, so that a record does not keep its whole batch in memory. */
 export const asBuffers: Decode<Buffer, Buffer | null> = {
   text: bytes => Buffer.from(bytes),
-  value: bytes => bytes && Buffer.from(bytes),
+  parts: ({ key, value }) => ({ key: key && Buffer.from(key), value: value && Buffer.from(value) }),
 }
 
 export const asJson: Decode<string, unknown> = {
   text: bytes => bytes.toString(),
-  value(bytes, { partition, offset }) {
+  parts({ key, value, offset }, partition) {
     try {
-      return bytes && JSON.parse(bytes.toString())
+      return { key: key?.toString() ?? null, value: value && JSON.parse(value.toString()) }
     } catch (error) {
       const advice = "read it without as: 'json', or skip it with partition and from"
       throw new SyntaxError(
@@ -72,12 +78,12 @@ export const asJson: Decode<string, unknown> = {
 }
 
 /** Returns all records that consumers can read now, sorted by partition and offset. */
-export async function readRecords<Text, Value>(
+export async function readRecords<Text, Value, Key>(
   nodes: Nodes,
   topic: string,
   { partition, from = 0, isolation = 'read_committed' }: ReadOptions,
-  decode: Decode<Text, Value>,
-): Promise<TopicRecord<Value, Text>[]> {
+  decode: Decode<Text, Value, Key>,
+): Promise<TopicRecord<Value, Text, Key>[]> {
   if (!ISOLATIONS.includes(isolation)) refuse('isolation', isolation, list(ISOLATIONS))
   const image = await nodes.requireTopic(topic)
   const wanted = partition === undefined ? image.partitions.keys() : [partition]
@@ -158,25 +164,20 @@ function batchOf(records: readonly EncodedRecord[], nowMs: number, producer: Bat
   )
 }
 
-async function readPartition<Text, Value>(
+async function readPartition<Text, Value, Key>(
   partition: Partition,
   from: number,
   isolation: Isolation,
-  decode: Decode<Text, Value>,
-): Promise<TopicRecord<Value, Text>[]> {
-  const found: TopicRecord<Value, Text>[] = []
-  for await (const { records } of visibleRecords(partition, from, isolation))
-    for (const record of records) found.push(decoded(partition.index, record, decode))
-  return found
-}
-
-function decoded<Text, Value>(partition: number, record: BatchRecord, { text, value }: Decode<Text, Value>) {
-  return {
-    partition,
-    offset: record.offset,
-    key: record.key && text(record.key),
-    value: value(record.value, { partition, offset: record.offset }),
-    headers: headersByName(record.headers, text),
-    timestamp: record.timestamp,
+  decode: Decode<Text, Value, Key>,
+): Promise<TopicRecord<Value, Text, Key>[]> {
+  const found: TopicRecord<Value, Text, Key>[] = []
+  for await (const { records } of visibleRecords(partition, from, isolation)) {
+    for (const record of records) {
+      const { offset, timestamp } = record
+      const { key, value } = await decode.parts(record, partition.index)
+      const headers = headersByName(record.headers, decode.text)
+      found.push({ partition: partition.index, offset, key, value, headers, timestamp })
+    }
   }
+  return found
 }

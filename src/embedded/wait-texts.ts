@@ -39,6 +39,6 @@ function listed(names: readonly string[]): string {
 function shown(value: unknown): string {
   const text = Buffer.isBuffer(value)
     ? `0x${value.toString('hex', 0, VALUE_CHARS_MAX)}`
-    : JSON.stringify(value)
+    : JSON.stringify(value, (_, part) => (typeof part === 'bigint' ? `${part}n` : part))
   return text.length > VALUE_CHARS_MAX ? `${text.slice(0, VALUE_CHARS_MAX)}…` : text
 }

@@ -7,7 +7,7 @@
 import { refuse, requireOptions, requireWhole } from '../base/arguments.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import type { GroupView } from './groups.ts'
-import type { ReadOptions, TopicRecord } from './records.ts'
+import type { Encoding, ReadOptions, TopicRecord } from './records.ts'
 import type { TopicView } from './topics.ts'
 import { countOf, describeMissing, describeRecords, namePartitions } from './wait-texts.ts'
 
@@ -55,6 +55,11 @@ export interface Waits {
     count: number,
     options: RecordWaitOptions & { as: 'json' },
   ): Promise<TopicRecord<Value>[]>
+  waitForRecords<Value = unknown, Key = string>(
+    topic: string,
+    count: number,
+    options: RecordWaitOptions & { as: 'schema' },
+  ): Promise<TopicRecord<Value, string, Key>[]>
 
   /**
    * Waits until a topic has a record for which `matches` returns true, and returns this record. Records that
@@ -80,6 +85,11 @@ export interface Waits {
     matches: (record: TopicRecord<Value>) => unknown,
     options: RecordWaitOptions & { as: 'json' },
   ): Promise<TopicRecord<Value>>
+  waitForRecord<Value = unknown, Key = string>(
+    topic: string,
+    matches: (record: TopicRecord<Value, string, Key>) => unknown,
+    options: RecordWaitOptions & { as: 'schema' },
+  ): Promise<TopicRecord<Value, string, Key>>
 
   /**
    * Waits until a group is stable, and each member knows where it begins to read. The group then gets every
@@ -106,7 +116,6 @@ export interface Waits {
   waitForNoLag(id: string, options?: WaitOptions): Promise<GroupView>
 }
 
-type Encoding = 'text' | 'buffer' | 'json'
 type AnyRecord = TopicRecord<unknown, unknown>
 
 /** The methods of a broker that a wait uses. */

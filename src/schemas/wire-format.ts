@@ -7,6 +7,7 @@
  * Only Protobuf has indexes: their number and each of them as a zigzag varint, or one byte 0 for the first
  * message. A header counts before a prefix, and then the whole key or value is the payload.
  */
+import type { Header } from '../protocol/record-cursor.ts'
 import type { MessageIndexes, SchemaType } from './format.ts'
 
 export type RecordPart = 'key' | 'value'
@@ -28,6 +29,23 @@ export function readSchemaId(bytes: Buffer, isHeader: boolean): number | string 
   if (bytes[0] === 0 && bytes.length >= ID_PREFIX_BYTES) return bytes.readInt32BE(1)
   if (!isHeader || bytes[0] !== 1 || bytes.length < GUID_PREFIX_BYTES) return undefined
   return formatGuid(bytes.toString('hex', 1, GUID_PREFIX_BYTES))
+}
+
+/** The parts of a record that may name a schema. */
+export interface TaggedRecord extends Readonly<Record<RecordPart, Buffer | null>> {
+  readonly headers: readonly Header[]
+}
+
+/** Returns the id or the GUID that a key or a value names, with the header if that has it. */
+export function findSchemaTag(
+  record: TaggedRecord,
+  part: RecordPart,
+): { id: number | string; header: Buffer | null } | undefined {
+  const bytes = record[part]
+  if (!bytes) return undefined
+  const header = record.headers.findLast(({ key }) => SCHEMA_HEADERS[part].equals(key))?.value ?? null
+  const id = readSchemaId(header ?? bytes, header !== null)
+  return id === undefined ? undefined : { id, header }
 }
 
 /**

@@ -23,7 +23,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { registeredEndpoints } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
 import { json } from '../services/router.ts'
-import type { Service, ServiceContext, ServiceDefinition } from '../services/service.ts'
+import { PastTopics, type Service, type ServiceContext, type ServiceDefinition } from '../services/service.ts'
 import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
 import { serviceHostOf } from './service-host.ts'
 
@@ -35,6 +35,7 @@ export class HostedService {
   readonly #context: ServiceContext<never>
   readonly #broker: Promise<Broker>
   readonly #openThread: () => Thread
+  readonly #pastTopics: PastTopics
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
@@ -43,7 +44,11 @@ export class HostedService {
   #isClosed = false
 
   /** `broker` resolves when the broker has started. */
-  constructor(definition: ServiceDefinition, options: StartOptions, broker: Promise<Broker>) {
+  constructor(
+    definition: ServiceDefinition,
+    options: StartOptions & { pastTopics?: PastTopics },
+    broker: Promise<Broker>,
+  ) {
     const { config, clock, random, logger } = options
     for (const name of Object.keys(definition.settings))
       assert(
@@ -54,6 +59,7 @@ export class HostedService {
     this.port = definition.port && portOf(definition.port, config)
     this.#broker = broker
     this.#openThread = options.openThread ?? (() => SAME_THREAD)
+    this.#pastTopics = options.pastTopics ?? new PastTopics()
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
     this.topics = (definition.topics ?? []).map(topic => ({
@@ -105,9 +111,16 @@ export class HostedService {
     return this.#loading
   }
 
+  /** Returns the running service. Rejects with an error after which producers try again. */
+  async require(): Promise<Service> {
+    await this.load()
+    if (this.#service) return this.#service
+    throw new KafkaError('NOT_ENOUGH_REPLICAS', `the service ${this.definition.name} is not available`)
+  }
+
   /** Returns the log in the shared topic. Other brokers read it here without loading the service. */
   sharedLog(): Promise<PartitionSharedLog> {
-    const serve = async (request: Buffer) => (await this.#require()).serve!(request)
+    const serve = async (request: Buffer) => (await this.require()).serve!(request)
     const open = async () => {
       const { PartitionSharedLog } = await import('../broker/internal-topics/partition-shared-log.ts')
       return new PartitionSharedLog(this.definition.sharedTopic!, (await this.#broker).context, serve)
@@ -121,7 +134,7 @@ export class HostedService {
     return (records, count) =>
       this.#service
         ? this.#service.checkRecords!(rules, records, count)
-        : this.#require().then(service => service.checkRecords!(rules, records, count))
+        : this.require().then(service => service.checkRecords!(rules, records, count))
   }
 
   /** A service that has failed leaves the broker ready, because it still serves all other clients. */
@@ -154,18 +167,16 @@ export class HostedService {
     return this.port && { ...this.port, endpoints: this.#open?.endpoints ?? [] }
   }
 
-  /** Returns the running service. Rejects with an error after which producers try again. */
-  async #require(): Promise<Service> {
-    await this.load()
-    if (this.#service) return this.#service
-    throw new KafkaError('NOT_ENOUGH_REPLICAS', `the service ${this.definition.name} is not available`)
-  }
-
   async #load(): Promise<PortHandlers> {
     const broker = await this.#broker
     const { open } = await this.definition.load()
     if (this.#isClosed) throw new Error('the broker stops')
-    const shared = { ...this.#context, openThread: this.#openThread, sharedLog: () => this.sharedLog() }
+    const shared = {
+      ...this.#context,
+      openThread: this.#openThread,
+      pastTopics: this.#pastTopics,
+      sharedLog: () => this.sharedLog(),
+    }
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service
     if (this.#isClosed) await this.#closeService()

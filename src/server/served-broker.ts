@@ -16,6 +16,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
 import { SERVICES } from '../services/index.ts'
 import { json } from '../services/router.ts'
+import type { PastTopics, Service } from '../services/service.ts'
 import { authorizeMetrics } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
@@ -26,6 +27,8 @@ import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
 export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
   /** The default is all of them. `config` must have been loaded with their settings. */
   services?: Services
+  /** By default, the broker has its own. */
+  pastTopics?: PastTopics
   /** Called when the broker has locked its data folders, before it recovers them. */
   onLocked?(): void
 }
@@ -39,6 +42,8 @@ export interface ServedBroker {
   readonly ports: Readonly<Record<string, readonly Address[]>>
   /** Answers a request as the port for health and metrics does, even if that is disabled. */
   readonly monitor: HttpHandler
+  /** Returns a service by its name, and loads it if necessary. */
+  service(name: string): Promise<Service>
   /** Lets the services forget what they have in memory. */
   resetServices(): Promise<void>
   close(): Promise<void>
@@ -86,6 +91,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
         services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])),
       ),
       monitor: metrics,
+      service: name => services.find(({ definition }) => definition.name === name)!.require(),
       async resetServices() {
         await Promise.all(services.map(service => service.reset()))
       },

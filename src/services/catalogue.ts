@@ -39,6 +39,11 @@ export function closedPorts(services: Services = SERVICES): Record<string, ''> {
   return Object.fromEntries(allPorts(services).map(({ setting }) => [setting, '']))
 }
 
+/** Returns whether a service keeps its state in an ordinary topic with this name. */
+export function isSharedTopic(topic: string, services: Services = SERVICES): boolean {
+  return services.some(({ sharedTopic }) => sharedTopic?.name === topic)
+}
+
 /** Returns whether a topic is an internal one of which every broker has a replica. */
 export function isOnEveryBroker(topic: string, services: Services = SERVICES): boolean {
   const topics = [...BROKER_TOPICS, ...services.flatMap(({ topics = [] }) => topics)]

@@ -26,6 +26,7 @@ import type { PeerTraffic } from '../cluster/links/peer-links.ts'
 import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
 import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
 import type { Readiness } from '../cluster/readiness.ts'
+import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
@@ -81,10 +82,25 @@ export interface Service extends Partial<PortHandlers> {
   serve?(request: Buffer): Promise<Buffer>
   /** Checks the records of a batch for a topic that demands schemas, as `CheckRecords` says. */
   checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
+  /** Returns the schema with an id or a GUID, for the helpers of an embedded broker, which need no rights. */
+  findSchema?(id: number | string, subject: string): Promise<SchemaSource | undefined>
+  /** Writes to `ServiceHost.pastTopics`, before a full `reset()` deletes the topics. Only one broker is asked. */
+  prepareReset?(): Promise<void>
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
   reset?(): Promise<void> | void
   /** Called after its port has closed, and before the broker stops. */
   close?(): Promise<void> | void
+}
+
+/**
+ * What outlives a shared topic that is deleted. The brokers of an embedded cluster have one together, so it
+ * also reaches those that start later.
+ */
+export class PastTopics {
+  /** The highest id that each context has had. */
+  readonly highestIds = new Map<string, number>()
+  /** The ids of the topics that a reset has deleted, which is no accident. */
+  readonly resetIds = new Set<string>()
 }
 
 /** The parts that a service shares with its state machines. `Settings` is the type of its settings. */
@@ -104,6 +120,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   extends ServiceContext<Settings> {
   readonly metrics: Metrics
   readonly membership: Membership
+  readonly pastTopics: PastTopics
   /** Whether `authenticate` takes nobody for ANONYMOUS. */
   readonly needsLogin: boolean
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */

@@ -262,6 +262,15 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       return async () => 'alarms' in (await askStore(scene, 'maintenance/alarm', { action: 'GET' }))
     },
   },
+  'schemas, with the settings of subjects': {
+    sources: ['service registry'],
+    async create(scene) {
+      await askRegistry(scene, 'POST', 'subjects/orders-value/versions', { schema: '"int"' })
+      await askRegistry(scene, 'PUT', 'config/orders-value', { compatibility: 'FULL' })
+      const finds = (path: string) => async () => (await askRegistry(scene, 'GET', path)).ok
+      return alike(finds('subjects/orders-value/versions/1'), finds('config/orders-value'))
+    },
+  },
   'topics and memory of services': {
     async create({ serviceAddress, headers }) {
       await fetch(`${serviceAddress}/entries`, { method: 'POST', headers, body: 'hello' })
@@ -328,6 +337,15 @@ function commit(client: RawClient, groupId: string, memberId: string, generation
 async function takeProducerId(client: RawClient): Promise<number> {
   return (await client.request(InitProducerId, 4, { transactionalId: null, transactionTimeoutMs: 0 }))
     .producerId
+}
+
+function askRegistry({ broker, headers }: Scene, method: string, path: string, request?: object) {
+  const body = request ? JSON.stringify(request) : null
+  return fetch(`${broker.schemaRegistry}/${path}`, {
+    method,
+    headers: { ...headers, 'content-type': 'application/json' },
+    body,
+  })
 }
 
 /** Sends a request to the JSON gateway of the key-value store, which leaves out empty lists. */

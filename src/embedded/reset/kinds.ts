@@ -8,6 +8,7 @@
 import { removeAccessRules, restoreUsers } from './access-steps.ts'
 import { finishQueues } from './queue-steps.ts'
 import type { ResetTarget } from './reset-target.ts'
+import { retireSchemaIds } from './schema-steps.ts'
 import { removeQuotas, removeSettings, removeUnusedSettings, restoreLogLevels } from './settings-steps.ts'
 import { deleteKeysWithoutLease, emptyStore, endAlarms, mergeRegions } from './store-steps.ts'
 import { createMissingTopics, deleteEmptyGroups, emptyTopics, replaceTopics } from './topic-steps.ts'
@@ -34,6 +35,7 @@ export const STATE_KINDS = [
   kind('users and passwords', restoreUsers, KEPT),
   kind('ACLs', removeAccessRules, KEPT),
   kind('delegation tokens', removeAccessRules, KEPT),
+  kind('schemas, with the settings of subjects', retireSchemaIds, KEPT),
   kind('topics, with their partitions, settings and reassignments', replaceTopics, KEPT),
   kind('deleted topics of the options', replaceTopics, createMissingTopics),
   kind('locks and retries of share groups', replaceTopics, finishQueues),

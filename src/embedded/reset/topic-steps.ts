@@ -7,6 +7,7 @@ import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../kv/region/region-log.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { isSharedTopic } from '../../services/catalogue.ts'
 import { createTopicsThere, deleteTopicsThere } from '../topics.ts'
 import type { ResetGaps } from './reset-gaps.ts'
 import type { ResetTarget } from './reset-target.ts'
@@ -32,12 +33,14 @@ export function createMissingTopics({ nodes, topics }: ResetTarget): Promise<voi
   })
 }
 
-/** Deletes the records of all topics except the internal ones. */
+/** Deletes the records of all topics except the internal ones, and that of the schemas. */
 export async function emptyTopics({ nodes, gaps }: ResetTarget): Promise<void> {
   // The requests that a fault has delayed append their records first.
   await nextTurn(nodes.clock)
   const { cluster, internalTopics } = nodes.newest
-  const topics = [...cluster.metadata.topics].filter(({ name }) => !internalTopics.isInternal(name))
+  const topics = [...cluster.metadata.topics].filter(
+    ({ name }) => !internalTopics.isInternal(name) && !isSharedTopic(name),
+  )
   const emptying = topics.flatMap(topic =>
     topic.partitions.map((_, index) =>
       nodes

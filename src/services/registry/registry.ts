@@ -15,6 +15,7 @@ import { SchemaStore } from './log/store.ts'
 import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
 import { LIMITS, type Limits } from './state/errors.ts'
+import { findById, resolveAlias, resolveStored } from './state/queries.ts'
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service> {
   const { clock, logger, openThread } = host
@@ -26,6 +27,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     log: await host.sharedLog(),
     clock,
     logger,
+    pastTopics: host.pastTopics,
     limits,
     defaultLevel: host.settings.value('loggerhead.schemas.compatibility'),
     analyzerUntil: deadlineMs => analyzer.until(deadlineMs),
@@ -44,6 +46,20 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     needsLogin: () => host.needsLogin,
     serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),
+    findSchema: (id, subject) =>
+      store.read(view => {
+        const { state } = view
+        const schema =
+          typeof id === 'string'
+            ? state.findByGuid(id)[0]
+            : findById(state, id, resolveAlias(state, subject))?.schema
+        return schema && analyzer.sourceOf(resolveStored(view, schema))
+      }),
+    prepareReset: () => store.prepareReset(),
+    async reset() {
+      // Otherwise this broker would find the old ids until it hears of the deletion.
+      if (store.state.end > 0) await store.sync()
+    },
     // All brokers have the same obstacle. If they were not ready, no client could reach them to remove it.
     health: () =>
       store.obstacle ? [{ name: 'schemas', ok: true, reason: `takes no writes: ${store.obstacle}` }] : [],

@@ -17,6 +17,7 @@ import { Queue } from '../../../base/queue.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { LogPlace, SharedLog, SharedRecord } from '../../../broker/internal-topics/shared-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import type { PastTopics } from '../../service.ts'
 import { type LoggedText, RegistryState } from '../state/state.ts'
 
 /** Time after which a broker without requests hears of a deletion, and no longer finds its id. */
@@ -67,14 +68,13 @@ export interface FollowerOptions {
   readonly log: SharedLog
   readonly clock: Clock
   readonly logger: Logger
+  readonly pastTopics: PastTopics
 }
 
 export class Follower {
   readonly #options: FollowerOptions
   readonly #reading = new Semaphore(1)
   #copy = new Copy(undefined, new RegistryState())
-  /** The highest ids of the topics that were deleted while this broker ran. */
-  #earlierIds: ReadonlyMap<string, number> = new Map()
   /** The question to the leader that is under way, and the one for which later callers wait. */
   #asking: Promise<Copy> | undefined
   #next: Promise<Copy> | undefined
@@ -136,6 +136,13 @@ export class Follower {
     return !copy.isStale
   }
 
+  /** Notes the topic and its ids, because a reset is about to delete it. */
+  async prepareReset(): Promise<void> {
+    const { topicId, state } = await this.sync()
+    if (topicId !== undefined) this.#options.pastTopics.resetIds.add(topicId)
+    this.#retireIds(state)
+  }
+
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -164,7 +171,7 @@ export class Follower {
       if (isUsable()) return this.#copy
       if (this.#copy.topicId !== place?.topicId && this.#copy.topicId !== undefined) this.#leaveTopic()
       // Until the new copy is whole, the old one answers for ids.
-      const copy = new Copy(place?.topicId, new RegistryState(this.#earlierIds))
+      const copy = new Copy(place?.topicId, new RegistryState(this.#options.pastTopics.highestIds))
       if (place) await this.#read(copy, place, true)
       this.#copy = copy
       return copy
@@ -172,12 +179,18 @@ export class Follower {
   }
 
   #leaveTopic(): void {
-    const { highestIds, subjects } = this.#copy.state
-    this.#earlierIds = highestIds
+    const { topicId, state } = this.#copy
+    const { highestIds, subjects } = state
+    this.#retireIds(state)
     const text = `the topic _schemas was deleted, and with it ${subjects.size} subjects: records with their ids can no longer be read, unless you restore them`
-    if (subjects.size > 0)
+    if (subjects.size > 0 && !this.#options.pastTopics.resetIds.has(topicId!))
       this.#options.logger.warn({ event: 'schemas-deleted', subjects: subjects.size }, text)
     this.#copy = new Copy(undefined, new RegistryState(highestIds))
+  }
+
+  #retireIds({ highestIds }: RegistryState): void {
+    const past = this.#options.pastTopics.highestIds
+    for (const [context, id] of highestIds) past.set(context, Math.max(id, past.get(context) ?? 0))
   }
 
   async #read(copy: Copy, { topicId, offset }: LogPlace, allowsGaps: boolean): Promise<void> {

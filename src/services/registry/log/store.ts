@@ -2,6 +2,7 @@
 import type { Clock } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
+import type { PastTopics } from '../../service.ts'
 import { type Command, decide } from '../state/decisions.ts'
 import { RegistryError } from '../state/errors.ts'
 import type { Analyzer, Inspection } from '../state/matching.ts'
@@ -14,6 +15,7 @@ export interface SchemaStoreOptions extends Omit<View, 'state'> {
   readonly log: SharedLog
   readonly clock: Clock
   readonly logger: Logger
+  readonly pastTopics: PastTopics
   analyzerUntil(deadlineMs: number): Analyzer
 }
 
@@ -25,8 +27,8 @@ export class SchemaStore {
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
-    const { log, clock, logger } = options
-    const follower = new Follower({ log, clock, logger })
+    const { log, clock, logger, pastTopics } = options
+    const follower = new Follower({ log, clock, logger, pastTopics })
     this.#options = options
     this.#follower = follower
     this.#writer = new Writer({
@@ -99,6 +101,10 @@ export class SchemaStore {
 
   serve(request: Buffer): Promise<Buffer> {
     return this.#writer.serve(request)
+  }
+
+  prepareReset(): Promise<void> {
+    return this.#follower.prepareReset()
   }
 
   close(): void {

@@ -1,0 +1,103 @@
+/**
+ * Decodes the keys and values of records with the schemas that they name. Its caller says how schemas are
+ * found, so the command line and the embedded broker share it.
+ *
+ * Invariant: a schema is looked up and parsed once while it is in use, and so is an id without a schema.
+ */
+import { LRUCache } from 'lru-cache'
+import {
+  Budget,
+  DEFAULT_LIMITS,
+  type Schema,
+  SchemaError,
+  type SchemaSource,
+  type SchemaType,
+} from './format.ts'
+import { loadFormat } from './formats.ts'
+import { findSchemaTag, type RecordPart, readIndexes, type TaggedRecord } from './wire-format.ts'
+
+/** Returns the schema with an id or a GUID, if there is one. The subject decides between contexts. */
+export type FindSchema = (id: number | string, subject: string) => Promise<SchemaSource | undefined>
+
+/** A key or a value, with the id or the GUID of its schema. */
+export interface Decoded<Value> {
+  readonly id: number | string
+  readonly value: Value
+}
+
+const SCHEMAS_MAX = 1_000
+const STEPS_PER_BYTE = 32
+
+/** Parses a schema that a registry has stored. */
+export async function parseStored(source: SchemaSource): Promise<Schema> {
+  return (await loadFormat(source.type)).parse(source, new Budget(), 'stored')
+}
+
+/** Returns a budget that grows with a payload, so that only a hostile one exceeds it. */
+export function budgetFor({ length }: { length: number }): Budget {
+  return new Budget({ ...DEFAULT_LIMITS, stepsMax: DEFAULT_LIMITS.stepsMax + STEPS_PER_BYTE * length })
+}
+
+export class RecordDecoder {
+  readonly #find: FindSchema
+  readonly #schemas = new LRUCache<string, Promise<{ type: SchemaType; schema: Schema } | undefined>>({
+    max: SCHEMAS_MAX,
+  })
+
+  constructor(find: FindSchema) {
+    this.#find = find
+  }
+
+  /**
+   * Returns a key or a value as the method `as` of its schema makes it. Throws a `SchemaError` if it names no
+   * registered schema, or does not fit it. Its message is the end of a sentence: "has no schema id".
+   */
+  async decode<As extends 'decode' | 'toJson'>(
+    topic: string,
+    record: TaggedRecord,
+    part: RecordPart,
+    as: As,
+  ): Promise<Decoded<ReturnType<Schema[As]>>> {
+    const tag = findSchemaTag(record, part)
+    if (!tag) throw new SchemaError('has no schema id')
+    const { id, header } = tag
+    const found = await this.#open(id, `${topic}-${part}`)
+    if (!found) throw new SchemaError(`has the schema ${id}, which is not registered`)
+    const bytes = record[part]!
+    const read = (hasIndexes: boolean) => {
+      const prefix = readIndexes(header ?? bytes, hasIndexes)
+      if (!prefix) throw new SchemaError('the indexes of its message are malformed')
+      const payload = header ? bytes : bytes.subarray(prefix.end)
+      return {
+        id,
+        value: found.schema[as](payload, prefix.indexes, budgetFor(payload)) as ReturnType<Schema[As]>,
+      }
+    }
+    let fault: string | undefined
+    // The serializer of kafkajs writes Protobuf without indexes.
+    for (const hasIndexes of found.type === 'PROTOBUF' ? [true, false] : [false]) {
+      try {
+        return read(hasIndexes)
+      } catch (error) {
+        if (!(error instanceof SchemaError)) throw error
+        fault ??= error.message
+      }
+    }
+    throw new SchemaError(`does not fit its schema ${id}: ${fault}`)
+  }
+
+  #open(id: number | string, subject: string) {
+    const key = `${id} ${subject}`
+    const load = async () => {
+      const source = await this.#find(id, subject)
+      try {
+        return source && { type: source.type, schema: await parseStored(source) }
+      } catch (error) {
+        if (!(error instanceof SchemaError)) throw error
+        throw new SchemaError(`has the schema ${id}, which cannot be used: ${error.message}`)
+      }
+    }
+    if (!this.#schemas.has(key)) this.#schemas.set(key, load())
+    return this.#schemas.get(key)!
+  }
+}
