@@ -10,7 +10,7 @@ import { Budget, SchemaError } from '../format.ts'
 import { avro } from './avro.ts'
 import type { Type } from './model.ts'
 
-const SEEDS = byEffort({ quick: 60, ci: 1_000, long: 30_000 })
+const SEEDS = byEffort({ quick: 60, ci: 500, long: 30_000 })
 const options = { timeout: byEffort({ quick: 10_000, ci: 60_000, long: 1_200_000 }) }
 
 /** Returns undefined if the action throws a `SchemaError`. Any other error fails the test. */

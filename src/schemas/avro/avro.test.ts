@@ -41,6 +41,13 @@ describe('a schema', () => {
     expect(referring.formatted('serialized')).toBeUndefined()
   })
 
+  test('keeps its identity if properties and aliases change their order, but not if its doc changes', () => {
+    const identityOf = (more: object) => parse(withField('int', more)).identity()
+    const identity = identityOf({ aliases: ['a', 'b'], x: 1, y: 2 })
+    expect(identityOf({ aliases: ['b', 'a'], y: 2, x: 1 })).toBe(identity)
+    expect(identityOf({ aliases: ['a', 'b'], x: 1, y: 2, doc: '' })).not.toBe(identity)
+  })
+
   test('has a record name only if it is a record', () => {
     const schemas = [money, [money], { type: 'enum', name: 'Kind', symbols: [] }]
     expect(schemas.map(one => parse(one).recordName([]))).toEqual(['bank.Money', undefined, undefined])
@@ -77,6 +84,12 @@ describe('a schema', () => {
     expect(JSON.parse(parse(old, [], checks).canonical())).toEqual(old)
     expect(JSON.parse(parse(old, [], checks).normalized())).toEqual(old)
   })
+})
+
+test('an enum with a default reads symbols that it does not know', () => {
+  const writer = parse({ type: 'enum', name: 'Kind', symbols: ['A', 'B'] })
+  const reader = parse({ type: 'enum', name: 'Kind', symbols: ['A'], default: 'A' })
+  expect(avro.differences(reader, writer, 'reader', new Budget())).toEqual([])
 })
 
 describe('a difference says what to change in the new schema:', () => {
