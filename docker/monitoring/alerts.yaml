@@ -127,6 +127,14 @@ groups:
           summary: The share group {{ $labels.consumergroup }} keeps {{ $value }} records whose dead letters cannot be written.
           description: The log event dead-letter-failed says why. The queue stops when such records fill its window.
 
+      - alert: SchemasNotWritable
+        expr: min by (job) (loggerhead_schemas_writable) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The schema registry takes no writes.
+          description: The log event schemas-not-writable has the remedy. Producers with a new schema fail until then.
+
       # A machine that is busy for a moment also reaches loggerhead.request.block.ms, which harms nobody.
       - alert: LimitReached
         expr: >-

@@ -15,9 +15,13 @@ const HASH_BYTES = { sha256: 32, sha512: 64 } as const
 const CONCURRENCY = 2
 const semaphore = new Semaphore(CONCURRENCY)
 
-/** MD5 is only for names that other programs compute too. */
-export function hash(name: HashName | 'md5', bytes: Uint8Array | string): Buffer {
+export function hash(name: HashName, bytes: Uint8Array): Buffer {
   return crypto().createHash(name).update(bytes).digest()
+}
+
+/** Returns a hash in hexadecimal digits, to name something. Two texts with the same MD5 can be made. */
+export function fingerprint(name: HashName | 'md5', content: Uint8Array | string): string {
+  return crypto().hash(name, content)
 }
 
 export function hmac(name: HashName, key: Uint8Array, text: Uint8Array | string): Buffer {

@@ -22,7 +22,7 @@ import {
   parseBody,
   prepareSchema,
 } from '../../schemas/tasks.ts'
-import { hash } from '../../security/hashes.ts'
+import { fingerprint } from '../../security/hashes.ts'
 import { Code, type Limits, limitError, RegistryError } from './state/errors.ts'
 import type { Analyzer } from './state/matching.ts'
 import type { Resolved } from './state/queries.ts'
@@ -210,5 +210,5 @@ export function costOf(source: KeyedSource): number {
 }
 
 function digestOf(text: string): string {
-  return hash('sha256', text).toString('base64')
+  return fingerprint('sha256', text)
 }

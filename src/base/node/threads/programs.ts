@@ -12,6 +12,6 @@ export function programOf(
 ): URL | undefined {
   const [, source] = /^(.*\/src\/)base\/node\/[\w/-]+\.ts$/.exec(url ?? '') ?? []
   if (source) return new URL(`${name}.ts`, source)
-  const isOurs = /\/(?:parts|commonjs)\/(?:base|caller)\.c?js$/.test(url ?? '')
+  const isOurs = /\/(?:parts|commonjs)\/(?:base|broker|caller)\.c?js$/.test(url ?? '')
   return isOurs ? new URL(`../${name}.js`, url) : undefined
 }

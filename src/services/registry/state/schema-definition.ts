@@ -1,7 +1,7 @@
 /** The definition of a schema: all that its id stands for. */
 
 import { formatGuid } from '../../../schemas/wire-format.ts'
-import { hash } from '../../../security/hashes.ts'
+import { fingerprint } from '../../../security/hashes.ts'
 import { type Annotations, guidInputOf, readMetadata, readRuleSet } from './annotations.ts'
 import { Code, RegistryError } from './errors.ts'
 import { type Fields, int32, listOf, object, optional, text, unlessEmpty } from './fields.ts'
@@ -48,15 +48,15 @@ function readReference(value: unknown, place: string): Reference {
  * Returns the GUID that Confluent's registry has for a schema. It is an MD5, so two schemas may share one.
  */
 export function guidOf(definition: Definition): string {
-  const { schema, references = [], metadata, ruleSet } = definition
-  const parts = [Buffer.from(schema)]
-  for (const { name, subject, version } of references) {
+  const { schema, references, metadata, ruleSet } = definition
+  if (!references && !metadata && !ruleSet) return formatGuid(fingerprint('md5', schema))
+  const ofReferences = (references ?? []).flatMap(({ name, subject, version }) => {
     const number = Buffer.allocUnsafe(4)
     number.writeInt32BE(version)
-    parts.push(Buffer.from(name + subject), number)
-  }
-  if (metadata || ruleSet) parts.push(Buffer.from(guidInputOf(definition)))
-  return formatGuid(hash('md5', parts.length === 1 ? parts[0]! : Buffer.concat(parts)).toString('hex'))
+    return [Buffer.from(name + subject), number]
+  })
+  const parts = [Buffer.from(schema), ...ofReferences, Buffer.from(guidInputOf(definition))]
+  return formatGuid(fingerprint('md5', Buffer.concat(parts)))
 }
 
 export function isSameDefinition(a: Definition, b: Definition): boolean {

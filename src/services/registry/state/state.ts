@@ -212,7 +212,9 @@ export class RegistryState {
       this.#versions.set(subject, [version])
       this.subjects.add(subject)
     }
-    insert(schema.versions as Version[], version)
+    // An array that has grown has room for seventeen, and most schemas have one version.
+    if (schema.versions.length > 0) insert(schema.versions as Version[], version)
+    else Object.assign(schema, { versions: [version] })
     this.#count(version, 1)
     return undefined
   }
