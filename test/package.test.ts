@@ -281,6 +281,27 @@ test.each([
   expect(execFileSync(process.execPath, [flag, '-e', script], options)).toBe('true\ndone\n')
 })
 
+test.each([
+  ['import', '--input-type=module'],
+  ['require', '--no-experimental-require-module'],
+])('parses schemas in a thread, which ends with the broker (%s)', (load, flag) => {
+  const script = `
+    process.on('worker', worker => worker.once('message', () => console.log('a thread has answered')))
+    Promise.resolve(${load}('loggerhead')).then(async ({ createBroker }) => {
+      const broker = await createBroker({ schemaRegistry: true })
+      for (const [schemaType, schema] of [['AVRO', '"int"'], ['JSON', '{}'], ['PROTOBUF', 'message A {}']]) {
+        const request = { method: 'POST', body: Buffer.from(JSON.stringify({ schemaType, schema })) }
+        const response = await fetch(broker.schemaRegistry + '/subjects/' + schemaType + '/versions', request)
+        console.log((await response.json()).id + '')
+      }
+      await broker.close()
+    })`
+  const options = { cwd: installed, encoding: 'utf8', timeout: 20_000 } as const
+  expect(execFileSync(process.execPath, [flag, '-e', script], options)).toBe(
+    'a thread has answered\n1\n2\n3\n',
+  )
+})
+
 test.each(['cjs', 'esm'] as const)("has a store that works in an application's bundle (%s)", async format => {
   const place = join(folder, `bundle-${format}`)
   const input = join(installed, `bundled-${format}.js`)
@@ -379,7 +400,10 @@ test.each(['parts', 'commonjs'])(
       readFileSync(join(parts, name), 'utf8').includes('var TaskThread = class'),
     )
     const program = programOf('worker', pathToFileURL(join(parts, disk!)).href)!
-    const thread = new Worker(program, { workerData: { syncs: new Int32Array(1) }, execArgv: [] })
+    const thread = new Worker(program, {
+      workerData: { syncs: new Int32Array(1), served: new Int32Array(1) },
+      execArgv: [],
+    })
     const missing = { number: 7, bytes: 1, from: Buffer.of(1), end: Buffer.of(2) }
     thread.postMessage({ id: 1, name: 'merge tables', input: { folder, above: [missing], below: [] } })
     const [answer] = await once(thread, 'message')

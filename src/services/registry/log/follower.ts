@@ -11,7 +11,7 @@
  * have
  *   removed a tombstone there.
  */
-import { type Clock, nextTurn, pause, type Timer, withinTime } from '../../../base/clock.ts'
+import { type Clock, nextTurn, pause, type Timer, TurnBudget, withinTime } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import { Queue } from '../../../base/queue.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
@@ -73,6 +73,7 @@ export interface FollowerOptions {
 
 export class Follower {
   readonly #options: FollowerOptions
+  readonly #turns: TurnBudget
   readonly #reading = new Semaphore(1)
   #copy = new Copy(undefined, new RegistryState())
   /** The question to the leader that is under way, and the one for which later callers wait. */
@@ -83,6 +84,7 @@ export class Follower {
 
   constructor(options: FollowerOptions) {
     this.#options = options
+    this.#turns = new TurnBudget(options.clock)
   }
 
   /** The newest copy. It may lag, be stale, or be of a deleted topic. */
@@ -202,7 +204,12 @@ export class Follower {
       const from = state.end
       const { records, end } = await log.read({ topicId, offset: from })
       if (!allowsGaps && records.length !== end - from) copy.isStale = true
-      else for (const record of records) if (record.offset >= state.end) this.#apply(state, record)
+      for (const record of copy.isStale ? [] : records) {
+        if (record.offset >= state.end) this.#apply(state, record)
+        // Another writer's batch may have thousands of records.
+        const turn = this.#turns.pause()
+        if (turn) await turn
+      }
       if (!copy.isStale) state.end = Math.max(state.end, end)
       if (end > from) movedAt = clock.mono()
       // The leader's own disk may be slower than the majority.

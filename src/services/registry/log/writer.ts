@@ -175,6 +175,8 @@ export class Writer {
         Code.SCHEMA_TOO_LARGE,
         `the record has ${bytes} bytes, and max.message.bytes of _schemas is ${batchBytesMax}: raise that setting`,
       )
+    // The decision on a large schema has used up this turn.
+    if (bytes > BATCH_BYTES) await nextTurn(clock)
     const appended = copy.isStale ? undefined : await log.append(encoded, tail)
     if (!appended) return undefined
     copy.applyAhead(

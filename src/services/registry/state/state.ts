@@ -51,7 +51,7 @@ export interface LoggedText {
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 
 /** Memory for a version or a setting in the maps, beside its texts. */
-export const ENTRY_BYTES = 400
+export const ENTRY_BYTES = 500
 /** After a restore or a forced recovery, offsets jump by more than this. Compaction leaves no such gap. */
 const LOSS_OFFSETS = 500_000_000
 const NONE: readonly never[] = []
