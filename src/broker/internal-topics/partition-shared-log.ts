@@ -6,7 +6,7 @@
  *     kind  receiver     content       response
  *     1     controller                 nothing. The caller then knows every topic that existed before
  *     2     leader                     end of what is committed (8 bytes)
- *     3     leader       offset (8)    the offset after the batches (8), and the batches
+ *     3     leader       offset (8)    `end`, `committedEnd` and `edition` (8 each), and the batches
  *     4     leader       any           the response of the service
  */
 import { pause, withinTime } from '../../base/clock.ts'
@@ -23,10 +23,11 @@ import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
 import type { BrokerContext } from '../context.ts'
 import { logSettingsOf, partitionRulesOf } from '../settings/topic-settings.ts'
 import { offsetsTopic } from './broker-topics.ts'
-import type { LogPlace, SharedLog, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
+import type { LogPlace, SharedLog, SharedPart, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
 
 const [KNOW_TOPICS, READ_INDEX, READ, CALL] = [1, 2, 3, 4]
 const TOPIC_ID_BYTES = 16
+const PART_HEAD_BYTES = 24
 const TIMEOUT_MS = 5_000
 const RETRY_MS = 20
 /** A reader applies this much in one turn of the event loop. */
@@ -37,12 +38,17 @@ const NOTHING = Buffer.alloc(0)
 const NOT_DONE = new Set<number>([ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_CONTROLLER])
 const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
 
-type Parts = Pick<BrokerContext, 'clock' | 'cluster' | 'internalTopics' | 'refusesAppends' | 'settings'>
+type Parts = Pick<
+  BrokerContext,
+  'clock' | 'cluster' | 'internalTopics' | 'random' | 'refusesAppends' | 'settings'
+>
 
 export class PartitionSharedLog implements SharedLog {
   readonly #topic: SharedTopic
   readonly #parts: Parts
   readonly #serveCall: (request: Buffer) => Promise<Buffer>
+  /** The first edition of each log. It is random, so that no other broker or process has the same. */
+  readonly #editions = new WeakMap<Partition['log'], number>()
   #isClosed = false
 
   constructor(topic: SharedTopic, parts: Parts, serveCall: (request: Buffer) => Promise<Buffer>) {
@@ -96,21 +102,24 @@ export class PartitionSharedLog implements SharedLog {
     })
   }
 
-  async read({ topicId, offset }: LogPlace): Promise<{ records: SharedRecord[]; end: number }> {
+  async read({ topicId, offset }: LogPlace, wantedEnd: number): Promise<SharedPart> {
     const response = await this.#retry(true, async () => {
       if (topicId !== this.topicId) throw new KafkaError('UNKNOWN_TOPIC_ID')
       const local = this.#partition
       // A replica whose records are damaged leaves the work to the leader.
       const own =
-        local && offset < this.localEnd ? await this.#read(local, offset).catch(() => undefined) : undefined
+        local && wantedEnd <= this.localEnd
+          ? await this.#read(local, offset).catch(() => undefined)
+          : undefined
       return own ?? this.#askLeader(READ, int64(offset), TIMEOUT_MS)
     })
     const records: SharedRecord[] = []
-    for (let at = 8; at < response.length; at += batchBytesOf(response, at)) {
+    for (let at = PART_HEAD_BYTES; at < response.length; at += batchBytesOf(response, at)) {
       for (const record of iterateRecords(response, at))
         if (record.offset >= offset) records.push(isControl(response, at) ? { ...record, key: null } : record)
     }
-    return { records, end: readUnsigned(response, 0) }
+    const field = (index: number) => readUnsigned(response, 8 * index)
+    return { records, end: field(0), committedEnd: field(1), edition: field(2) }
   }
 
   async append(records: readonly NewRecord[], { topicId, term, offset }: NonNullable<SharedLog['tail']>) {
@@ -161,11 +170,20 @@ export class PartitionSharedLog implements SharedLog {
 
   async #read(partition: Partition, from: number): Promise<Buffer> {
     const offset = Math.max(from, partition.log.startOffset)
+    const edition = this.#editionOf(partition)
     const slice =
       offset < partition.log.committedEnd ? await readPart(partition, offset, READ_BYTES) : undefined
-    const response = Buffer.concat([int64(slice?.nextOffset ?? offset), ...(slice?.parts ?? [])])
+    // After a compaction during the read, nobody knows which edition the batches have. The caller asks again.
+    const kept = edition === this.#editionOf(partition) ? slice : undefined
+    const head = [kept?.nextOffset ?? offset, partition.log.committedEnd, edition].map(int64)
+    const response = Buffer.concat([...head, ...(kept?.parts ?? [])])
     for (const ref of slice?.refs ?? []) ref.release()
     return response
+  }
+
+  #editionOf({ log }: Partition): number {
+    if (!this.#editions.has(log)) this.#editions.set(log, this.#parts.random.u32() * 2 ** 20)
+    return this.#editions.get(log)! + log.replacements
   }
 
   async #askController(): Promise<void> {

@@ -32,6 +32,17 @@ export interface SharedRecord {
   readonly value: Buffer | null
 }
 
+/** Some whole batches of one replica. */
+export interface SharedPart {
+  readonly records: readonly SharedRecord[]
+  /** The offset at which to go on. */
+  readonly end: number
+  /** End of what the replica knows to be committed. It has replaced a compacted record with one below this. */
+  readonly committedEnd: number
+  /** Two parts have the same edition if one replica has read them, and was not compacted in between. */
+  readonly edition: number
+}
+
 /** The present form of the topic. */
 export interface TopicForm {
   readonly partitions: number
@@ -58,10 +69,11 @@ export interface SharedLog {
   /** Resolves with the end of what is committed (ReadIndex), or with undefined if there is no such topic. */
   readIndex(): Promise<LogPlace | undefined>
   /**
-   * Returns some whole batches from a place on, and the offset at which to go on. Reads this broker's replica
-   * if that has them, and asks the leader otherwise. Rejects with UNKNOWN_TOPIC_ID if the topic is gone.
+   * Returns the next part for a reader that wants the log from a place up to `wantedEnd`. Reads this broker's
+   * replica if that has it all, and asks the leader otherwise. Rejects with UNKNOWN_TOPIC_ID if the topic is
+   * gone.
    */
-  read(from: LogPlace): Promise<{ records: SharedRecord[]; end: number }>
+  read(from: LogPlace, wantedEnd: number): Promise<SharedPart>
   /** Appends one batch if `tail` is still the same, and resolves with undefined otherwise. */
   append(
     records: readonly NewRecord[],

@@ -103,6 +103,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   readonly #uncommitted = new LandedFlights()
   #unsealed: UnsealedSegment[] = []
   #cleanedTo: number
+  /** Number of times that compaction has replaced segments since the log was opened. */
+  replacements = 0
   #damage: Error | undefined
   #isClosed = false
   #isDirty = false
@@ -717,6 +719,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
       await swap()
       this.#writer.tail.dropBelow(old.at(-1)!.endOffset!)
       this.#segments.splice(this.#segments.indexOf(old[0]!), old.length, replacement)
+      this.replacements++
     })
   }
 

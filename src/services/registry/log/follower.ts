@@ -7,9 +7,8 @@
  * Invariants:
  * - After `sync`, the state has every record that was committed before the call.
  * - Nothing that was read from a state may be told to a client before `whenCommitted` has resolved with true.
- * - A copy has every record since it was built. A gap in the offsets makes it stale, because compaction may
- * have
- *   removed a tombstone there.
+ * - A copy has missed no tombstone of a record that it has. A gap in the offsets may hide one. So a copy takes
+ *   gaps only while it is built, and from one edition of the log. Any other gap makes it stale.
  */
 import { type Clock, nextTurn, pause, type Timer, TurnBudget, withinTime } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
@@ -173,11 +172,20 @@ export class Follower {
       if (isUsable()) return this.#copy
       if (this.#copy.topicId !== place?.topicId && this.#copy.topicId !== undefined) this.#leaveTopic()
       // Until the new copy is whole, the old one answers for ids.
-      const copy = new Copy(place?.topicId, new RegistryState(this.#options.pastTopics.highestIds))
-      if (place) await this.#read(copy, place, true)
-      this.#copy = copy
-      return copy
+      this.#copy = await this.#build(place)
+      return this.#copy
     })
+  }
+
+  async #build(place: LogPlace | undefined): Promise<Copy> {
+    const { clock, pastTopics } = this.#options
+    const deadlineMs = clock.mono() + TIMEOUT_MS
+    for (let tries = 0; tries < 2 || clock.mono() < deadlineMs; tries++) {
+      const copy = new Copy(place?.topicId, new RegistryState(pastTopics.highestIds))
+      if (place) await this.#read(copy, place, true)
+      if (!copy.isStale) return copy
+    }
+    throw new KafkaError('REQUEST_TIMED_OUT', '_schemas is compacted more often than it can be read')
   }
 
   #leaveTopic(): void {
@@ -195,15 +203,21 @@ export class Follower {
     for (const [context, id] of highestIds) past.set(context, Math.max(id, past.get(context) ?? 0))
   }
 
-  async #read(copy: Copy, { topicId, offset }: LogPlace, allowsGaps: boolean): Promise<void> {
+  async #read(copy: Copy, { topicId, offset }: LogPlace, isNew: boolean): Promise<void> {
     const { log, clock } = this.#options
     const { state } = copy
-    for (let movedAt = clock.mono(); state.end < offset && !copy.isStale; ) {
+    const editions = new Set<number>()
+    let wantedEnd = offset
+    for (let movedAt = clock.mono(); state.end < wantedEnd && !copy.isStale; ) {
       if (this.#isClosed || clock.mono() - movedAt > TIMEOUT_MS)
         throw new KafkaError('REQUEST_TIMED_OUT', '_schemas cannot be read')
       const from = state.end
-      const { records, end } = await log.read({ topicId, offset: from })
-      if (!allowsGaps && records.length !== end - from) copy.isStale = true
+      const { records, end, committedEnd, edition } = await log.read({ topicId, offset: from }, wantedEnd)
+      if (end > from) editions.add(edition)
+      const hasGap = records.length !== end - from
+      // The record that has replaced a missing one may be newer than the place.
+      if (hasGap) wantedEnd = Math.max(wantedEnd, committedEnd)
+      if (hasGap && (!isNew || editions.size > 1)) copy.isStale = true
       for (const record of copy.isStale ? [] : records) {
         if (record.offset >= state.end) this.#apply(state, record)
         // Another writer's batch may have thousands of records.
@@ -213,7 +227,7 @@ export class Follower {
       if (!copy.isStale) state.end = Math.max(state.end, end)
       if (end > from) movedAt = clock.mono()
       // The leader's own disk may be slower than the majority.
-      if (state.end < offset) await (end > from ? nextTurn(clock) : pause(clock, RETRY_MS, 'read-schemas'))
+      if (state.end < wantedEnd) await (end > from ? nextTurn(clock) : pause(clock, RETRY_MS, 'read-schemas'))
     }
   }
 

@@ -1,0 +1,63 @@
+/**
+ * Compacts `_schemas` while a broker builds its copy of it. Random faults are too rare for that.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { PeerMethod } from '../../src/cluster/links/peer-methods.ts'
+import { interceptCalls } from '../support/intercept-calls.ts'
+import { RegistryScene } from '../support/registry-scene.ts'
+
+/** Plays a story with a broker that has no replica of `_schemas`, and has not read it yet. */
+function play(story: (scene: RegistryScene, outsider: number) => Promise<void>): Promise<void> {
+  const begin = async (scene: RegistryScene) => {
+    // A registry reads the topic when it is loaded, and then only after a second, or for a request.
+    expect(await scene.call(4, 'GET /subjects')).toEqual([])
+    await scene.cluster.createTopic('_schemas', [[1, 2, 3]])
+    await scene.configure('_schemas', { 'cleanup.policy': 'compact' })
+    expect(await scene.register(1, 'first', '"int"')).toMatchObject({ id: 1 })
+    // Each of these needs a read of its own.
+    for (const name of ['a', 'b'])
+      await scene.register(1, name, JSON.stringify({ type: 'enum', name, symbols: [name.repeat(70_000)] }))
+    await story(scene, 4)
+  }
+  return RegistryScene.play(begin, () => ({ 'log.cleaner.backoff.ms': 50 }), 4)
+}
+
+/** Removes all records that later ones have replaced, and all tombstones. */
+async function compact(scene: RegistryScene): Promise<void> {
+  const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'delete.retention.ms': '0' }
+  await scene.configure('_schemas', often)
+  for (let round = 0; round < 4; round++) {
+    await scene.cluster.pause(300)
+    await scene.call(1, 'PUT /config', { compatibility: 'NONE' })
+  }
+}
+
+/** Lets something happen before a broker sends one of its requests to the leader. The first has number 1. */
+function beforeCall({ cluster }: RegistryScene, nodeId: number, number: number, act: () => Promise<void>) {
+  let calls = 0
+  const { peers } = cluster.brokers.get(nodeId)!.context.cluster
+  interceptCalls(peers, PeerMethod.CALL_SHARED_LOG, async send => {
+    if (++calls === number) await act()
+    return send()
+  })
+}
+
+test('an id is found although compaction has moved its record behind the end that the reader was told', () =>
+  play(async (scene, outsider) => {
+    beforeCall(scene, outsider, 2, async () => {
+      await scene.call(1, 'DELETE /subjects/first/versions/1')
+      await compact(scene)
+    })
+    expect(await scene.call(outsider, 'GET /schemas/ids/1')).toMatchObject({ schema: '"int"' })
+  }))
+
+test('a deleted schema stays deleted if its tombstone goes between two reads of the log', () =>
+  play(async (scene, outsider) => {
+    await scene.call(1, 'DELETE /subjects/first/versions/1')
+    await scene.call(1, 'DELETE /subjects/first/versions/1?permanent=true')
+    await scene.register(1, 'last', '"long"')
+    beforeCall(scene, outsider, 3, () => compact(scene))
+    expect(await scene.call(outsider, 'GET /subjects')).toEqual(['a', 'b', 'last'])
+  }))
