@@ -19,6 +19,8 @@ export interface Recipe {
   readonly port: number
   /** The port for clients of the key-value store. Apache Kafka has none. */
   readonly storePort?: number
+  /** The port of the schema registry. Apache Kafka has none. */
+  readonly registryPort?: number
   /** The port for health checks. Apache Kafka has none. */
   readonly httpPort?: number
   readonly command: string
@@ -50,6 +52,7 @@ export class ClusterNode {
   readonly name: string
   readonly port: number
   readonly storePort: number | undefined
+  readonly registryPort: number | undefined
   readonly httpPort: number | undefined
   readonly logFolder: string
   readonly logFile: string
@@ -63,6 +66,7 @@ export class ClusterNode {
     this.name = `node ${recipe.id}`
     this.port = recipe.port
     this.storePort = recipe.storePort
+    this.registryPort = recipe.registryPort
     this.httpPort = recipe.httpPort
     this.logFolder = recipe.logFolder
     this.logFile = recipe.logFile

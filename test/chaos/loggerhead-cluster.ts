@@ -50,6 +50,7 @@ export async function createLoggerhead({
   const nodes: ClusterNode[] = []
   for (const id of ids) {
     const [port, storePort, httpPort] = [await freePort(), await freePort(), await freePort()]
+    const registryPort = await freePort()
     const own = join(folder, `node-${id}`)
     await mkdir(own)
     const disk = hasDisk ? await SmallDisk.create('ext4', diskMegabytes) : undefined
@@ -74,6 +75,7 @@ export async function createLoggerhead({
       'loggerhead.http.port': `${httpPort}`,
       'loggerhead.kv.listeners': `http://${host}:${storePort}`,
       'loggerhead.kv.log.bytes': storeLogBytes,
+      'loggerhead.schemas.listeners': `http://${host}:${registryPort}`,
       'log.dirs': logFolder,
     }
     const flags = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
@@ -83,6 +85,7 @@ export async function createLoggerhead({
       id,
       port,
       storePort,
+      registryPort,
       httpPort,
       command: brokerNode(),
       args,

@@ -12,6 +12,9 @@ import { SHARE_STATE_TOPIC } from '../../src/coordinator/share-coordinator.ts'
 import { KV_TOPIC } from '../../src/kv/region/region-log.ts'
 import type { Draw } from '../crash/draw.ts'
 import type { Report } from '../crash/report.ts'
+import { checkSchemas, schemaPromises } from '../workloads/schemas/checker.ts'
+import { countsOf as countSchemas } from '../workloads/schemas/history.ts'
+import { SCHEMAS_TOPIC, SchemaWorkload } from '../workloads/schemas/workload.ts'
 import { checkWorkers, workerPromises } from '../workloads/workers/checker.ts'
 import { countsOf } from '../workloads/workers/history.ts'
 import { WorkerWorkload } from '../workloads/workers/workload.ts'
@@ -22,7 +25,7 @@ import { type Cluster, type ClusterNode, host } from './cluster.ts'
 import { faults, type Scene, seconds } from './faults.ts'
 import { askEach, listRulesOf, listTopicsOf, readLogs, readReplica, waitForReplicas } from './read-back.ts'
 import { RotatingClient } from './rotating-client.ts'
-import { stageOf } from './stage.ts'
+import { stageOf, withRegistry } from './stage.ts'
 import { findDisagreements } from './store/second-opinion.ts'
 import { checkStore, storePromises } from './store/store-checker.ts'
 import type { StoreHistory } from './store/store-history.ts'
@@ -69,6 +72,8 @@ export class Round {
   readonly #store: StoreWorkload | undefined
   /** Undefined for Apache Kafka, which drops a dead letter that it cannot write. */
   readonly #workers: WorkerWorkload | undefined
+  /** Undefined for Apache Kafka, which has no schema registry. */
+  readonly #schemas: SchemaWorkload | undefined
   readonly #played: PlayedFault[] = []
 
   constructor(cluster: Cluster, number: number, { draw, report, hasRegions }: RoundOptions) {
@@ -83,8 +88,10 @@ export class Round {
     this.#rules = new AccessChurn(this.#addresses, made)
     const endpoints = cluster.nodes.flatMap(({ storePort }) => (storePort ? `${host}:${storePort}` : []))
     if (endpoints.length > 0) this.#store = new StoreWorkload(endpoints, `load-${number}`, draw, hasRegions)
-    if (cluster.kind === 'loggerhead')
-      this.#workers = new WorkerWorkload(stageOf(this.#addresses), `jobs-${number}`)
+    if (cluster.kind !== 'loggerhead') return
+    const stage = stageOf(this.#addresses)
+    this.#workers = new WorkerWorkload(stage, `jobs-${number}`)
+    this.#schemas = new SchemaWorkload(withRegistry(stage, cluster.nodes), `checked-${number}`)
   }
 
   /** The faults with their times, which have the form of the times in the logs of the nodes. */
@@ -99,7 +106,12 @@ export class Round {
   async play(plan: readonly string[], folder: string): Promise<boolean> {
     const { history, times } = this.#workload
     await Promise.all([this.#topics.deleteAll(), this.#rules.deleteAll()])
-    await Promise.all([this.#workload.start(), this.#store?.start(recoveryMs), this.#startWorkers()])
+    await Promise.all([
+      this.#workload.start(),
+      this.#store?.start(recoveryMs),
+      this.#startWorkers(),
+      this.#startSchemas(),
+    ])
     for (const name of plan) if (!(await this.#playFault(name))) break
     const reason =
       reasonForVoid(times, this.#played) ?? (this.#store && reasonForVoid(this.#store.times, this.#played))
@@ -110,9 +122,15 @@ export class Round {
     const isRight = this.#judge(promises, check(history))
     const areKeysRight = !this.#store || (await this.#judgeKeys(this.#store.history))
     const areJobsRight = !this.#workers || this.#judge(workerPromises, checkWorkers(this.#workers.history))
+    const areSchemasRight = !this.#schemas || this.#judge(schemaPromises, checkSchemas(this.#schemas.history))
     this.#printCounts()
-    const isGood = isWhole && isRight && areKeysRight && areJobsRight
-    const seen = { ...history, store: this.#store?.history, workers: this.#workers?.history }
+    const isGood = isWhole && isRight && areKeysRight && areJobsRight && areSchemasRight
+    const seen = {
+      ...history,
+      store: this.#store?.history,
+      workers: this.#workers?.history,
+      schemas: this.#schemas?.history,
+    }
     if (!isGood) await writeFile(join(folder, 'history.json'), JSON.stringify(seen))
     return isGood
   }
@@ -123,6 +141,14 @@ export class Round {
     if (!workers) return
     await workers.start()
     await until('the first delivery to a worker', () => workers.history.deliveries.length > 0, recoveryMs)
+  }
+
+  /** The faults move `_schemas` too, and the first registration creates it. */
+  async #startSchemas(): Promise<void> {
+    const schemas = this.#schemas
+    if (!schemas) return
+    await schemas.start()
+    await until('the first record with a schema', () => schemas.history.sends.length > 0, recoveryMs)
   }
 
   async #stopWorkers(): Promise<void> {
@@ -194,7 +220,12 @@ export class Round {
       cluster: this.#cluster,
       draw: this.#draw,
       // The key-value store is on all nodes, so its topic cannot move.
-      topics: [topic, GROUP_TOPIC, ...(this.#workers ? [this.#workers.topic, SHARE_STATE_TOPIC] : [])],
+      topics: [
+        topic,
+        GROUP_TOPIC,
+        ...(this.#workers ? [this.#workers.topic, SHARE_STATE_TOPIC] : []),
+        ...(this.#schemas ? [SCHEMAS_TOPIC] : []),
+      ],
       findLeader: async () => {
         const rotating = new RotatingClient(this.#addresses)
         const found = await rotating.client.refresh(topics).catch(() => [])
@@ -216,6 +247,7 @@ export class Round {
       task?.catch(error => void problems.push(messageOf(error)))
     const store = attempt(this.#store?.stop(recoveryMs))
     const workers = attempt(this.#stopWorkers())
+    const schemas = attempt(this.#schemas?.stop().then(() => this.#schemas!.audit()))
     await attempt(this.#workload.groupProgress(recoveryMs))
     await this.#workload.stopProducers()
     await attempt(waitForReplicas(this.#addresses, topic, recoveryMs))
@@ -226,7 +258,7 @@ export class Round {
     await attempt(this.#workload.stopConsumers(ends, recoveryMs))
     this.#topics.close()
     this.#rules.close()
-    await Promise.all([store, workers])
+    await Promise.all([store, workers, schemas])
     await attempt(askEach(nodes, listTopicsOf, settleMs).then(lists => history.topicLists.push(...lists)))
     await attempt(askEach(nodes, listRulesOf, settleMs).then(lists => history.ruleLists.push(...lists)))
     problems.push(...(await this.#cluster.stop()))
@@ -244,10 +276,8 @@ export class Round {
     console.log(`        ${times.records} records acknowledged, ${read} read, ${commits} commits`)
     console.log(`        ${unknown} batches without a known result, ${endedLives} producer ids given up`)
     console.log(`        records by partition: ${stored}`)
-    if (this.#workers) {
-      const counts = Object.entries(countsOf(this.#workers.history))
-      console.log(`        workers: ${counts.map(([what, count]) => `${count} ${what}`).join(', ')}`)
-    }
+    if (this.#workers) printCounts('workers', countsOf(this.#workers.history))
+    if (this.#schemas) printCounts('schemas', countSchemas(this.#schemas.history))
     if (!this.#store) return
     const { operations, oldReads, watches, leases, audits } = this.#store.history
     const unanswered = operations.filter(({ revision }) => revision === undefined).length
@@ -262,6 +292,11 @@ export class Round {
       `        regions: ${splits} splits, ${merges} merges, ${moves} moves, ${audits.length} audits`,
     )
   }
+}
+
+function printCounts(name: string, counts: Readonly<Record<string, number>>): void {
+  const texts = Object.entries(counts).map(([what, count]) => `${count} ${what}`)
+  console.log(`        ${name}: ${texts.join(', ')}`)
 }
 
 function messageOf(error: unknown): string {

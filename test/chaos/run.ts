@@ -5,7 +5,8 @@
  *         [--only WORDS] [--nodes N] [--regions] [--keep] [--command PATH]
  *
  * Three real processes serve idempotent producers, consumers, consumer groups, the workers of a share group,
- * and clients of the key-value store. Meanwhile nodes are killed, paused and cut off, and their power fails.
+ * and clients of the key-value store and the schema registry. Meanwhile nodes are killed, paused and cut off,
+ * and their power fails.
  * They lose their folders or get old ones, bits flip, partitions move, and they restart one after the other,
  * also with empty folders. At the end, all records are read back and compared with everything that the
  * clients have sent, read and committed. What the clients of the key-value store have seen must be
@@ -35,6 +36,7 @@ import { drawFrom } from '../crash/draw.ts'
 import { Report } from '../crash/report.ts'
 import { Volume } from '../crash/volume.ts'
 import { commitSeed } from '../support/commit.ts'
+import { SCHEMA_SETTINGS } from '../workloads/schemas/workload.ts'
 import { WORKER_SETTINGS } from '../workloads/workers/workload.ts'
 import { backUpAndRestore } from './backup-restore.ts'
 import { type Cluster, type ClusterKind, clusterKinds, startAll } from './cluster.ts'
@@ -111,7 +113,7 @@ function failed(error: unknown): false {
 async function createCluster(): Promise<Cluster> {
   const nodes = Number(values.nodes)
   if (kind === 'kafka') return createKafka(folder, nodes)
-  const settings = { ...accessRules, ...smallJournal, ...scrubbing, ...WORKER_SETTINGS }
+  const settings = { ...accessRules, ...smallJournal, ...scrubbing, ...SCHEMA_SETTINGS, ...WORKER_SETTINGS }
   return createLoggerhead({ folder, count: nodes, hasDisk, settings, command: values.command })
 }
 

@@ -11,6 +11,7 @@ import { Producer } from '../../src/client/producer.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../src/client/topics.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
+import { partitionsOf } from '../workloads/topics.ts'
 import { addressOf, nameOf } from './cluster-nodes.ts'
 import { FOUNDERS } from './fault-plan.ts'
 import { contentOf, type History, keyOfValue, textOf } from './history.ts'
@@ -58,8 +59,8 @@ export class ClusterClients {
   readonly #forMoves: Random
   /** Whether partitions move between the nodes; see `mover`. */
   readonly movesPartitions: boolean
-  /** The topics whose partitions move. */
-  readonly moved = ['kept', 'compacted', '__consumer_offsets']
+  /** The topics whose partitions move, with the numbers of these. */
+  readonly moved = new Map(['kept', 'compacted', '__consumer_offsets'].map(topic => [topic, PARTITIONS]))
   /** Names of the short-lived topics: whether they exist, or undefined if nobody knows. */
   readonly topics = new Map<string, boolean | undefined>()
 
@@ -317,9 +318,7 @@ export class ClusterClients {
   /** Moves partitions until `stop`, in some runs. */
   async move(): Promise<void> {
     if (!this.movesPartitions) return
-    const partitions = this.moved.flatMap(topic =>
-      Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition })),
-    )
+    const partitions = [...this.moved].flatMap(([topic, count]) => partitionsOf(topic, count))
     const note = (text: string) => this.#simulation.note(text)
     const options = { random: this.#forMoves, brokers: this.#brokers, partitions, note }
     // The balancer moves the partitions further, unless they count as placed by a person.

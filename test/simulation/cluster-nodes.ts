@@ -6,8 +6,10 @@
  * unless its disk was full, or its metadata can no longer be brought up to date.
  */
 
+import { type Clock, pause } from '../../src/base/clock.ts'
 import type { LogFields, Logger } from '../../src/base/logger.ts'
 import type { Random } from '../../src/base/random.ts'
+import type { Thread } from '../../src/base/threads/thread.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { RACK_AWARE_SELECTOR } from '../../src/broker/settings/broker-settings.ts'
 import { loadConfig } from '../../src/broker/settings/load.ts'
@@ -27,11 +29,13 @@ import { VirtualClock } from './virtual-clock.ts'
 const CLIENT_PORT = 9092
 const PEER_PORT = 9093
 const STORE_PORT = 2379
+const REGISTRY_PORT = 8081
 const RESTART_MS = 300
 const RACKS = 4
 /** Maximum additional delay of a message on a slow way, and of an operation on a slow disk. */
 const SLOW_NETWORK_MS = 400
 const SLOW_DISK_MS = 150
+const TASK_MS_MAX = 10
 /** The power fails when a file with this text in its path is changed, or after some time. */
 const FILES = ['journal', 'journal', 'checkpoint', '.log', '.snapshot', '']
 const CUT_MS_MAX = 50
@@ -43,6 +47,7 @@ const ROOM_BYTES = 100_000
 export const nameOf = (nodeId: number) => `node-${nodeId}`
 export const addressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: CLIENT_PORT })
 export const storeAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: STORE_PORT })
+export const registryAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: REGISTRY_PORT })
 
 export type Settings = Readonly<Record<string, string | number>>
 
@@ -120,7 +125,9 @@ export class ClusterNodes {
       table: allSettings(),
       overrides: { ...settingsOf(node.id, node.peerPort), ...this.#seedOf(node), ...this.#settings },
     })
-    const options = { ...node.host.boot(), config, logger: this.#loggerOf(node, isPresent) }
+    const world = node.host.boot()
+    const openThread = () => slowThread(world.clock, world.random.fork('thread'))
+    const options = { ...world, openThread, config, logger: this.#loggerOf(node, isPresent) }
     startServedBroker(options).then(
       ({ broker, close }) => {
         if (!isPresent()) return
@@ -337,6 +344,14 @@ export class ClusterNodes {
   }
 }
 
+/** Returns a thread whose tasks take time, so that other requests and records arrive meanwhile. */
+function slowThread(clock: Clock, random: Random): Thread {
+  return {
+    run: (task, input) => pause(clock, random.below(TASK_MS_MAX), 'task').then(() => task.run(input)),
+    close() {},
+  }
+}
+
 function rollMetadata({ broker }: ClusterNode): void {
   const log = broker?.context.cluster.metadataLog.replica.log
   if (log?.isWritable) log.roll()
@@ -356,6 +371,7 @@ function settingsOf(nodeId: number, peerPort = PEER_PORT): Settings {
     'replica.selector.class': RACK_AWARE_SELECTOR,
     'loggerhead.http.port': -1,
     'loggerhead.kv.listeners': `http://${nameOf(nodeId)}:${STORE_PORT}`,
+    'loggerhead.schemas.listeners': `http://${nameOf(nodeId)}:${REGISTRY_PORT}`,
     'default.replication.factor': 3,
     'min.insync.replicas': 2,
     'offsets.topic.replication.factor': 3,

@@ -8,13 +8,15 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
-import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { SHARE_STATE_TOPIC } from '../../src/coordinator/share-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
+import { checkSchemas } from '../workloads/schemas/checker.ts'
+import { SCHEMA_SETTINGS, SCHEMAS_TOPIC, SchemaWorkload } from '../workloads/schemas/workload.ts'
+import type { Stage } from '../workloads/stage.ts'
 import { checkWorkers } from '../workloads/workers/checker.ts'
 import { WORKER_SETTINGS, WorkerWorkload } from '../workloads/workers/workload.ts'
 import { BackupOperator } from './backup-operator.ts'
-import { ClusterClients, TOPICS } from './cluster-clients.ts'
+import { ClusterClients, PARTITIONS, TOPICS } from './cluster-clients.ts'
 import { ClusterNodes } from './cluster-nodes.ts'
 import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange, planFaults } from './fault-plan.ts'
 import { settingsForFlips } from './flipped-bits.ts'
@@ -23,6 +25,7 @@ import { GroupClients, SETTLE_MS } from './group-clients.ts'
 import { HEARTBEAT_GROUP_SETTINGS, HeartbeatClients } from './heartbeat-clients.ts'
 import { History } from './history.ts'
 import { MemberChanges } from './member-changes.ts'
+import { withRegistry } from './registry-stage.ts'
 import { findExcess, remainsOf } from './remains.ts'
 import { entriesOf, ReplicaWatch } from './replica-watch.ts'
 import { findUnready } from './rollout.ts'
@@ -48,6 +51,7 @@ const RUN_MS_MAX = 300_000
 
 const SETTINGS = {
   ...HEARTBEAT_GROUP_SETTINGS,
+  ...SCHEMA_SETTINGS,
   ...WORKER_SETTINGS,
   'group.min.session.timeout.ms': 1_000,
   // The balancer then acts between the faults.
@@ -70,6 +74,9 @@ export class ViolationError extends Error {
   override name = 'ViolationError'
 }
 
+/** The workloads that can run alone. */
+export const WORKLOADS = ['workers', 'schemas'] as const
+
 export interface RunOptions {
   /** Number of machines. The default is three. */
   brokers?: number | undefined
@@ -77,7 +84,7 @@ export interface RunOptions {
   faults?: readonly Fault[]
   gossip?: GossipFault | undefined
   /** Leaves out the other clients, so that a run is quick and certainly has this workload. */
-  only?: 'workers' | undefined
+  only?: (typeof WORKLOADS)[number] | undefined
 }
 
 export class ClusterRun {
@@ -97,6 +104,8 @@ export class ClusterRun {
   readonly group: GroupClients | HeartbeatClients | undefined
   /** In some runs, there is a share group. */
   readonly workers: WorkerWorkload | undefined
+  /** In some runs, there are clients of the schema registry. */
+  readonly schemas: SchemaWorkload | undefined
   /** Changes the settings of topics. */
   readonly settings: SettingsClient
   /** In some runs, somebody makes a backup. */
@@ -138,20 +147,22 @@ export class ClusterRun {
     const forTransactions = random.fork('transactions')
     if (forTransactions.below(3) === 0 && !only) {
       this.transactions = new TransactionClients(this.#clients, this.#nodes, forTransactions, fail)
-      this.#clients.moved.push(TRANSACTION_TOPIC, COPY)
+      for (const topic of [TRANSACTION_TOPIC, COPY]) this.#clients.moved.set(topic, PARTITIONS)
     }
     const forGroup = random.fork('group')
     if (forGroup.below(2) === 0 && !only) this.group = new GroupClients(this.#clients, forGroup, fail)
     else if (forGroup.below(3) > 0 && !only) this.group = new HeartbeatClients(this.#clients, forGroup, fail)
     const forWorkers = random.fork('workers')
-    if (forWorkers.below(3) === 0 || only) this.workers = this.#createWorkers(forWorkers)
+    if (only ? only === 'workers' : forWorkers.below(3) === 0) this.workers = this.#createWorkers(forWorkers)
+    const forSchemas = random.fork('schemas')
+    if (only ? only === 'schemas' : forSchemas.below(3) === 0) this.schemas = this.#createSchemas(forSchemas)
     this.settings = new SettingsClient(this.#clients, random.fork('settings'), TOPICS.keys())
     const forBackup = random.fork('backup')
     // A backup has the flipped bits of its node, and lacks the partitions that have moved away.
     const isWhole = !this.#clients.movesPartitions && this.faults.every(({ kind }) => kind !== 'flipped bit')
     if (forBackup.below(4) === 0 && isWhole && !isLarge && !only)
       this.#backups = new BackupOperator(this.#nodes, this.#clients, forBackup, fail)
-    this.#hasFinalCut = random.fork('end').below(2) === 0
+    this.#hasFinalCut = random.fork('end').below(2) === 0 || only === 'schemas'
     const forGossip = random.fork('gossip')
     this.#gossipFault = gossip ?? GOSSIP_FAULTS[forGossip.below(3 * GOSSIP_FAULTS.length)]
     this.#nodes.onStarted = ({ context }) =>
@@ -175,12 +186,29 @@ export class ClusterRun {
   }
 
   #createWorkers(random: Random): WorkerWorkload {
-    const clients = this.#clients
-    const connect = (name: string) => clients.connect(name)
-    const end = (client: KafkaClient) => clients.end(client)
-    const workers = new WorkerWorkload({ clock: this.#nodes.clock, random, connect, end }, 'jobs')
-    clients.moved.push(workers.topic, workers.letterTopic, SHARE_STATE_TOPIC)
+    const workers = new WorkerWorkload(this.#stageOf(random), 'jobs')
+    for (const topic of [workers.topic, workers.letterTopic, SHARE_STATE_TOPIC])
+      this.#clients.moved.set(topic, PARTITIONS)
     return workers
+  }
+
+  #createSchemas(random: Random): SchemaWorkload {
+    const network = this.simulation.network.host('registry-clients')
+    const schemas = new SchemaWorkload(withRegistry(this.#stageOf(random), this.#nodes, network), 'checked')
+    // Without a group, there is no topic for its offsets.
+    if (!this.#hasAllClients) this.#clients.moved.clear()
+    for (const topic of [schemas.topic, SCHEMAS_TOPIC]) this.#clients.moved.set(topic, 1)
+    return schemas
+  }
+
+  #stageOf(random: Random): Stage {
+    const clients = this.#clients
+    return {
+      clock: this.#nodes.clock,
+      random,
+      connect: name => clients.connect(name),
+      end: client => clients.end(client),
+    }
   }
 
   #fail(text: string): void {
@@ -197,6 +225,7 @@ export class ClusterRun {
     await this.#clients.createTopics()
     if (this.transactions) await this.#clients.createTopics(TRANSACTION_TOPICS)
     await this.workers?.start()
+    await this.schemas?.start()
     const clients = this.#hasAllClients ? this.#clients.run() : this.#clients.move()
     const store = this.store?.run()
     const transactions = this.transactions?.run()
@@ -214,12 +243,13 @@ export class ClusterRun {
     this.#clients.stop()
     this.transactions?.stop()
     this.settings.stop()
+    const schemas = this.schemas?.stop()
     this.workers?.settle()
     this.group?.settle()
     await this.#until(SETTLE_MS, () => this.group?.findUnsettled())
     this.group?.stop()
     await this.#until(DRAIN_MS, () => this.workers?.findUnsettled())
-    await Promise.all([clients, store, transactions, settings, group, this.workers?.stop(), ...late])
+    await Promise.all([clients, store, transactions, settings, group, schemas, this.workers?.stop(), ...late])
     const took = this.#nodes.clock.mono() - quiet
     if (took > EQUAL_MS) this.#fail(`the clients got their last answer only after ${Math.round(took)} ms`)
     await backup
@@ -299,9 +329,13 @@ export class ClusterRun {
     await this.#clients.checkCommitted()
     await this.group?.check()
     await this.transactions?.check()
-    if (!this.workers) return
-    await this.workers.readLogs()
-    const violations = Object.values(checkWorkers(this.workers.history)).flat()
+    await this.workers?.readLogs()
+    await this.schemas?.audit()
+    const verdicts = [
+      this.workers && checkWorkers(this.workers.history),
+      this.schemas && checkSchemas(this.schemas.history),
+    ]
+    const violations = verdicts.flatMap(verdict => Object.values(verdict ?? {}).flat())
     if (violations.length > 0) this.#fail(violations.join('\n'))
   }
 

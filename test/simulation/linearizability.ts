@@ -1,5 +1,5 @@
 /**
- * Checks whether the history of some keys is linearizable: whether each operation can have happened at one
+ * Checks whether the history of some keys, or of another object, is linearizable: whether each operation can have happened at one
  * moment between its call and its answer (Herlihy and Wing 1990).
  *
  * The search tries all orders that the times allow, as Wing and Gong describe it, and remembers the states
@@ -9,11 +9,21 @@
 /** Values by key. The value is null if the key does not exist. */
 export type Values = Readonly<Record<string, string | null>>
 
-/** An operation that finds some values and writes others, all at the same moment. */
-export interface Operation {
+interface Timed {
   readonly calledAt: number
   /** Infinity if nobody knows whether the operation was carried out. */
   readonly answeredAt: number
+}
+
+/** An object that takes one operation at a time. Equal states must have the same JSON. */
+export interface Model<One, State> {
+  readonly first: State
+  /** Returns the states that an operation may leave, and none if its answer does not fit. */
+  after(state: State, operation: One): readonly State[]
+}
+
+/** An operation that finds some values and writes others, all at the same moment. */
+export interface Operation extends Timed {
   /** The values that the keys had. A conditional write without an answer needs them to take place. */
   readonly seen: Values
   readonly written: Values
@@ -29,7 +39,21 @@ export function isLinearizable(history: readonly Operation[]): boolean {
  * one that is missing in the order that gets furthest.
  */
 export function findMisfit<One extends Operation>(history: readonly One[]): One | undefined {
-  return new Search(withoutTrace(history)).run()
+  const operations = withoutTrace(history)
+  const keys = operations.flatMap(({ seen, written }) => [...Object.keys(seen), ...Object.keys(written)])
+  const model: Model<One, Values> = {
+    first: Object.fromEntries(keys.map(key => [key, null])),
+    after: (values, { seen, written }) => (holds(values, seen) ? [{ ...values, ...written }] : []),
+  }
+  return findMisfitIn(model, operations)
+}
+
+/** Like `findMisfit`, for any object. */
+export function findMisfitIn<One extends Timed, State>(
+  model: Model<One, State>,
+  history: readonly One[],
+): One | undefined {
+  return new Search(model, history).run()
 }
 
 /**
@@ -45,41 +69,38 @@ export function withoutTrace<One extends Operation>(history: readonly One[]): On
   )
 }
 
-class Search<One extends Operation> {
+class Search<One extends Timed, State> {
+  readonly #model: Model<One, State>
   readonly #operations: readonly One[]
   readonly #isDone: boolean[]
   readonly #tried = new Set<string>()
   #misfit: One | undefined
 
-  constructor(history: readonly One[]) {
+  constructor(model: Model<One, State>, history: readonly One[]) {
+    this.#model = model
     this.#operations = history.toSorted((a, b) => a.calledAt - b.calledAt)
     this.#isDone = this.#operations.map(() => false)
   }
 
   run(): One | undefined {
-    const keys = this.#operations.flatMap(({ seen, written }) => [
-      ...Object.keys(seen),
-      ...Object.keys(written),
-    ])
-    const nothing = Object.fromEntries(keys.map(key => [key, null]))
-    return this.#goOn(nothing, 0) ? undefined : this.#misfit
+    return this.#goOn(this.#model.first, 0) ? undefined : this.#misfit
   }
 
   /** Tries all orders of what is left. Everything before the index `from` is done. */
-  #goOn(values: Values, from: number): boolean {
+  #goOn(state: State, from: number): boolean {
     while (this.#isDone[from]) from++
     const { next, end } = this.#nextDeadline(from)
     if (!next) return true // what is left may never have happened
     const done = this.#isDone.slice(from, end).map(Number).join('')
-    const state = `${from} ${done} ${JSON.stringify(values)}`
-    if (this.#tried.has(state)) return false
-    this.#tried.add(state)
+    const place = `${from} ${done} ${JSON.stringify(state)}`
+    if (this.#tried.has(place)) return false
+    this.#tried.add(place)
     if (!this.#misfit || next.answeredAt > this.#misfit.answeredAt) this.#misfit = next
     for (let index = from; index < end; index++) {
-      const { seen, written } = this.#operations[index]!
-      if (this.#isDone[index] || !holds(values, seen)) continue
+      if (this.#isDone[index]) continue
       this.#isDone[index] = true
-      if (this.#goOn({ ...values, ...written }, from)) return true
+      for (const after of this.#model.after(state, this.#operations[index]!))
+        if (this.#goOn(after, from)) return true
       this.#isDone[index] = false
     }
     return false

@@ -9,12 +9,14 @@
  *     npm run simulate -- --gossip falsified      with false gossip in every run; or `dropped`, with none
  *     npm run simulate -- --brokers 12            with brokers that join, observe, die and are removed
  *     npm run simulate -- --only workers          with a share group in every run, and no other clients
+ *     npm run simulate -- --only schemas          the same with the clients of the schema registry
  *     npm run simulate -- --no-shrink             does not look for fewer faults with which a run fails
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { WORKLOADS } from './cluster-run.ts'
 import { findFailure } from './failure.ts'
 import { GOSSIP_FAULTS } from './gossip-faults.ts'
 
@@ -48,8 +50,8 @@ const faults = values.faults?.split(',').filter(Boolean).map(Number)
 const gossip = GOSSIP_FAULTS.find(fault => fault === values.gossip)
 if (gossip !== values.gossip)
   throw new Error(`--gossip is ${values.gossip}; choose ${GOSSIP_FAULTS.join(' or ')}`)
-const { only } = values
-if (only !== undefined && only !== 'workers') throw new Error(`--only is ${only}; choose workers`)
+const only = WORKLOADS.find(name => name === values.only)
+if (only !== values.only) throw new Error(`--only is ${values.only}; choose ${WORKLOADS.join(' or ')}`)
 const brokers = values.brokers === undefined ? undefined : Number(values.brokers)
 if (brokers !== undefined && !(Number.isInteger(brokers) && brokers >= 3))
   throw new Error(`--brokers is ${values.brokers}; choose a whole number from 3 on`)

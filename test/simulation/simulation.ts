@@ -11,12 +11,14 @@ import { MemoryNetwork } from '../../src/base/memory/memory-network.ts'
 import { MemoryDisk, type PowerCut } from '../../src/base/memory-disk.ts'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
 import type { World } from '../../src/base/world.ts'
+import { loadFormat, SCHEMA_TYPES } from '../../src/schemas/formats.ts'
 import type { Services } from '../../src/services/catalogue.ts'
 import { SERVICES } from '../../src/services/index.ts'
 // The broker imports these modules when it needs them. The simulation would not wait until they are loaded,
 // and hours of simulated time could pass. So they are loaded in advance.
 import '../../src/storage/btree/btree.ts'
 import '../../src/storage/engine/memory-engine.ts'
+import '../../src/broker/internal-topics/partition-shared-log.ts'
 import '../../src/broker/kv/running-store.ts'
 import '../../src/broker/service-clients/service-clients.ts'
 import '../../src/storage/lsm/lsm.ts'
@@ -31,7 +33,7 @@ export async function preload(services: Services): Promise<void> {
   await Promise.all(services.flatMap(service => [service, ...(service.topics ?? [])]).map(one => one.load()))
 }
 
-await preload(SERVICES)
+await Promise.all([preload(SERVICES), ...SCHEMA_TYPES.map(loadFormat)])
 
 /** The longest time that an operation of a disk and a message between two hosts take. */
 const DISK_MS_MAX = 2

@@ -3,11 +3,7 @@ import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { type BatchOptions, buildBatch } from '../../src/protocol/record.ts'
 import type { RecordInput } from '../../src/protocol/record-writer.ts'
-import { loadFormat, SCHEMA_TYPES } from '../../src/schemas/formats.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
-import '../../src/broker/internal-topics/partition-shared-log.ts'
-
-await Promise.all(SCHEMA_TYPES.map(loadFormat))
 
 const PORT = 8081
 

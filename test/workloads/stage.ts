@@ -9,3 +9,11 @@ export interface Stage extends Pick<World, 'clock' | 'random'> {
   /** Ends a client without a word to the brokers. Its promises may stay pending. */
   end(client: KafkaClient): void
 }
+
+/** A stage whose brokers also serve the schema registry. */
+export interface RegistryStage extends Stage {
+  /** Returns the ids of the brokers, running or not. */
+  brokers(): readonly number[]
+  /** Sends a request such as `GET /subjects`, with a body of JSON. Rejects if there is no answer in time. */
+  fetch(broker: number, line: string, body?: string): Promise<{ status: number; body: string }>
+}

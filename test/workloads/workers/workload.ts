@@ -7,23 +7,20 @@
  * go. They accept, release and reject records, renew locks and let them expire. One of them is a
  * `ShareConsumer`. An observer asks for the start offsets. The dead-letter topic may appear late.
  */
-import { pause } from '../../../src/base/clock.ts'
 import { alterConfigs } from '../../../src/client/admin/configs.ts'
 import { errorOf } from '../../../src/client/error-response.ts'
-import type { FetchedRecord } from '../../../src/client/fetched-records.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../../src/client/offsets.ts'
 import { Producer } from '../../../src/client/producer.ts'
-import { Reader } from '../../../src/client/reader.ts'
 import type { Delivery as Lock, Outcome } from '../../../src/client/share/held-records.ts'
 import { ShareConsumer } from '../../../src/client/share/share-consumer.ts'
 import { type Assignment, ShareMember } from '../../../src/client/share/share-member.ts'
-import { createTopics } from '../../../src/client/topics.ts'
-import { KafkaError } from '../../../src/protocol/errors.ts'
 import { DescribeShareGroupOffsets } from '../../../src/protocol/messages/describe-share-group-offsets.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
 import { TransactionalClient } from '../../support/transactional-client.ts'
+import { Actors } from '../actors.ts'
 import type { Stage } from '../stage.ts'
+import { createTopic, partitionsOf, readAll } from '../topics.ts'
 import { type Delivery, emptyHistory, type WorkerHistory } from './history.ts'
 import { type Crew, LOCK_MS, Session } from './session.ts'
 
@@ -54,13 +51,12 @@ export class WorkerWorkload implements Crew {
   readonly topic: string
   readonly letterTopic: string
   isSettling = false
-  #isStopped = false
+  readonly #actors: Actors
   #mayHaveLetterTopic = false
   #isProducing = true
   #unsettled: string | undefined = 'the producers have not ended'
-  #lastError = 'none'
   #names = 0
-  #actors: Promise<unknown> | undefined
+  #running: Promise<unknown> | undefined
 
   /** The group and its topic have the name `name`. */
   constructor(stage: Stage, name: string) {
@@ -69,26 +65,27 @@ export class WorkerWorkload implements Crew {
     this.topic = name
     this.letterTopic = `dlq.${name}`
     this.history = emptyHistory(DELIVERY_LIMIT, stage.random.below(2) === 0 ? 'earliest' : 'latest')
+    this.#actors = new Actors(stage, this.history.errors)
   }
 
   /** Resolves when the topic exists. The clients then run until `stop`. */
   async start(): Promise<void> {
     // In this order, each broker that knows the topic has the settings of the group.
-    await this.#insist('configurer', client => this.#configure(client))
-    await this.#insist('creator', client => create(client, this.topic, {}))
+    await this.#actors.insist('configurer', client => this.#configure(client))
+    await this.#actors.insist('creator', client => createTopic(client, this.topic, PARTITIONS, {}))
     const untilSettling = () => this.isSettling
     const producers = Promise.all([
-      this.#repeat('producer', client => this.#produce(client), untilSettling),
-      this.#repeat('transactional producer', client => this.#transact(client), untilSettling),
+      this.#actors.repeat('producer', client => this.#produce(client), untilSettling),
+      this.#actors.repeat('transactional producer', client => this.#transact(client), untilSettling),
     ])
-    this.#actors = Promise.all([
+    this.#running = Promise.all([
       producers.then(() => (this.#isProducing = false)),
-      this.#repeat('observer', client => this.#observe(client)),
+      this.#actors.repeat('observer', client => this.#observe(client)),
       this.#perhapsLate().then(() => this.#createLetterTopic()),
       this.#perhapsLate().then(() =>
         Promise.all([
-          ...WORKERS.map(name => this.#repeat(`worker ${name}`, client => this.#work(client, name))),
-          this.#repeat('share consumer', client => this.#consume(client)),
+          ...WORKERS.map(name => this.#actors.repeat(`worker ${name}`, client => this.#work(client, name))),
+          this.#actors.repeat('share consumer', client => this.#consume(client)),
         ]),
       ),
     ])
@@ -101,14 +98,14 @@ export class WorkerWorkload implements Crew {
 
   /** Returns why the group is not done yet, or undefined if its lag is 0. */
   findUnsettled(): string | undefined {
-    return this.#unsettled && `${this.#unsettled}; the last error was ${this.#lastError}`
+    return this.#unsettled && `${this.#unsettled}; the last error was ${this.#actors.lastError}`
   }
 
   /** Resolves when all clients have ended. */
   async stop(): Promise<void> {
     this.isSettling = true
-    this.#isStopped = true
-    await this.#actors
+    this.#actors.stop()
+    await this.#running
   }
 
   /** Reads the jobs and the dead letters from the cluster. The history is then complete. */
@@ -116,7 +113,8 @@ export class WorkerWorkload implements Crew {
     const { history } = this
     const client = await this.stage.connect('reader of jobs')
     try {
-      const [jobs, letters] = [await readAll(client, this.topic), await readAll(client, this.letterTopic)]
+      const jobs = await readAll(client, this.topic, PARTITIONS)
+      const letters = await readAll(client, this.letterTopic, PARTITIONS)
       history.jobs = jobs.map(({ partition, offset, value }) => ({ partition, offset, value: String(value) }))
       history.letters = letters.map(({ value, headers }) => {
         const fact = (name: string) =>
@@ -160,7 +158,7 @@ export class WorkerWorkload implements Crew {
   async #createLetterTopic(): Promise<void> {
     this.#mayHaveLetterTopic = true
     const consent = { 'errors.deadletterqueue.group.enable': 'true' }
-    await this.#insist('creator', client => create(client, this.letterTopic, consent))
+    await this.#actors.insist('creator', client => createTopic(client, this.letterTopic, PARTITIONS, consent))
   }
 
   async #produce(client: KafkaClient): Promise<void> {
@@ -171,7 +169,7 @@ export class WorkerWorkload implements Crew {
       const record = { key: null, headers: [], timestamp: client.clock.wall() }
       const partition = random.below(PARTITIONS)
       for (const value of this.#newJobs()) await producer.send(this.topic, { ...record, partition, value })
-      await this.#pause(PAUSE_MS)
+      await this.#actors.pause(PAUSE_MS)
     }
     await producer.flush()
   }
@@ -188,9 +186,9 @@ export class WorkerWorkload implements Crew {
     await client.start()
     while (!this.isSettling) {
       await client.send({ topic: this.topic, partition: random.below(PARTITIONS) }, this.#newJobs())
-      await this.#pause(PAUSE_MS)
+      await this.#actors.pause(PAUSE_MS)
       await client.end(random.below(2) === 0)
-      await this.#pause(4 * PAUSE_MS)
+      await this.#actors.pause(4 * PAUSE_MS)
     }
   }
 
@@ -208,11 +206,14 @@ export class WorkerWorkload implements Crew {
     const [worker, memberId] = [`${name}${++this.#names}`, newUuid(random)]
     let assignment: Assignment = []
     const assigned = (next: Assignment) => (assignment = next)
-    const options = { group: this.group, topics: [this.topic], memberId, assigned, failed: this.#note }
+    const options = { group: this.group, topics: [this.topic], memberId, assigned, failed: this.#actors.note }
     const member = new ShareMember(client, options)
     try {
       await member.join()
-      for (const end = clock.mono() + random.below(LIFE_MS); clock.mono() < end && !this.#isStopped; ) {
+      for (
+        const end = clock.mono() + random.below(LIFE_MS);
+        clock.mono() < end && !this.#actors.isStopped;
+      ) {
         const [topic] = await client.refresh([this.topic])
         const own = topic!.partitions.filter(one => assignment[0]?.partitions.includes(one.partition))
         const leader = client.view.brokers.get(own[random.below(own.length || 1)]?.leader ?? -1)
@@ -221,13 +222,13 @@ export class WorkerWorkload implements Crew {
           const partitions = own.filter(one => one.leader === nodeId).map(({ partition }) => partition)
           const connection = await client.openConnection(leader)
           const place = { nodeId, topicId: topic!.topicId, partitions }
-          await new Session(this, connection, { worker, memberId, ...place }).run().catch(this.#note)
+          await new Session(this, connection, { worker, memberId, ...place }).run().catch(this.#actors.note)
           connection.close()
         }
-        await this.#pause(PAUSE_MS)
+        await this.#actors.pause(PAUSE_MS)
       }
     } finally {
-      const leaving = member.leave().catch(this.#note)
+      const leaving = member.leave().catch(this.#actors.note)
       if (random.below(2) === 0) await leaving
     }
   }
@@ -253,14 +254,14 @@ export class WorkerWorkload implements Crew {
       client.clock.after(workMs, finish, 'job')
     }
     const consumer = new ShareConsumer(client, {
-      ...{ group: this.group, topics: [this.topic], deliver, failed: this.#note },
+      ...{ group: this.group, topics: [this.topic], deliver, failed: this.#actors.note },
       confirmed: lock => (deliveries.get(lock)!.acknowledgement!.confirmedAt = clock.mono()),
       lost: lock => deliveries.delete(lock),
     })
     try {
       consumer.request(3)
       await consumer.start()
-      await this.#pause(LIFE_MS)
+      await this.#actors.pause(LIFE_MS)
     } finally {
       await consumer.close()
     }
@@ -268,70 +269,24 @@ export class WorkerWorkload implements Crew {
 
   async #observe(client: KafkaClient): Promise<void> {
     const { clock } = this.stage
-    while (!this.#isStopped) {
+    while (!this.#actors.isStopped) {
       const [sentAt, isLast] = [clock.mono(), !this.#isProducing]
       const offsets = await describeOffsets(client, this.group)
       const receivedAt = clock.mono()
-      const places = partitionsOf(this.letterTopic)
+      const places = partitionsOf(this.letterTopic, PARTITIONS)
       const ends = this.#mayHaveLetterTopic ? await requireOffsets(client, places, Place.END) : []
       for (const { partitionIndex: partition, startOffset: offset } of offsets)
         this.history.starts.push({ partition, offset, sentAt, receivedAt, letters: ends[partition] ?? 0 })
       const lags = offsets.map(({ lag }) => lag)
       const isDone = lags.filter(lag => lag === 0).length === PARTITIONS
       if (isLast) this.#unsettled = isDone ? undefined : `the group has the lags [${lags}]`
-      await this.#pause(2 * PAUSE_MS)
+      await this.#actors.pause(2 * PAUSE_MS)
     }
-  }
-
-  /** Gives an actor one new client after another. */
-  async #repeat(name: string, act: (client: KafkaClient) => Promise<void>, isOver = () => this.#isStopped) {
-    while (!isOver()) {
-      const client = await this.stage.connect(name)
-      await act(client).catch(this.#note)
-      this.stage.end(client)
-      await this.#pause(PAUSE_MS)
-    }
-  }
-
-  /** Repeats an action until it succeeds. */
-  async #insist(name: string, act: (client: KafkaClient) => Promise<void>): Promise<void> {
-    let isDone = false
-    const actOnce = async (client: KafkaClient) => {
-      await act(client)
-      isDone = true
-    }
-    await this.#repeat(name, actOnce, () => isDone || this.#isStopped)
-  }
-
-  /** Faults cause all sorts of errors. But no broker may blame itself or the request. */
-  readonly #note = (error: Error): void => {
-    this.#lastError = error.message
-    const isWrong = error instanceof KafkaError && /UNKNOWN_SERVER_ERROR|INVALID_REQUEST/.test(error.error)
-    if (isWrong || error instanceof TypeError) this.history.errors.push(String(error.stack))
   }
 
   #perhapsLate(): Promise<void> {
-    return this.#pause(this.stage.random.below(2) === 0 ? LATE_MS : 1)
+    return this.#actors.pause(this.stage.random.below(2) === 0 ? LATE_MS : 1)
   }
-
-  #pause(msMax: number): Promise<void> {
-    return pause(this.stage.clock, this.stage.random.below(msMax))
-  }
-}
-
-function partitionsOf(topic: string) {
-  return Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }))
-}
-
-async function create(client: KafkaClient, name: string, configs: Record<string, string>): Promise<void> {
-  const topic = {
-    name,
-    partitions: PARTITIONS,
-    replicationFactor: -1,
-    configs: new Map(Object.entries(configs)),
-  }
-  const { error } = (await createTopics(client, [topic]))[0]!
-  if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
 }
 
 /** Returns the partitions without an error. In `fetchShareOffsets`, an error looks like a missing offset. */
@@ -341,16 +296,4 @@ async function describeOffsets(client: KafkaClient, groupId: string) {
     errorOf(response.groups[0]!.errorCode),
   )
   return groups[0]!.topics.flatMap(({ partitions }) => partitions).filter(({ errorCode }) => errorCode === 0)
-}
-
-/** Returns the committed records of a topic. */
-async function readAll(client: KafkaClient, topic: string) {
-  const partitions = partitionsOf(topic)
-  const ends = await requireOffsets(client, partitions, Place.END, 'read-committed')
-  const positions = partitions.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
-  const found: (FetchedRecord & { partition: number })[] = []
-  const reader = new Reader(client, positions, { isolation: 'read-committed' })
-  for await (const { partition, records } of reader.batches())
-    for (const record of records) found.push({ ...record, partition })
-  return found
 }

@@ -1,0 +1,32 @@
+/**
+ * Runs the clients of the schema registry on simulated brokers that fail. `npm run simulate -- --only schemas`
+ * runs many more seeds.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { casesByEffort } from '../support/effort.ts'
+import { seedsOf } from '../support/seeds.ts'
+import { countsOf } from '../workloads/schemas/history.ts'
+import { ClusterRun } from './cluster-run.ts'
+import { findFailure } from './failure.ts'
+
+/** In this run, everything happens that a rule is about. */
+const RICH_SEED = 9
+
+test('the clients of the registry give each rule something to check, and the seed repeats their run', async () => {
+  const run = new ClusterRun(RICH_SEED, { only: 'schemas' })
+  await run.play()
+  expect(Object.entries(countsOf(run.schemas!.history)).filter(([, count]) => count === 0)).toEqual([])
+  const { trace } = await findFailure(RICH_SEED, { only: 'schemas', shrinks: false })
+  expect(trace).toBe(run.simulation.schedule.traceHash)
+})
+
+test.each(seedsOf(casesByEffort({ quick: 1, ci: 6, long: 1_000 })))(
+  'the registry loses no schema, and no id has two (seed %i)',
+  async seed => {
+    // With five brokers, two have no replica of `_schemas`.
+    const { report } = await findFailure(seed, { only: 'schemas', brokers: seed % 2 ? 3 : 5, shrinks: false })
+    if (report !== undefined) throw new Error(report)
+  },
+)

@@ -1,0 +1,34 @@
+/** Creates and reads the topics of a workload. */
+import type { FetchedRecord } from '../../src/client/fetched-records.ts'
+import type { KafkaClient } from '../../src/client/kafka-client.ts'
+import { Place, requireOffsets } from '../../src/client/offsets.ts'
+import { Reader } from '../../src/client/reader.ts'
+import { createTopics } from '../../src/client/topics.ts'
+
+export function partitionsOf(topic: string, count: number) {
+  return Array.from({ length: count }, (_, partition) => ({ topic, partition }))
+}
+
+/** Creates a topic, unless it exists. */
+export async function createTopic(
+  client: KafkaClient,
+  name: string,
+  partitions: number,
+  configs: Record<string, string>,
+): Promise<void> {
+  const topic = { name, partitions, replicationFactor: -1, configs: new Map(Object.entries(configs)) }
+  const { error } = (await createTopics(client, [topic]))[0]!
+  if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
+}
+
+/** Returns the committed records of a topic with `count` partitions. */
+export async function readAll(client: KafkaClient, topic: string, count: number) {
+  const partitions = partitionsOf(topic, count)
+  const ends = await requireOffsets(client, partitions, Place.END, 'read-committed')
+  const positions = partitions.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
+  const found: (FetchedRecord & { partition: number })[] = []
+  const reader = new Reader(client, positions, { isolation: 'read-committed' })
+  for await (const { partition, records } of reader.batches())
+    for (const record of records) found.push({ ...record, partition })
+  return found
+}
