@@ -1,6 +1,6 @@
 /**
- * Checks whether the history of some keys, or of another object, is linearizable: whether each operation can have happened at one
- * moment between its call and its answer (Herlihy and Wing 1990).
+ * Checks whether the history of some keys, or of another object, is linearizable: whether each operation can
+ * have happened at one moment between its call and its answer (Herlihy and Wing 1990).
  *
  * The search tries all orders that the times allow, as Wing and Gong describe it, and remembers the states
  * that it has seen. An operation without an answer may have happened at any time after its call, or never.

@@ -44,7 +44,7 @@ function beforeCall({ cluster }: RegistryScene, nodeId: number, number: number, 
   })
 }
 
-test('an id is found although compaction has moved its record behind the end that the reader was told', () =>
+test('an id is found although compaction has left only a record after the end that the reader was told', () =>
   play(async (scene, outsider) => {
     beforeCall(scene, outsider, 2, async () => {
       await scene.call(1, 'DELETE /subjects/first/versions/1')

@@ -1,6 +1,6 @@
 /**
- * Runs the clients of the schema registry on simulated brokers that fail. `npm run simulate -- --only schemas`
- * runs many more seeds.
+ * Runs the clients of the schema registry on simulated brokers that fail. `npm run simulate -- --only
+ * schemas` runs many more seeds.
  *
  * @module-tag system
  */

@@ -37,7 +37,7 @@ export interface SharedPart {
   readonly records: readonly SharedRecord[]
   /** The offset at which to go on. */
   readonly end: number
-  /** End of what the replica knows to be committed. It has replaced a compacted record with one below this. */
+  /** End of what the replica knows to be committed. The successor of each compacted record is below it. */
   readonly committedEnd: number
   /** Two parts have the same edition if one replica has read them, and was not compacted in between. */
   readonly edition: number

@@ -28,7 +28,7 @@ const [soft, hard] = [false, true].map(
   }),
 ) as [Step, Step]
 
-/** Returns the promises that some calls break. They follow each other, unless they have times of their own. */
+/** Returns the promises that some calls break. They follow each other, unless they name their times. */
 function broken(steps: readonly Step[], more: Partial<SchemaHistory> = {}): string[] {
   const calls = steps.map((step, at) => ({ subject: 's', calledAt: at, answeredAt: at + 0.5, ...step }))
   const verdict = checkSchemas({ ...emptyHistory(), calls, ...more })

@@ -1,7 +1,7 @@
 /**
  * Judges the history of a schema registry. Pure.
  *
- * The calls of each subject must have an order in which the model gives their answers. This one rule finds a
+ * The calls of each subject must have an order in which the model has their answers. This one rule finds a
  * lost schema, a deleted one that comes back, a gap in the versions, two rivals that both win, a stale read,
  * and a 404 for an id that exists. The registry promises less in two places:
  *

@@ -1,5 +1,5 @@
 /**
- * The history of a schema registry: all that its clients have sent and seen, and nothing from inside a broker.
+ * The history of a registry: all that its clients have sent and seen, and nothing from inside a broker.
  *
  * A schema is known by its name, such as `number_7`, and belongs to one subject. Two schemas are compatible
  * if their names begin with the same word. All times are milliseconds of one monotonic clock.

@@ -1,5 +1,5 @@
 /**
- * What one subject answers if it takes one request at a time, with the compatibility level BACKWARD. Pure.
+ * Models one subject that takes one request at a time, with the compatibility level BACKWARD. Pure.
  * It shares no code with the registry.
  */
 import type { Answer, Call, Request, Version } from './history.ts'

@@ -40,7 +40,7 @@ const PAUSE_MS = 200
 const PRODUCE_MS = 2_000
 /** Time in which each broker must answer after the faults. */
 const ANSWER_MS = 15_000
-/** The second writer has a context and a range of ids for itself, so that the two registries never collide. */
+/** The second writer has its own context and range of ids, so that the two registries never collide. */
 const OTHER_CONTEXT = ':.other:'
 const OTHER_IDS = 1_000_000
 const UNKNOWN_ID = 999_999

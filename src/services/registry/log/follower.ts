@@ -7,8 +7,8 @@
  * Invariants:
  * - After `sync`, the state has every record that was committed before the call.
  * - Nothing that was read from a state may be told to a client before `whenCommitted` has resolved with true.
- * - A copy has missed no tombstone of a record that it has. A gap in the offsets may hide one. So a copy takes
- *   gaps only while it is built, and from one edition of the log. Any other gap makes it stale.
+ * - A copy has missed no tombstone of a record that it has. A gap in the offsets may hide one. So a copy
+ *   takes gaps only while it is built, and from one edition of the log. Any other gap makes it stale.
  */
 import { type Clock, nextTurn, pause, type Timer, TurnBudget, withinTime } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
