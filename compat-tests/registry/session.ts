@@ -64,6 +64,9 @@ export class Session {
     const sent = typeof body === 'string' ? body : JSON.stringify(body)
     const all = Object.entries({ 'content-type': sent === undefined ? undefined : MEDIA_TYPE, ...headers })
     const url = this.#urls[this.exchanges.length % this.#urls.length]
+    // A broker answers for an id that it knows without asking the leader, so it may not know of a delete yet.
+    if (this.#urls.length > 1 && path.startsWith('/schemas/') && this.#hasDeleted())
+      await fetch(`${url}/mode`)
     // fetch() would add a media type to a body that has none. Each request has a connection of its own,
     // because Confluent closes one after some refusals.
     const outgoing = request(`${url}${path}`, {
@@ -82,6 +85,10 @@ export class Session {
     if (type && type !== MEDIA_TYPE) exchange.push(type)
     this.exchanges.push(exchange)
     return answer
+  }
+
+  #hasDeleted(): boolean {
+    return this.exchanges.some(([request]) => request.startsWith('DELETE'))
   }
 }
 

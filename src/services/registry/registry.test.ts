@@ -41,6 +41,21 @@ test('every broker finds an id at once, also one without a replica', () =>
     5,
   ))
 
+test('a broker that lags does not take the id of a new subject for that of another context', () =>
+  play(
+    async scene => {
+      await scene.register(1, 'old', '"string"')
+      for (const nodeId of scene.cluster.nodes) await scene.call(nodeId, 'GET /subjects')
+      expect(await scene.register(1, ':.staging:new', '"int"')).toMatchObject({ id: 1 })
+      const found = await Promise.all(
+        scene.cluster.nodes.map(nodeId => scene.call(nodeId, 'GET /schemas/ids/1?subject=new')),
+      )
+      expect(found.map(one => one.schema)).toEqual(Array(5).fill('"int"'))
+    },
+    undefined,
+    5,
+  ))
+
 test('a refusal says what to change', () =>
   play(async scene => {
     await scene.register(1, 'orders-value', recordWith('id'))

@@ -5,7 +5,7 @@ import { rulesOf } from '../state/annotations.ts'
 import { Code, RegistryError } from '../state/errors.ts'
 import { findById, hasPrefix, resolveAlias, subjectsWith, type View } from '../state/queries.ts'
 import type { RegistryState, StoredSchema, Version } from '../state/state.ts'
-import { qualify } from '../state/subjects.ts'
+import { isContext, qualify } from '../state/subjects.ts'
 import { type Call, type Parts, RawText, type Route } from './call.ts'
 import { describeSchema, describeVersion, reformat } from './descriptions.ts'
 import { SCHEMAS_MAX } from './subjects.ts'
@@ -50,13 +50,22 @@ export const schemaRoutes: Routes<Route> = {
   'GET /schemas': (call, { store }) => store.read(({ state }) => listSchemas(call, state)),
 }
 
+/** Finds a version. A state that is not `isCurrent` may lack the latest writes. */
+type Search = (state: RegistryState, isCurrent: boolean) => Version | undefined
+
 /** Returns the search for the id in the path. */
-function searchOf(call: Call): (state: RegistryState) => Version | undefined {
+function searchOf(call: Call): Search {
   const { id } = call.parameters
   if (!/^[+-]?\d+$/.test(id!) || Number(id) !== (Number(id) | 0))
     throw new RegistryError(Code.NOT_FOUND, `the id is ${id}, and must be a number`)
   const scope = qualify(call.query.get('subject') ?? '', call.context)
-  return state => findById(state, Number(id), resolveAlias(state, scope))
+  return (state, isCurrent) => {
+    const hint = resolveAlias(state, scope)
+    const found = findById(state, Number(id), hint)
+    // The id of another subject is only a fallback. The subject itself may just have got that id in another
+    // context, for another schema.
+    return isCurrent || isContext(hint) || found?.subject === hint ? found : undefined
+  }
 }
 
 function readById(call: Call, parts: Parts) {
@@ -81,14 +90,14 @@ function readById(call: Call, parts: Parts) {
 async function readOne<Description>(
   call: Call,
   { store }: Parts,
-  find: (state: RegistryState) => Version | undefined,
+  find: Search,
   equals: (state: RegistryState, found: Version) => readonly StoredSchema[],
   describe: (version: Version, view: View) => Promise<Description>,
 ): Promise<Description> {
-  const known = call.flag('fetchMaxId') ? undefined : store.peek(find)
+  const known = call.flag('fetchMaxId') ? undefined : store.peek(state => find(state, false))
   if (known && call.rights.maySee(known.subject)) return describe(known, store.view)
   return store.read(async view => {
-    const found = find(view.state)
+    const found = find(view.state, true)
     if (!found) throw schemaNotFound(call)
     return describe(
       call.rights.maySee(found.subject) ? found : await requireVisible(call, equals(view.state, found)),
@@ -112,7 +121,7 @@ async function listVersions<Entry>(
   state: RegistryState,
   select: (version: Version) => Entry[],
 ): Promise<Entry[]> {
-  const schema = searchOf(call)(state)?.schema
+  const schema = searchOf(call)(state, true)?.schema
   if (!schema) throw schemaNotFound(call)
   await requireVisible(call, [schema])
   const includesDeleted = call.flag('deleted')
