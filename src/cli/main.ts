@@ -40,6 +40,7 @@ const verbs: Record<string, Verb> = {
   produce: { group: 'records', load: () => import('./commands/produce.ts') },
   consume: { group: 'records', load: () => import('./commands/consume.ts') },
   group: { group: 'records', load: () => import('./commands/group.ts') },
+  schema: { group: 'records', load: () => import('./commands/schema.ts') },
   kv: { group: 'records', load: () => import('./commands/kv.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
   transaction: { group: 'cluster', load: () => import('./commands/transaction.ts') },
@@ -68,6 +69,7 @@ Examples:
   echo hello | loggerhead produce greetings
   loggerhead consume greetings --offset start
   loggerhead group describe readers                 show the group's members, offsets and lag
+  loggerhead schema create orders-value order.avsc  register a schema for the values of a topic
   loggerhead config                                 show the settings in force and where each was set
   loggerhead kv put greeting hello                  write to the key-value store, as etcdctl does
   loggerhead dump data/greetings-0/00000000000000000000.log

@@ -11,6 +11,7 @@ import { type Consumption, consumePartitions } from '../records/consume-partitio
 import { parseOffsetRange } from '../records/offset-range.ts'
 import { compileFormat } from '../records/record-format.ts'
 import type { RecordStyle } from '../records/record-printer.ts'
+import { askingOnce, withRegistryOption } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ConsumeOptions extends ClusterOptions {
@@ -27,6 +28,7 @@ interface ConsumeOptions extends ClusterOptions {
   exit?: boolean
   follow?: boolean
   metaOnly?: boolean
+  decode?: boolean
   readCommitted?: boolean
   rack?: string
   fetchMaxBytes?: string
@@ -46,6 +48,9 @@ Formats:
   %t topic, %p partition, %o offset, %d time, %k key, %v value, %K %V lengths,
   %h{%k=%v } headers, %c delivery count; %v{hex}, %v{base64}, %d{iso}; \\n \\t \\x00
   for bytes, %% for a percent sign. Keys and values are written unchanged.
+
+Schemas:
+  Without a format, keys and values that have a schema in the registry are printed as JSON.
 
 Examples:
   loggerhead consume greetings
@@ -72,17 +77,23 @@ export function register(program: Command, terminal: Terminal): void {
     .option('-e, --exit', 'exit when there are no more records')
     .option('--follow', 'wait for new records (the default)')
     .option('--meta-only', 'omit values from JSON')
+    .option('--decode', 'decode with schemas also in a format, and exit with 1 if that fails')
+    .option('--no-decode', 'ask no schema registry')
     .option('--read-committed', 'omit records of transactions that are not committed')
     .option('--rack <id>', 'read from replicas in this rack')
     .option('--fetch-max-bytes <bytes>', 'maximum size of a response')
     .option('--fetch-max-partition-bytes <bytes>', 'maximum size of a response for each partition')
     .option('--fetch-max-wait <ms>', 'how long the broker may wait for new records')
     .addHelpText('after', examples)
-  withClusterOptions(command).action((topics: string[], given: ConsumeOptions) => {
+  withClusterOptions(withRegistryOption(command)).action((topics: string[], given: ConsumeOptions) => {
     const options = withBalancer(given)
-    const consumption = consumptionFrom(topics, options, noteUnreadable(terminal))
+    const asking = askingOnce(terminal)
+    const consumption = {
+      ...consumptionFrom(topics, options, noteUnreadable(terminal)),
+      openDecoder: decoderFrom(options, asking),
+    }
     const sharing = sharingFrom(options, command)
-    return withClient(options, terminal, async client => {
+    return withClient(options, asking, async client => {
       if (sharing) {
         const { consumeShared } = await import('../records/consume-share.ts')
         return consumeShared(client, terminal, { ...consumption, ...sharing })
@@ -172,6 +183,13 @@ function consumptionFrom(
     style: styleFrom(options),
     reading: { ...readingFrom(options), onUnreadable },
   }
+}
+
+/** A format may be meant to copy records, so it gets their bytes unless the user asks for more. */
+function decoderFrom(options: ConsumeOptions, terminal: Terminal): Consumption['openDecoder'] {
+  const { json, format = 'json', decode = json || format === 'json' } = options
+  if (!decode) return undefined
+  return async () => (await import('../schemas/record-schemas.ts')).openDecoder(options, terminal)
 }
 
 function styleFrom({ json, format, metaOnly = false }: ConsumeOptions): RecordStyle {

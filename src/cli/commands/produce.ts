@@ -17,6 +17,7 @@ import { compileFormat } from '../records/record-format.ts'
 import { type InputRecord, RecordInput } from '../records/record-input.ts'
 import { SentRecords } from '../records/sent-records.ts'
 import { parseTime, TIME_EXAMPLES } from '../records/time-text.ts'
+import { askingOnce, UnfitRecordError, withRegistryOption } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 
@@ -32,6 +33,9 @@ interface ProduceOptions extends ClusterOptions {
   num: string
   timestamp?: string
   acks: string
+  schema?: string
+  keySchema?: string
+  message?: string
   allowAutoTopicCreation?: boolean
 }
 
@@ -46,6 +50,7 @@ Examples:
   loggerhead produce greetings -f '%k=%v\\n' < pairs.txt
   loggerhead produce images -k logo -f '%v' @logo.png         send a whole file as one value
   loggerhead produce greetings -f '%K{big32}%k%V{big32}%v' < records.bin
+  loggerhead produce orders --schema orders-value < orders.jsonl
   echo | loggerhead produce users -k 42 -Z                    send a tombstone`
 
 export function register(program: Command, terminal: Terminal): void {
@@ -64,14 +69,22 @@ export function register(program: Command, terminal: Terminal): void {
     .option('-Z, --tombstone', 'send empty values as null')
     .option('-n, --num <count>', 'send each record this number of times', '1')
     .option('-t, --timestamp <time>', `the timestamp, unless the format has one: ${TIME_EXAMPLES}`)
+    .option(
+      '--schema <subject>',
+      'encode values from JSON with the latest schema of a subject, or with an id',
+    )
+    .option('--key-schema <subject>', 'the same for keys')
+    .option('--message <name>', 'the message of Protobuf for values (default: the first one)')
     .option('--acks <acks>', 'all, 1 or 0', 'all')
     .option('--allow-auto-topic-creation', 'let the broker create the topic')
     .addHelpText('after', examples)
-  withClusterOptions(command).action((topic: string, files: string[], options: ProduceOptions) => {
-    const stray = files.find(file => !file.startsWith('@'))
-    if (stray === undefined) return produce(topic, files, options, terminal)
-    throw new UsageError(`${stray}: give records on standard input or as @FILE, as in echo ${stray} | …`)
-  })
+  withClusterOptions(withRegistryOption(command)).action(
+    (topic: string, files: string[], options: ProduceOptions) => {
+      const stray = files.find(file => !file.startsWith('@'))
+      if (stray === undefined) return produce(topic, files, options, askingOnce(terminal))
+      throw new UsageError(`${stray}: give records on standard input or as @FILE, as in echo ${stray} | …`)
+    },
+  )
 }
 
 async function produce(
@@ -85,6 +98,7 @@ async function produce(
   const complete = completer(options)
   const count = parseCount(options.num, '--num')
   const settings = producerSettings(options)
+  const encode = await encoderFrom(topic, options, terminal)
   await withClient(options, terminal, async client => {
     await openTopic(client, topic, options)
     const shown = new SentRecords(terminal, {
@@ -97,7 +111,7 @@ async function produce(
     })
     const send = async (records: Iterable<InputRecord>) => {
       for (const record of records) {
-        const outgoing = complete(record)
+        const outgoing = encode(complete(record))
         for (let i = 0; i < count; i++) await producer.send(topic, outgoing)
       }
       await shown.settle()
@@ -107,17 +121,38 @@ async function produce(
     const source = new Interruptible(chunksFrom(files, terminal), terminal)
     const progress = new Progress(terminal, client.clock)
     const step = { name: 'sending', done: 0, total: await inputBytes(files, terminal), amountText: bytesText }
-    for await (const chunk of source.chunks()) {
-      await send(input.push(chunk))
-      step.done += chunk.length
-      // The line would overwrite what the user types.
-      if (!isTyped) progress.show(() => step)
+    const finish = async () => {
+      await producer.flush()
+      progress.end()
+      await shown.finish(topic)
     }
-    if (!source.isInterrupted) await send(input.finish())
-    await producer.flush()
-    progress.end()
-    await shown.finish(topic)
+    try {
+      for await (const chunk of source.chunks()) {
+        await send(input.push(chunk))
+        step.done += chunk.length
+        // The line would overwrite what the user types.
+        if (!isTyped) progress.show(() => step)
+      }
+      if (!source.isInterrupted) await send(input.finish())
+    } catch (error) {
+      // The user can then go on at the record that the message names.
+      if (error instanceof UnfitRecordError) await finish()
+      throw error
+    }
+    await finish()
   })
+}
+
+async function encoderFrom(
+  topic: string,
+  options: ProduceOptions,
+  terminal: Terminal,
+): Promise<(record: OutgoingRecord) => OutgoingRecord> {
+  if (options.message !== undefined && options.schema === undefined)
+    throw new UsageError('--message needs --schema')
+  if (options.schema === undefined && options.keySchema === undefined) return record => record
+  const encode = await (await import('../schemas/record-schemas.ts')).openEncoder(topic, options, terminal)
+  return record => ({ ...record, ...encode(record) })
 }
 
 async function openTopic(client: KafkaClient, topic: string, options: ProduceOptions): Promise<void> {

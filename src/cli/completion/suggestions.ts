@@ -1,7 +1,7 @@
 /**
- * Suggests words for the place of the cursor: commands, options, and the names of topics, groups and
- * profiles. The placeholder of an argument or option says which names fit, as in `<topics...>` or
- * `--to-group <group>`, so a new command needs no code here.
+ * Suggests words for the place of the cursor: commands, options, and the names of topics, groups,
+ * subjects and profiles. The placeholder of an argument or option says which names fit, as in `<topics...>`
+ * or `--to-group <group>`, so a new command needs no code here.
  *
  * Names come from the cluster that the line would connect to. A broker has a second for each response, and
  * two seconds for all of them.
@@ -73,8 +73,8 @@ function ownWords(command: Command, current: string): Suggestion[] {
 }
 
 function argumentKind(command: Command, items: readonly Item[], item: Item): Kind {
-  // The user makes up the name of a new thing.
-  if (command.name() === 'create') return []
+  // The user makes up the name of a new thing. A new schema often has an old subject.
+  if (command.name() === 'create' && command.parent?.name() !== 'schema') return []
   const given = items.filter(({ flag }) => flag === undefined)
   const at = given.indexOf(item)
   const all = command.registeredArguments
@@ -109,6 +109,13 @@ async function namesOf(
       return fromCluster(options, terminal, async client =>
         (await listGroups(client)).map(({ group }) => group),
       )
+    case 'subject': {
+      const { connectRegistry } = await import('../schemas/connect.ts')
+      return (await connectRegistry({ ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)).send(
+        'GET',
+        '/subjects',
+      )
+    }
     default:
       return []
   }

@@ -7,7 +7,8 @@
  * 3. options such as `--brokers` and `--user`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
  *    LOGGERHEAD_TOKEN
  *
- * LOGGERHEAD_BROKERS counts more than the file of a variable, and less than the file of an option.
+ * LOGGERHEAD_BROKERS and LOGGERHEAD_SCHEMA_REGISTRY count more than the file of a variable, and less than the
+ * file of an option.
  */
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
@@ -18,6 +19,7 @@ import { parseJaas } from './jaas.ts'
 /** The values of the options that say which cluster a command connects to, and how. */
 export interface ConnectOptions {
   brokers?: string
+  registry?: string
   profile?: string
   commandConfig?: string
   property?: readonly string[]
@@ -40,6 +42,8 @@ type Entry = readonly [name: string, text: string | undefined, origin: string]
 /** Other names of the same settings. Most are those of librdkafka. */
 const otherNames: Readonly<Record<string, string>> = {
   'metadata.broker.list': 'bootstrap.servers',
+  'schema.registry.basic.auth.user.info': 'basic.auth.user.info',
+  'schema.registry.bearer.auth.token': 'bearer.auth.token',
   'sasl.mechanisms': 'sasl.mechanism',
   'ssl.ca.location': 'ssl.truststore.location',
   'ssl.ca.pem': 'ssl.truststore.certificates',
@@ -47,6 +51,7 @@ const otherNames: Readonly<Record<string, string>> = {
   'ssl.key.pem': 'ssl.keystore.key',
 }
 
+export const REGISTRY_URL = 'schema.registry.url'
 export const TOKEN_URL = 'sasl.oauthbearer.token.endpoint.url'
 
 const CREDENTIALS = ['sasl.username', 'sasl.password', 'sasl.tokenauth', 'sasl.token', 'sasl.unsecured.user']
@@ -104,17 +109,21 @@ export class ClientSettings {
 
   static async #load(file: ClientSetting | undefined, options: ConnectOptions, env: Variables) {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
-    const { brokers, property = [], user, tlsCa, tlsCert, tlsKey } = options
+    const { brokers, registry, property = [], user, tlsCa, tlsCert, tlsKey } = options
     if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
       settings.#add(
         await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
       )
-    settings.#add([['bootstrap.servers', env.LOGGERHEAD_BROKERS || undefined, 'LOGGERHEAD_BROKERS']])
+    settings.#add([
+      ['bootstrap.servers', env.LOGGERHEAD_BROKERS || undefined, 'LOGGERHEAD_BROKERS'],
+      [REGISTRY_URL, env.LOGGERHEAD_SCHEMA_REGISTRY || undefined, 'LOGGERHEAD_SCHEMA_REGISTRY'],
+    ])
     if (file) settings.#add(await readSettings(file))
     settings.#add(property.map(entryOf))
     settings.#checkProtocol()
     settings.#add([
       ['bootstrap.servers', brokers, '--brokers'],
+      [REGISTRY_URL, registry, '--registry'],
       user === undefined
         ? ['sasl.username', env.LOGGERHEAD_USER || undefined, 'LOGGERHEAD_USER']
         : ['sasl.username', user, '--user'],

@@ -97,7 +97,7 @@ export async function clientLender(
   }
 }
 
-function patienceOf({ timeout }: ClusterOptions): { timeoutMs: number; waitsForStart: boolean } {
+export function patienceOf({ timeout }: ClusterOptions): { timeoutMs: number; waitsForStart: boolean } {
   return { timeoutMs: parseCount(timeout ?? '10', '--timeout') * 1000, waitsForStart: timeout !== undefined }
 }
 

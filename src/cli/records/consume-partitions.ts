@@ -8,18 +8,15 @@ import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 import { readPositions } from './offset-places.ts'
 import type { OffsetRange } from './offset-range.ts'
-import { RecordPrinter, type RecordStyle } from './record-printer.ts'
+import { type Printing, RecordPrinter } from './record-printer.ts'
 
 /** The records to read, and how to print them. */
-export interface Consumption {
+export interface Consumption extends Printing {
   readonly topics: readonly string[]
   readonly regex: boolean
   readonly partitions: readonly number[] | undefined
   readonly range: OffsetRange
   readonly follow: boolean
-  /** The maximum number of records to print, or Infinity to print all. */
-  readonly limit: number
-  readonly style: RecordStyle
   readonly reading: ReaderOptions
 }
 

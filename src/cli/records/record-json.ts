@@ -3,6 +3,7 @@
  * name such as `valueBase64`. Nothing is lost, and programs can distinguish base64 from text.
  */
 import type { HeaderInput } from '../../protocol/record-writer.ts'
+import type { Decoded } from '../../schemas/record-decoder.ts'
 import { bytesOf, type ShownRecord } from './record-format.ts'
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -23,6 +24,23 @@ export function recordJson(record: ShownRecord, { metaOnly = false } = {}): Reco
     headers: headers.map(headerJson),
     ...(deliveryCount !== undefined && { deliveryCount }),
   }
+}
+
+/** The parts of a record that were decoded, as JSON. */
+export type DecodedParts = Partial<Record<string, Decoded<string> | undefined>>
+
+/**
+ * Returns the text of a record's object, with the decoded parts as nested JSON and with the ids of their
+ * schemas. They are not parsed again, because that would round large numbers.
+ */
+export function withDecodedParts(fields: Record<string, unknown>, decoded: DecodedParts): string {
+  const members = Object.entries(fields).map(([name, value]) => {
+    const part = decoded[name]
+    return part
+      ? `"${name}":${part.value},"${name}Schema":${JSON.stringify(part.id)}`
+      : `"${name}":${JSON.stringify(value)}`
+  })
+  return `{${members.join(',')}}`
 }
 
 function headerJson({ key, value }: HeaderInput): Record<string, unknown> {

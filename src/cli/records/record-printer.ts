@@ -5,22 +5,38 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ReadBatch, ReadPosition } from '../../client/reader.ts'
 import { keyOf } from '../../client/topic-partition.ts'
+import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
 import { Progress } from '../output/progress.ts'
 import { recordsText } from '../output/table.ts'
+import type { DecodePart } from '../schemas/record-schemas.ts'
 import type { Terminal } from '../terminal.ts'
 import { bytesOf, type RecordFormat, type ShownRecord } from './record-format.ts'
-import { recordJson } from './record-json.ts'
+import { type DecodedParts, recordJson, withDecodedParts } from './record-json.ts'
 
 /** The output for each record: JSON, or text according to a format. */
 export type RecordStyle =
   | { readonly json: true; readonly metaOnly: boolean }
   | { readonly json: false; readonly format: RecordFormat }
 
+export interface Printing {
+  /** The maximum number of records to print, or Infinity to print all. */
+  readonly limit: number
+  readonly style: RecordStyle
+  /** Called for the first record that seems to have a schema. Without it, records are printed as they are. */
+  readonly openDecoder?: (() => Promise<DecodePart>) | undefined
+}
+
+type ReadRecord = ShownRecord & TaggedRecord
+
+const PARTS = ['key', 'value'] as const
+
 /** Prints up to `limit` records, either as JSON or as text. */
 export class RecordPrinter {
   readonly #terminal: Terminal
   readonly #style: RecordStyle
   readonly #limit: number
+  readonly #openDecoder: Printing['openDecoder']
+  #decode: DecodePart | undefined
   readonly #progress: Progress
   /** The next offset of each partition, by its key. */
   readonly #offsets = new Map<string, number>()
@@ -29,10 +45,11 @@ export class RecordPrinter {
   #passed = 0
   #count = 0
 
-  constructor(terminal: Terminal, clock: Clock, { style, limit }: { style: RecordStyle; limit: number }) {
+  constructor(terminal: Terminal, clock: Clock, { style, limit, openDecoder }: Printing) {
     this.#terminal = terminal
     this.#style = style
     this.#limit = limit
+    this.#openDecoder = openDecoder
     this.#progress = new Progress(terminal, clock)
   }
 
@@ -57,17 +74,19 @@ export class RecordPrinter {
   async print(batch: ReadBatch): Promise<number> {
     const records = batch.records.slice(0, this.#limit - this.#count)
     const { topic, partition, logStartOffset, lastStableOffset, highWatermark } = batch
-    const lines = records.map(record =>
-      this.#line({ ...record, topic, partition, logStartOffset, lastStableOffset, highWatermark }),
-    )
+    const lines: Buffer[] = []
+    for (const record of records) {
+      const shown = { ...record, topic, partition, logStartOffset, lastStableOffset, highWatermark }
+      lines.push(this.#mayDecode(shown) ? await this.#decodedLine(shown) : this.#line(shown))
+    }
     if (lines.length > 0) await this.#terminal.write(Buffer.concat(lines))
     this.#pass(batch)
     const last = records.at(-1)
     return last && records.length < batch.records.length ? last.offset + 1 : batch.nextOffset
   }
 
-  async printOne(record: ShownRecord): Promise<void> {
-    await this.#terminal.write(this.#line(record))
+  async printOne(record: ReadRecord): Promise<void> {
+    await this.#terminal.write(this.#mayDecode(record) ? await this.#decodedLine(record) : this.#line(record))
     this.#showProgress()
   }
 
@@ -93,9 +112,23 @@ export class RecordPrinter {
     }))
   }
 
-  #line(shown: ShownRecord): Buffer {
+  #mayDecode(record: ReadRecord, parts: readonly RecordPart[] = PARTS): boolean {
+    return this.#openDecoder !== undefined && parts.some(part => findSchemaTag(record, part))
+  }
+
+  async #decodedLine(record: ReadRecord): Promise<Buffer> {
+    this.#decode ??= await this.#openDecoder!()
+    const decoded: DecodedParts = {}
+    for (const part of this.#style.json && this.#style.metaOnly ? (['key'] as const) : PARTS)
+      if (this.#mayDecode(record, [part])) decoded[part] = await this.#decode(record, part)
+    const shown = (part: RecordPart) => (decoded[part] ? Buffer.from(decoded[part].value) : record[part])
+    return this.#line({ ...record, key: shown('key'), value: shown('value') }, decoded)
+  }
+
+  #line(shown: ShownRecord, decoded?: DecodedParts): Buffer {
     this.#count++
     if (!this.#style.json) return this.#style.format(shown, this.#count)
-    return bytesOf(`${JSON.stringify(recordJson(shown, { metaOnly: this.#style.metaOnly }))}\n`)
+    const fields = recordJson(shown, { metaOnly: this.#style.metaOnly })
+    return bytesOf(`${decoded ? withDecodedParts(fields, decoded) : JSON.stringify(fields)}\n`)
   }
 }

@@ -1,0 +1,264 @@
+/** `loggerhead schema …`: manages the schemas in any registry that has the REST API of Confluent's. */
+import { type Command, Option } from 'commander'
+import { LEVELS, MODES } from '../../services/registry/state/config.ts'
+import { isConfirmed } from '../confirm.ts'
+import { type ClusterOptions, withSecurityOptions } from '../connect/cluster-options.ts'
+import { UsageError } from '../failure.ts'
+import { printResult } from '../output/results.ts'
+import { pairLines, tableLines } from '../output/table.ts'
+import { collect, parsePair } from '../repeated.ts'
+import { connectRegistry } from '../schemas/connect.ts'
+import { path, type RegistryClient, type Version } from '../schemas/registry-client.ts'
+import { withRegistryOption } from '../schemas/registry-options.ts'
+import { checkSchema, createSchema } from '../schemas/schema-files.ts'
+import { exportSchemas, importSchemas } from '../schemas/transfer.ts'
+import type { Terminal } from '../terminal.ts'
+
+const examples = `
+Examples:
+  loggerhead schema create orders-value order.avsc
+  loggerhead schema check orders-value order.proto          exit with 1 if the file is not compatible
+  loggerhead schema get orders-value 2
+  loggerhead schema config orders-value FULL_TRANSITIVE
+  loggerhead schema export --registry https://old.example | loggerhead schema import -`
+
+const SCOPE = 'a subject, or a context such as :.staging: (default: the registry)'
+
+export function register(program: Command, terminal: Terminal): void {
+  const schema = program
+    .command('schema')
+    .description('manage the schemas in a registry: Avro, JSON Schema and Protobuf')
+    .addHelpText('after', examples)
+  const add = <Args, Options extends ClusterOptions>(
+    name: string,
+    description: string,
+    act: (registry: RegistryClient, terminal: Terminal, args: Args, options: Options) => Promise<void>,
+    describe: (command: Command) => Command = command => command,
+  ) => {
+    const command = withRegistryOption(describe(schema.command(name).description(description)))
+      .option('--profile <profile>', 'use the registry and the login of this profile')
+      .option('--timeout <seconds>', 'how long to wait for responses (default: 10)')
+      .option('--json', 'print JSON')
+    withSecurityOptions(command).action(async () => {
+      const options = command.opts<Options>()
+      await act(await connectRegistry(options, terminal), terminal, command.processedArgs as Args, options)
+    })
+  }
+  add('list', 'list the latest version of each subject, or all versions of one', list, command =>
+    command
+      .argument('[subject]', 'the subject')
+      .option('--deleted', 'list all versions, also the soft-deleted ones'),
+  )
+  add('get', 'print a schema', get, command =>
+    command
+      .argument('[subject]', 'the subject')
+      .argument('[version]', 'the version', 'latest')
+      .option('--id <id>', 'print the schema with this id or GUID')
+      .option('--deleted', 'also find a version that is soft-deleted'),
+  )
+  add('create', 'register a schema, and the files that a .proto file imports', createSchema, withFile)
+  add('check', 'say whether a schema is compatible, and what to change if not', checkSchema, withFile)
+  add('delete', 'soft-delete a subject or a version; its records can still be read', remove, command =>
+    command
+      .argument('<subject>', 'the subject')
+      .argument('[version]', 'the version (default: all)')
+      .option('--permanent', 'delete it for good; on a terminal, ask first')
+      .option('--yes', 'do not ask'),
+  )
+  add('config', 'show or change the compatibility level and other settings', configure, command =>
+    command
+      .argument('[subject]', SCOPE)
+      .argument('[level]', 'NONE, BACKWARD, FORWARD or FULL; the last three also with _TRANSITIVE')
+      .option(
+        '-s, --set <name=value>',
+        'another setting, such as normalize=true; may be repeated',
+        collect,
+        [],
+      )
+      .option('--reset', 'remove its own settings first'),
+  )
+  add('mode', 'show or change whether schemas can be registered', changeMode, command =>
+    command
+      .argument('[subject]', SCOPE)
+      .argument('[mode]', 'READWRITE, READONLY or IMPORT')
+      .option('--force', 'set IMPORT even if there are schemas')
+      .option('--reset', 'remove its own mode'),
+  )
+  add('export', 'print all schemas with their ids and settings, as JSON', exportSchemas)
+  add('import', 'add the schemas of an export, with the same ids', importSchemas, command =>
+    command.argument('<file>', 'the output of loggerhead schema export, or - for standard input'),
+  )
+}
+
+function withFile(command: Command): Command {
+  return command
+    .argument('<subject>', 'the subject, such as orders-value for the values of the topic orders')
+    .argument('<file>', 'an .avsc, .json or .proto file, or - for standard input')
+    .addOption(
+      new Option('--type <type>', 'the format, if the name of the file does not say it').choices([
+        'avro',
+        'json',
+        'protobuf',
+      ]),
+    )
+    .option(
+      '--reference <name=subject[:version]>',
+      'a schema to which it refers; may be repeated',
+      collect,
+      [],
+    )
+    .option(
+      '-I, --proto-path <folder>',
+      "where imports are (default: the file's folder and those above it); may be repeated",
+      collect,
+      [],
+    )
+    .option('--normalize', 'let the registry sort what has no order')
+}
+
+async function list(
+  registry: RegistryClient,
+  terminal: Terminal,
+  [subject]: [string?],
+  options: ClusterOptions & { deleted?: boolean },
+): Promise<void> {
+  const query = { subjectPrefix: subject ?? ':*:', latestOnly: `${!subject && !options.deleted}` }
+  const found = await (options.deleted ? registry.listWithDeleted(query) : registry.list(query))
+  const rows = found
+    .filter(one => one.subject === (subject ?? one.subject))
+    .map(({ subject, version, id, schemaType: type = 'AVRO', deleted = false }) => ({
+      subject,
+      version,
+      id,
+      type,
+      deleted,
+    }))
+  // The registry says what is wrong with the subject.
+  if (subject !== undefined && rows.length === 0)
+    await registry.send('GET', path`/subjects/${subject}/versions`)
+  await printResult(terminal, options, rows, () =>
+    tableLines(
+      ['SUBJECT', 'VERSION', 'ID', 'TYPE', ...(options.deleted ? ['DELETED'] : [])],
+      rows.map(({ deleted, ...row }) => [...Object.values(row), ...(options.deleted ? [deleted] : [])]),
+    ),
+  )
+}
+
+async function get(
+  registry: RegistryClient,
+  terminal: Terminal,
+  [subject, version]: [string | undefined, string],
+  options: ClusterOptions & { id?: string; deleted?: boolean },
+): Promise<void> {
+  const { id, deleted = false } = options
+  if (subject === undefined && id === undefined) throw new UsageError('name a subject, or an id with --id')
+  const place =
+    id === undefined
+      ? path`/subjects/${subject!}/versions/${version}?deleted=${deleted}`
+      : path`/schemas/${id.includes('-') ? 'guids' : 'ids'}/${id}` +
+        (subject ? path`?subject=${subject}` : '')
+  const found = await registry.send<Version>('GET', place)
+  await printResult(terminal, options, found, () => [found.schema.trimEnd()])
+}
+
+async function remove(
+  registry: RegistryClient,
+  terminal: Terminal,
+  [subject, given]: [string, string?],
+  options: ClusterOptions & { permanent?: boolean; yes?: boolean },
+): Promise<void> {
+  // After the soft deletion, another version would be the latest.
+  const version =
+    given === undefined
+      ? undefined
+      : (await registry.send<Version>('GET', path`/subjects/${subject}/versions/${given}?deleted=true`))
+          .version
+  const place =
+    version === undefined ? path`/subjects/${subject}` : path`/subjects/${subject}/versions/${version}`
+  if (options.permanent) {
+    const question = `Delete ${version === undefined ? '' : `version ${version} of `}${subject} for good?`
+    if (
+      terminal.isTyped &&
+      !(await isConfirmed(terminal, options, ['records with its ids can then no longer be read'], question))
+    )
+      return
+    await registry.find('DELETE', place)
+  }
+  const versions = [
+    await registry.send<number | number[]>('DELETE', place + path`?permanent=${options.permanent ?? false}`),
+  ].flat()
+  const result = { subject, versions, permanent: options.permanent ?? false }
+  await printResult(terminal, options, result, () =>
+    tableLines(
+      ['SUBJECT', 'VERSION', 'STATUS'],
+      versions.map(one => [subject, one, result.permanent ? 'deleted' : 'soft-deleted']),
+    ),
+  )
+}
+
+type ScopeArguments = [first?: string, second?: string]
+
+/** Returns the scope and the new value. A value alone is one for the registry. */
+function scopeAndValue(
+  [first = '', second]: ScopeArguments,
+  values: readonly string[],
+): [string, string | undefined] {
+  return second === undefined && values.includes(first) ? ['', first] : [first, second]
+}
+
+async function configure(
+  registry: RegistryClient,
+  terminal: Terminal,
+  args: ScopeArguments,
+  options: ClusterOptions & { set: string[]; reset?: boolean },
+): Promise<void> {
+  const [scope, compatibility] = scopeAndValue(args, LEVELS)
+  const place = path`/config/${scope}`
+  const changes = options.set.map(parseSetting)
+  if (compatibility !== undefined) changes.push(['compatibility', compatibility])
+  if (options.reset) await registry.find('DELETE', place)
+  if (changes.length > 0) await registry.send('PUT', place, Object.fromEntries(changes))
+  await showSettings(registry, terminal, place, options)
+}
+
+/** Returns a field of a request. Its value is a flag, null or an object if the text is one. */
+function parseSetting(pair: string): [string, unknown] {
+  const [given, text] = parsePair(pair, '--set')
+  const name = given === 'compatibilityLevel' ? 'compatibility' : given
+  try {
+    return [name, /^(?:true$|false$|null$|\{)/.test(text) ? JSON.parse(text) : text]
+  } catch (error) {
+    throw new UsageError(`--set ${given}: the value is not JSON (${(error as Error).message})`)
+  }
+}
+
+async function changeMode(
+  registry: RegistryClient,
+  terminal: Terminal,
+  args: ScopeArguments,
+  options: ClusterOptions & { force?: boolean; reset?: boolean },
+): Promise<void> {
+  const [scope, mode] = scopeAndValue(args, MODES)
+  const place = path`/mode/${scope}`
+  if (options.reset) await registry.find('DELETE', place)
+  if (mode !== undefined) await registry.send('PUT', place + path`?force=${options.force ?? false}`, { mode })
+  await showSettings(registry, terminal, place, options)
+}
+
+/** Prints the config or the mode that applies, whether it is inherited or not. */
+async function showSettings(
+  registry: RegistryClient,
+  terminal: Terminal,
+  place: string,
+  options: ClusterOptions,
+) {
+  const settings = await registry.send<object>('GET', `${place}?defaultToGlobal=true`)
+  await printResult(terminal, options, settings, () =>
+    pairLines(
+      Object.entries(settings).map(([name, value]) => [
+        name,
+        typeof value === 'object' ? JSON.stringify(value) : value,
+      ]),
+    ),
+  )
+}

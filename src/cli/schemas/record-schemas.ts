@@ -1,0 +1,129 @@
+/**
+ * Turns the keys and values of `loggerhead consume` into JSON, and those of `loggerhead produce` back.
+ *
+ * Any binary value may begin like one with a schema. So unless the user has asked for decoding, a value that
+ * cannot be decoded is printed as it is, and nothing fails.
+ */
+import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
+import { budgetFor, type Decoded, parseStored, RecordDecoder } from '../../schemas/record-decoder.ts'
+import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
+import { REGISTRY_URL } from '../connect/client-settings.ts'
+import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'
+import { InputError, UsageError } from '../failure.ts'
+import type { Terminal } from '../terminal.ts'
+import { connectRegistry, hasRegistry, registrySettingsFor } from './connect.ts'
+import { path, type RegistryClient, type Version } from './registry-client.ts'
+import { UnfitRecordError } from './registry-options.ts'
+
+/** Returns a key or a value that names a schema as JSON, or undefined if it is to be printed as it is. */
+export type DecodePart = (
+  record: TaggedRecord & { topic: string; partition: number; offset: number },
+  part: RecordPart,
+) => Promise<Decoded<string> | undefined>
+
+/** Number of unknown ids after which the keys or the values of a topic count as binary data. */
+const MISSES_MAX = 100
+
+/** `options.decode` says that the user has asked for it. Then whatever cannot be decoded is a failure. */
+export async function openDecoder(
+  options: ClusterOptions & { decode?: boolean },
+  terminal: Terminal,
+): Promise<DecodePart> {
+  const { decode: isDemanded = false } = options
+  const quiet = withoutNotes(terminal)
+  const settings = await registrySettingsFor(options, quiet)
+  const isNamed = isDemanded || settings.get(REGISTRY_URL) !== undefined
+  // Any program may have the default port. It gets no password, and little time.
+  if (!isNamed && (!hasRegistry(settings) || settings.usesLogin)) return async () => undefined
+  const registry = await connectRegistry(isNamed ? options : { timeout: '2' }, quiet, settings)
+  const misses = new Map<string, number>()
+  let hasFailed = false
+  const decoder = new RecordDecoder(async (id, subject) => {
+    const missed = misses.get(subject) ?? 0
+    if (hasFailed || (missed >= MISSES_MAX && !isDemanded)) return undefined
+    const place =
+      typeof id === 'string' ? path`/schemas/guids/${id}` : path`/schemas/ids/${id}?subject=${subject}`
+    const found = await registry.find<Version>('GET', place)
+    if (!found) misses.set(subject, missed + 1)
+    return found && registry.sourceOf(found.subject ?? subject, found)
+  })
+  return (record, part) =>
+    decoder.decode(record.topic, record, part, 'toJson').catch(error => {
+      if (error instanceof InputError && !isDemanded) {
+        if (isNamed && !hasFailed) terminal.note(`records are not decoded: ${error.message}`)
+        hasFailed = true
+      } else if (!(error instanceof SchemaError)) throw error
+      if (!isDemanded) return undefined
+      terminal.note(
+        `the ${part} at offset ${record.offset} of ${record.topic}-${record.partition} ${error.message}`,
+      )
+      return void terminal.exit(1)
+    })
+}
+
+interface EncodeOptions extends ClusterOptions {
+  schema?: string
+  keySchema?: string
+  message?: string
+}
+
+type Parts = Pick<TaggedRecord, RecordPart>
+
+/** Returns a function that encodes the next record. It throws an `UnfitRecordError` if that does not fit. */
+export async function openEncoder(
+  topic: string,
+  options: EncodeOptions,
+  terminal: Terminal,
+): Promise<(record: Parts) => Parts> {
+  const registry = await connectRegistry(options, withoutNotes(terminal))
+  const encoders = {
+    key: options.keySchema && (await encoderOf(registry, `${topic}-key`, options.keySchema)),
+    value: options.schema && (await encoderOf(registry, `${topic}-value`, options.schema, options.message)),
+  }
+  let count = 0
+  const encode = (part: RecordPart, json: Buffer | null) => {
+    try {
+      return json && encoders[part] ? encoders[part](json.toString()) : json
+    } catch (error) {
+      if (!(error instanceof SchemaError)) throw error
+      throw new UnfitRecordError(`the ${part} of record ${count} does not fit its schema: ${error.message}`)
+    }
+  }
+  return ({ key, value }) => {
+    count++
+    return { key: encode('key', key), value: encode('value', value) }
+  }
+}
+
+/** `wanted` is an id, or a subject whose latest version counts. `usual` is the subject of the topic. */
+async function encoderOf(registry: RegistryClient, usual: string, wanted: string, message?: string) {
+  const isId = /^\d+$/.test(wanted)
+  const found = await registry.send<Version>(
+    'GET',
+    isId ? path`/schemas/ids/${wanted}?subject=${usual}` : path`/subjects/${wanted}/versions/latest`,
+  )
+  const source = await registry.sourceOf(found.subject ?? usual, found)
+  if (found.ruleSet)
+    throw new InputError(
+      `the schema ${wanted} has rules, such as for encryption, and this command runs none: use a serializer`,
+    )
+  const schema = await parseStored(source).catch(error => {
+    throw error instanceof SchemaError
+      ? new InputError(`the schema ${wanted} cannot be used: ${error.message}`)
+      : error
+  })
+  let indexes: MessageIndexes | undefined = []
+  if (message !== undefined) {
+    const { messageIndexesOf } = await import('../../schemas/protobuf/protobuf.ts')
+    indexes = source.type === 'PROTOBUF' ? messageIndexesOf(source.text, message) : undefined
+  }
+  if (!indexes)
+    throw new UsageError(`--message ${message}: the schema has no such message; see loggerhead schema get`)
+  const prefix = writePrefix(isId ? Number(wanted) : found.id, source.type, indexes)
+  return (json: string) => Buffer.concat([prefix, schema.encode(json, indexes, budgetFor(json))])
+}
+
+/** The connection to the brokers names the profile already. */
+function withoutNotes({ env, askSecret }: Terminal): ConnectTerminal {
+  return { env, askSecret, note() {} }
+}

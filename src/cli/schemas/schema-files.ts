@@ -1,0 +1,250 @@
+/**
+ * `loggerhead schema create` and `check`: read a schema from a file, together with the files that it imports.
+ * An imported file has the subject that Confluent's serializers give it, which is its path in the import.
+ */
+import { dirname, extname, join, resolve } from 'node:path'
+import { readWhole } from '../../base/disk.ts'
+import { NodeDisk } from '../../base/node/node-disk.ts'
+import { Budget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'
+import { loadFormat } from '../../schemas/formats.ts'
+import { type Config, demandOf } from '../../services/registry/state/config.ts'
+import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
+import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { InputError, UsageError } from '../failure.ts'
+import { printResult } from '../output/results.ts'
+import { tableLines } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+import {
+  type Definition,
+  path,
+  type Reference,
+  type RegistryClient,
+  RegistryRefusal,
+  type Version,
+} from './registry-client.ts'
+
+export interface FileOptions extends ClusterOptions {
+  type?: string
+  reference: string[]
+  protoPath: string[]
+  normalize?: boolean
+}
+
+interface SchemaFile extends Definition {
+  readonly path: string
+  readonly subject: string
+  readonly schemaType: SchemaType
+  /** Those of the command line. */
+  readonly references: readonly Reference[]
+  readonly imports: ReadonlyMap<string, SchemaFile>
+}
+
+const TYPES: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.json': 'JSON', '.proto': 'PROTOBUF' }
+
+export async function createSchema(
+  registry: RegistryClient,
+  terminal: Terminal,
+  [subject, file]: [string, string],
+  options: FileOptions,
+): Promise<void> {
+  const created = new Map<SchemaFile, Version>()
+  for (const one of await readFiles(terminal, subject, file, options)) {
+    const request = requestOf(one, created)
+    const query = path`?normalize=${options.normalize ?? false}`
+    const answer = await registry
+      .send<Version>('POST', path`/subjects/${one.subject}/versions` + query, request)
+      .catch(naming(one))
+    // Old registries answer only with the id.
+    created.set(
+      one,
+      answer.version ? answer : await registry.send('POST', path`/subjects/${one.subject}` + query, request),
+    )
+  }
+  const rows = [...created].map(([{ subject }, { version, id }]) => ({ subject, version, id }))
+  await printResult(terminal, options, rows, () =>
+    tableLines(['SUBJECT', 'VERSION', 'ID'], rows.map(Object.values)),
+  )
+}
+
+/** Says what `createSchema` would do, and changes nothing. */
+export async function checkSchema(
+  registry: RegistryClient,
+  terminal: Terminal,
+  [subject, file]: [string, string],
+  options: FileOptions,
+): Promise<void> {
+  const registered = new Map<SchemaFile, Version>()
+  const query = path`?normalize=${options.normalize ?? false}&verbose=true`
+  const rows: {
+    subject: string
+    compatible: boolean
+    version: number | null
+    messages: readonly string[]
+  }[] = []
+  const ask = async (one: SchemaFile) => {
+    const request = requestOf(one, registered)
+    const known = await registry.find<Version>('POST', path`/subjects/${one.subject}` + query, request)
+    if (known) return void registered.set(one, known)
+    const place = path`/compatibility/subjects/${one.subject}/versions` + query
+    const verdict = await registry.find<{ is_compatible: boolean; messages?: string[] }>(
+      'POST',
+      place,
+      request,
+    )
+    return verdict?.is_compatible === false ? (verdict.messages ?? []) : undefined
+  }
+  for (const one of await readFiles(terminal, subject, file, options)) {
+    const canAsk = [...one.imports.values()].every(imported => registered.has(imported))
+    const messages = await (canAsk ? ask(one) : compareHere(registry, one)).catch(naming(one))
+    const version = registered.get(one)?.version ?? null
+    rows.push({ subject: one.subject, compatible: !messages, version, messages: messages ?? [] })
+  }
+  await printResult(terminal, options, rows, () =>
+    rows.flatMap(({ subject, compatible, version, messages }) => [
+      `${subject}: ${version ? `registered as version ${version}` : compatible ? 'compatible' : 'not compatible'}`,
+      ...messages.map(message => `  ${message}`),
+    ]),
+  )
+  if (rows.some(({ compatible }) => !compatible)) terminal.exit(1)
+}
+
+/**
+ * Returns why a file is incompatible, if it is. A registry cannot tell while an import is not registered, so
+ * this compares the file with the versions that the level of its subject names.
+ */
+async function compareHere(registry: RegistryClient, file: SchemaFile): Promise<string[] | undefined> {
+  const { subject } = file
+  const demand = demandOf(await registry.send<Config>('GET', path`/config/${subject}?defaultToGlobal=true`))
+  const numbers = (await registry.find<number[]>('GET', path`/subjects/${subject}/versions`)) ?? []
+  const format = await loadFormat(file.schemaType)
+  const newer = format.parse(await sourceOf(registry, file), new Budget())
+  for (const number of demand.isBackward || demand.isForward
+    ? numbers.slice(demand.isTransitive ? 0 : -1).reverse()
+    : []) {
+    const source = await registry.sourceOf(
+      subject,
+      await registry.send('GET', path`/subjects/${subject}/versions/${number}`),
+    )
+    if (source.type !== file.schemaType) return [`version ${number} has the type ${source.type}`]
+    const older = format.parse(source, new Budget(), 'stored')
+    const differences = [
+      ...(demand.isBackward ? format.differences(newer, older, 'reader', new Budget()) : []),
+      ...(demand.isForward ? format.differences(older, newer, 'writer', new Budget()) : []),
+    ]
+    if (differences.length > 0)
+      return differences.map(
+        ({ advice, kind, path }) => `against version ${number}: ${advice} (${kind} at ${path})`,
+      )
+  }
+  return undefined
+}
+
+async function sourceOf(registry: RegistryClient, file: SchemaFile): Promise<SchemaSource> {
+  const texts = new Map<string, string>()
+  const visit = async (one: SchemaFile) => {
+    for (const { name, text } of (await registry.sourceOf(one.subject, one)).dependencies)
+      texts.set(name, text)
+    for (const [name, imported] of one.imports) {
+      if (texts.has(name)) continue
+      await visit(imported)
+      texts.set(name, imported.schema)
+    }
+  }
+  await visit(file)
+  return {
+    type: file.schemaType,
+    text: file.schema,
+    dependencies: Array.from(texts, ([name, text]) => ({ name, text })),
+  }
+}
+
+function requestOf(
+  { schemaType, schema, references, imports }: SchemaFile,
+  versions: ReadonlyMap<SchemaFile, Version>,
+): Definition {
+  const imported = Array.from(imports, ([name, file]) => ({
+    name,
+    subject: file.subject,
+    version: versions.get(file)!.version,
+  }))
+  return { schemaType, schema, references: [...references, ...imported] }
+}
+
+/** Returns a handler that adds the name of a file to an error about its schema. */
+function naming({ path }: Pick<SchemaFile, 'path'>): (error: unknown) => never {
+  return error => {
+    if (!(error instanceof RegistryRefusal || error instanceof SchemaError)) throw error
+    throw new InputError(`${path}: ${error.message}`)
+  }
+}
+
+/** Returns the text of a file, or of standard input for `-`. */
+export async function readText(terminal: Terminal, file: string): Promise<string> {
+  const bytes =
+    file === '-'
+      ? Buffer.concat(await Array.fromAsync(terminal.input))
+      : await readWhole(new NodeDisk(), file)
+  return bytes.toString().replace(/^\uFEFF/, '')
+}
+
+/** Returns a file, and before it all that it imports. Each comes after those that it needs. */
+async function readFiles(
+  terminal: Terminal,
+  subject: string,
+  file: string,
+  options: FileOptions,
+): Promise<SchemaFile[]> {
+  const schemaType = (options.type?.toUpperCase() as SchemaType | undefined) ?? TYPES[extname(file)]
+  if (!schemaType)
+    throw new UsageError(
+      `${file} does not end with ${Object.keys(TYPES).join(', ')}: name its format with --type`,
+    )
+  const given = options.reference.map(parseReference)
+  const folders = options.protoPath.length > 0 ? options.protoPath : foldersAbove(resolve(file))
+  const files = new Map<string, SchemaFile>()
+  const read = async (path: string, subject: string, trail: readonly string[]): Promise<SchemaFile> => {
+    const schema = await readText(terminal, path)
+    const names = schemaType === 'PROTOBUF' ? await importsIn(schema).catch(naming({ path })) : undefined
+    const references = given.filter(({ name }) => names?.includes(name) ?? true)
+    const imports = new Map<string, SchemaFile>()
+    for (const name of names ?? []) {
+      if (references.some(one => one.name === name)) continue
+      if (trail.includes(name))
+        throw new InputError(`${name} imports itself: ${[...trail, name].join(' → ')}`)
+      if (!files.has(name))
+        files.set(
+          name,
+          await read(await findImport(name, path, folders), qualify(name, contextOf(subject)), [
+            ...trail,
+            name,
+          ]),
+        )
+      imports.set(name, files.get(name)!)
+    }
+    return { path, subject, schemaType, schema, references, imports }
+  }
+  const main = await read(file, subject, [])
+  return [...files.values(), main]
+}
+
+async function importsIn(text: string): Promise<string[]> {
+  return (await import('../../schemas/protobuf/protobuf.ts')).importsOf(text)
+}
+
+async function findImport(name: string, importer: string, folders: readonly string[]): Promise<string> {
+  for (const folder of folders) if (await new NodeDisk().exists(join(folder, name))) return join(folder, name)
+  throw new InputError(
+    `${importer} imports ${name}, which was not found: name its folder with --proto-path, or its subject with --reference`,
+  )
+}
+
+function foldersAbove(path: string): string[] {
+  return dirname(path) === path ? [] : [dirname(path), ...foldersAbove(dirname(path))]
+}
+
+function parseReference(text: string): Reference {
+  const [, name, subject, version] = /^([^=]+)=(.+?)(?::(\d+))?$/.exec(text) ?? []
+  if (!name || !subject)
+    throw new UsageError(`--reference ${text}: must be NAME=SUBJECT, or NAME=SUBJECT:VERSION`)
+  return { name, subject, version: version === undefined ? -1 : Number(version) }
+}

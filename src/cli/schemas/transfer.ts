@@ -1,0 +1,220 @@
+/**
+ * `loggerhead schema export` and `import`: copy a registry through its API, with the same ids.
+ *
+ *     compare ─► mode IMPORT for the subjects that lack versions ─► versions ─► soft deletions ─► configs ─► modes
+ *
+ * Invariants:
+ * - An import writes only what the registry lacks, so it can be run again after any step.
+ * - It writes nothing if the registry has another schema under one of its ids or versions.
+ */
+import { NodeClock } from '../../base/node/node-clock.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
+import { contextOf, GLOBAL_SCOPE, joinSubject, qualify } from '../../services/registry/state/subjects.ts'
+import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { InputError } from '../failure.ts'
+import { Progress } from '../output/progress.ts'
+import { printResult } from '../output/results.ts'
+import { pairLines } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+import {
+  type Definition,
+  keyOf,
+  path,
+  type RegistryClient,
+  RegistryRefusal,
+  type Version,
+} from './registry-client.ts'
+import { readText } from './schema-files.ts'
+
+/** The config and the mode that a subject or a context has of its own. The scope '' is the default context. */
+interface Settings {
+  readonly scope: string
+  readonly config?: Readonly<Record<string, unknown>> | undefined
+  readonly mode?: string | undefined
+}
+
+/** The contents of a file. */
+interface Export {
+  readonly format: typeof FORMAT
+  readonly versions: readonly Version[]
+  readonly settings: readonly Settings[]
+}
+
+const FORMAT = 'loggerhead-schemas-1'
+const REQUESTS_AT_ONCE = 8
+
+export async function exportSchemas(registry: RegistryClient, terminal: Terminal): Promise<void> {
+  const all = await registry.listWithDeleted({ aliases: 'true' })
+  const contexts = await registry.send<string[]>('GET', '/contexts')
+  const subjects = all.flatMap(({ subject, aliases = [] }) => [subject, ...aliases])
+  const scopes = [GLOBAL_SCOPE, '', ...contexts.map(context => joinSubject(context, '')), ...subjects]
+  const settings = [...(await readSettings(registry, scopes)).values()].filter(
+    ({ config, mode }) => config ?? mode,
+  )
+  const versions = all.map(one => ({
+    subject: one.subject,
+    version: one.version,
+    id: one.id,
+    ...definitionOf(one),
+    deleted: one.deleted,
+  }))
+  // One line for each entry, so that two files can be compared.
+  const lines = (entries: readonly object[]) => entries.map(entry => `\n${JSON.stringify(entry)}`).join(',')
+  await terminal.write(
+    `{"format":"${FORMAT}","versions":[${lines(versions)}\n],"settings":[${lines(settings)}\n]}\n`,
+  )
+}
+
+export async function importSchemas(
+  registry: RegistryClient,
+  terminal: Terminal,
+  [file]: [string],
+  options: ClusterOptions,
+): Promise<void> {
+  const { versions, settings } = parseExport(await readText(terminal, file), file)
+  const present = new Map((await registry.listWithDeleted()).map(one => [keyOf(one), one]))
+  await requireNoConflict(registry, versions, present)
+  const ordered = inOrderOfReferences(versions)
+  const missing = ordered.filter(one => !present.has(keyOf(one)))
+  const deletions = ordered.filter(one => one.deleted && !present.get(keyOf(one))?.deleted).reverse()
+  const subjects = new Set([...missing, ...deletions].map(({ subject }) => subject))
+  await forEachConcurrently(REQUESTS_AT_ONCE, subjects, subject =>
+    registry.send('PUT', path`/mode/${subject}?force=true`, { mode: 'IMPORT' }),
+  )
+  const progress = new Progress(terminal, new NodeClock())
+  for (const [done, one] of missing.entries()) {
+    const request = { id: one.id, version: one.version, ...definitionOf(one) }
+    const stored = await registry
+      .send<Version>('POST', path`/subjects/${one.subject}/versions`, request)
+      .catch(naming(one))
+    if (one.ruleSet && !stored.ruleSet)
+      terminal.note(`${keyOf(one)} has rules, and this registry has not kept them`)
+    progress.show(() => ({
+      name: 'importing',
+      done,
+      total: missing.length,
+      amountText: count => `${count} versions`,
+    }))
+  }
+  for (const one of deletions)
+    await registry.send('DELETE', path`/subjects/${one.subject}/versions/${one.version}`).catch(naming(one))
+  await writeSettings(registry, settings, versions)
+  progress.end()
+  const result = { imported: missing.length, present: versions.length - missing.length }
+  await printResult(terminal, options, result, () =>
+    pairLines([
+      ['IMPORTED', result.imported],
+      ['ALREADY PRESENT', result.present],
+    ]),
+  )
+}
+
+function definitionOf({
+  schemaType = 'AVRO',
+  references,
+  metadata,
+  ruleSet,
+  schema,
+}: Definition): Definition {
+  return { schemaType, references: references?.length ? references : undefined, metadata, ruleSet, schema }
+}
+
+async function readSettings(
+  registry: RegistryClient,
+  scopes: readonly string[],
+): Promise<Map<string, Settings>> {
+  const found = new Map<string, Settings>(scopes.map(scope => [scope, { scope }]))
+  await forEachConcurrently(REQUESTS_AT_ONCE, found.keys(), async scope => {
+    // The default context always answers. Its default must not hide what it inherits.
+    const query = path`?defaultToGlobal=${scope === ''}`
+    const config = await registry.find<Settings['config']>('GET', path`/config/${scope}` + query)
+    const { mode } = (await registry.find<Settings>('GET', path`/mode/${scope}` + query)) ?? {}
+    found.set(scope, { scope, config, mode })
+  })
+  return found
+}
+
+/** Sets all configs and then all modes, because READONLY refuses a config. Ends the mode IMPORT of subjects. */
+async function writeSettings(
+  registry: RegistryClient,
+  settings: readonly Settings[],
+  versions: readonly Version[],
+): Promise<void> {
+  const wanted = new Map(settings.map(one => [one.scope, one]))
+  const present = await readSettings(registry, [...wanted.keys(), ...versions.map(({ subject }) => subject)])
+  for (const { scope, config = {} } of settings) {
+    const has = ([name, value]: [string, unknown]) =>
+      JSON.stringify(value) === JSON.stringify(present.get(scope)!.config?.[name])
+    const { compatibilityLevel: compatibility, ...others } = config
+    if (!Object.entries(config).every(has))
+      await registry.send('PUT', path`/config/${scope}`, { compatibility, ...others })
+  }
+  // Subjects come before their contexts, whose mode may forbid any change.
+  for (const { scope, mode: now } of [...present.values()].reverse()) {
+    const mode = wanted.get(scope)?.mode
+    if (mode && mode !== now) await registry.send('PUT', path`/mode/${scope}?force=true`, { mode })
+    if (!mode && now === 'IMPORT') await registry.send('DELETE', path`/mode/${scope}`)
+  }
+}
+
+/** Confluent's registry would overwrite a version, and records with its id could then no longer be read. */
+async function requireNoConflict(
+  registry: RegistryClient,
+  versions: readonly Version[],
+  present: ReadonlyMap<string, Version>,
+): Promise<void> {
+  const idOf = ({ subject, id }: Version) => `${id} ${contextOf(subject)}`
+  const byId = new Map(Array.from(present.values(), one => [idOf(one), one]))
+  // Two registries may spell the same schema in different ways.
+  const isSame = async (one: Version, rival: Version) =>
+    one.id === rival.id &&
+    (JSON.stringify([one.schema, definitionOf(one).references]) ===
+      JSON.stringify([rival.schema, definitionOf(rival).references]) ||
+      (
+        await registry
+          .find<Version>('POST', path`/subjects/${rival.subject}?deleted=true`, definitionOf(one))
+          .catch(naming(one))
+      )?.id === one.id)
+  for (const one of versions) {
+    const rival = present.get(keyOf(one)) ?? byId.get(idOf(one))
+    if (!rival || (await isSame(one, rival))) continue
+    const problem = `${keyOf(one)} has the id ${one.id} in the file, but the registry has another schema as ${keyOf(rival)}, with the id ${rival.id}`
+    throw new InputError(`nothing was imported: ${problem}; import into an empty registry`)
+  }
+}
+
+/** Returns the versions so that each comes after those to which it refers. */
+function inOrderOfReferences(versions: readonly Version[]): Version[] {
+  const left = new Map(versions.map(one => [keyOf(one), one]))
+  const ordered: Version[] = []
+  const visit = (key: string) => {
+    const one = left.get(key)
+    if (!one) return
+    left.delete(key)
+    for (const { subject, version } of one.references ?? [])
+      visit(keyOf({ subject: qualify(subject, contextOf(one.subject)), version }))
+    ordered.push(one)
+  }
+  for (const key of left.keys()) visit(key)
+  return ordered
+}
+
+function naming(version: Version): (error: unknown) => never {
+  return error => {
+    if (!(error instanceof RegistryRefusal)) throw error
+    throw new InputError(
+      `the import has stopped at ${keyOf(version)}: ${error.message}; correct that, and run it again`,
+    )
+  }
+}
+
+function parseExport(text: string, file: string): Export {
+  try {
+    const parsed = JSON.parse(text) as Export
+    if (parsed.format === FORMAT && Array.isArray(parsed.versions) && Array.isArray(parsed.settings))
+      return parsed
+  } catch {
+    // The message below says what is wanted.
+  }
+  throw new InputError(`${file} is not the whole output of loggerhead schema export`)
+}
