@@ -64,7 +64,7 @@ async function printPid(disk: NodeDisk, folder: string, terminal: Terminal): Pro
 }
 
 function* linesOf(
-  { state, data, program, pid, host, since, brokers, http, log, nodes }: StatusReport,
+  { state, data, program, pid, host, since, brokers, http, schemas, log, nodes }: StatusReport,
   firstId: number,
 ): Generator<string> {
   if (state === 'stopped') return yield `no broker runs on ${data}`
@@ -73,6 +73,7 @@ function* linesOf(
     data,
     process: pid === null ? '' : `${pid} on ${host}, since ${since}`,
     brokers: brokers.join(','),
+    schemas: schemas.join(','),
     health: http.join(','),
     log: log ?? '',
   })

@@ -14,6 +14,7 @@ const bin = join(root, 'bin/loggerhead.js')
 const env = {
   PATH: [dirname(process.execPath), process.env.PATH].join(delimiter),
   LOGGERHEAD_KV_LISTENERS: '',
+  LOGGERHEAD_SCHEMAS_LISTENERS: '',
   LOGGERHEAD_HTTP_PORT: '-1',
 }
 const PATIENCE = { timeout: 20_000 }

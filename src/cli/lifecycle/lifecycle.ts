@@ -13,7 +13,7 @@ import { StopSignals } from './stop-signals.ts'
 import { tellSystemd } from './systemd.ts'
 
 /** The message with which a process tells the command that has started it that it is ready. */
-export interface ReadyMessage extends Pick<ProcessRecord, 'listeners' | 'http'> {
+export interface ReadyMessage extends Pick<ProcessRecord, 'listeners' | 'http' | 'ports'> {
   /** The text of the ready line. */
   readonly text: string
 }
@@ -44,8 +44,8 @@ export class Lifecycle {
 
   /** Tells everybody who waits that clients can connect. `log` writes the ready line. */
   async ready(message: ReadyMessage, logger: Logger, log: () => void): Promise<void> {
-    const { listeners = [], http = [] } = message
-    if (this.#record.state === 'starting') await this.#update({ state: 'ready', listeners, http })
+    const { listeners = [], http = [], ports = {} } = message
+    if (this.#record.state === 'starting') await this.#update({ state: 'ready', listeners, http, ports })
     log()
     const { isSupervised, log: logFile } = this.#record
     // The command that has started this process may be gone, or may close the channel at any moment.

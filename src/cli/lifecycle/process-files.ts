@@ -25,6 +25,8 @@ export interface ProcessRecord {
   readonly listeners?: readonly Address[]
   /** The addresses for health and metrics. */
   readonly http?: readonly Address[]
+  /** The addresses of the services, by the name of their port. */
+  readonly ports?: Readonly<Record<string, readonly Address[]>>
   /** The log file of a detached process. */
   readonly log?: string | undefined
   /** The number of nodes, if this is the process of `loggerhead start --nodes`. */

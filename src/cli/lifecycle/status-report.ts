@@ -17,6 +17,8 @@ export interface StatusReport {
   readonly since: string | null
   readonly brokers: readonly string[]
   readonly http: readonly string[]
+  /** The addresses of the schema registry. */
+  readonly schemas: readonly string[]
   readonly log: string | null
   /** The nodes of `loggerhead start --nodes` or `--workers`, in the order of their ids. */
   readonly nodes: readonly StatusReport[]
@@ -32,7 +34,7 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
   )
   const state = user ? (record?.state ?? 'in use') : 'stopped'
   // A node that was started again may have other ports.
-  const addresses = (kind: 'brokers' | 'http', own: ProcessRecord['listeners'] = []) => {
+  const addresses = (kind: 'brokers' | 'http' | 'schemas', own: ProcessRecord['listeners'] = []) => {
     const ofNodes = nodes.flatMap(node => node[kind][0] ?? [])
     return ofNodes.length > 0 ? ofNodes : own.map(formatAddress)
   }
@@ -45,6 +47,7 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
     since: holder?.since ?? null,
     brokers: addresses('brokers', record?.listeners),
     http: addresses('http', record?.http),
+    schemas: addresses('schemas', record?.ports?.schemas),
     log: record?.log ?? null,
     nodes,
   }
