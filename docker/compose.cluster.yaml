@@ -1,8 +1,9 @@
 # Runs a cluster of three brokers: `docker compose -f docker/compose.cluster.yaml up`.
 #
 # Programs on this machine connect to localhost:9092, localhost:9093 or localhost:9094. Other containers of
-# the Compose project connect to kafka-1:19092, kafka-2:19092 or kafka-3:19092. The ports are not published to
-# other machines, because the brokers have no authentication for clients.
+# the Compose project connect to kafka-1:19092, kafka-2:19092 or kafka-3:19092. The schema registry is on
+# localhost:8081, and on port 8081 of each broker. The ports are not published to other machines, because
+# the brokers have no authentication for clients.
 #
 # The brokers recognize each other by a secret. Set LOGGERHEAD_CLUSTER_SECRET to your own one if programs that
 # you do not trust can reach the network of the project.
@@ -51,6 +52,7 @@ services:
       dockerfile: docker/Dockerfile
     ports:
       - 127.0.0.1:${LOGGERHEAD_PORT_1:-9092}:9092
+      - 127.0.0.1:${LOGGERHEAD_SCHEMAS_PORT:-8081}:8081
     environment:
       <<: *environment
       KAFKA_NODE_ID: 1

@@ -112,6 +112,7 @@ describeDocker.each(generations.map(command => ({ name: command.join(' '), comma
   ({ command }) => {
     test('one broker can be reached from this machine and from other containers of the project', async () => {
       const [port, httpPort, kvPort] = [await freePort(), await freePort(), await freePort()]
+      const schemasPort = await freePort()
       const project = `loggerhead-compat-${process.pid}`
       const file = join(repository, 'docker/compose.yaml')
       const env = {
@@ -119,6 +120,7 @@ describeDocker.each(generations.map(command => ({ name: command.join(' '), comma
         LOGGERHEAD_PORT: String(port),
         LOGGERHEAD_HTTP_PORT: String(httpPort),
         LOGGERHEAD_KV_PORT: String(kvPort),
+        LOGGERHEAD_SCHEMAS_PORT: String(schemasPort),
       }
       const key = `http://localhost:${kvPort}/kv/v1/keys/greeting`
       await withCompose({ command, project, file, env }, async compose => {
@@ -133,6 +135,9 @@ describeDocker.each(generations.map(command => ({ name: command.join(' '), comma
         expect(await docker(['run', '--rm', ...network, image, ...consume])).toBe('first\n')
         const get = ['kv', '--endpoints', 'loggerhead:2379', 'get', 'greeting', '--print-value-only']
         expect(await docker(['run', '--rm', ...network, image, ...get])).toBe('hello\n')
+        const level = ['schema', 'config', 'FULL', '--registry', 'http://loggerhead:8081']
+        await docker(['run', '--rm', ...network, image, ...level])
+        expect(await (await fetch(`http://localhost:${schemasPort}/config`)).text()).toContain('FULL')
         await compose('restart')
         await until('a broker that is ready again', () => isReady().catch(() => false))
         expect(await kcatRead(bootstrap, 'composed')).toMatchObject([{ payload: 'first' }])
@@ -146,6 +151,7 @@ describeDocker.each(generations.map(command => ({ name: command.join(' '), comma
       const env = {
         LOGGERHEAD_IMAGE: image,
         ...Object.fromEntries(ports.map((port, index) => [`LOGGERHEAD_PORT_${index + 1}`, String(port)])),
+        LOGGERHEAD_SCHEMAS_PORT: String(await freePort()),
       }
       await withCompose({ command, project, file, env }, async compose => {
         await compose('up', '-d', '--no-build')

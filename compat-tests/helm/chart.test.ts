@@ -94,6 +94,12 @@ describe.skipIf(missing)('the Helm chart', { timeout: PATIENCE_MS }, () => {
       expect(members).toContain(`http://loggerhead-${id}.loggerhead-pods.plain.svc.cluster.local:2379`)
   })
 
+  test('serves the schema registry through its Service', async () => {
+    const service = '--registry=http://loggerhead.plain.svc.cluster.local:8081'
+    await kube.exec('loggerhead-2', 'schema', 'config', 'FULL', service)
+    expect(await kube.exec('loggerhead-3', 'schema', 'config')).toContain('FULL')
+  })
+
   test('grows to five brokers without a restart, and the new ones get partitions', async () => {
     const founders = uids()
     await losesNothing('growing', () => kube.grow(5))

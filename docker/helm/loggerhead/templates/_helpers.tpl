@@ -51,6 +51,7 @@ min.insync.replicas: 2
 ssl.keystore.location: /etc/loggerhead/tls/{{ .Values.tls.keystore }}
 ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}
 loggerhead.kv.listeners: https://:2379
+loggerhead.schemas.listeners: https://:8081
 {{- end }}
 {{- end -}}
 

@@ -10,6 +10,7 @@ spec:
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
     - { name: kv, port: 2379, targetPort: kv }
+    - { name: schemas, port: 8081, targetPort: schemas }
 ---
 apiVersion: v1
 kind: Service

@@ -67,6 +67,7 @@ spec:
             - { name: kafka, containerPort: 9092 }
             - { name: controller, containerPort: 9093 }
             - { name: kv, containerPort: 2379 }
+            - { name: schemas, containerPort: 8081 }
             - { name: http, containerPort: 9644 }
             {{- if .Values.external.domain }}
             - { name: external, containerPort: 9094 }
