@@ -206,6 +206,7 @@ async function loggerhead(place: Place, places: readonly Place[], recipe: Recipe
       : { ...quorumSettings(place, places, recipe), 'loggerhead.cluster.secret': 'a secret for benchmarks' }),
     'loggerhead.http.port': '0',
     'loggerhead.kv.listeners': 'http://localhost:0',
+    'loggerhead.schemas.listeners': 'http://localhost:0',
     ...recipe.settings,
   }
   const set = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])

@@ -64,6 +64,7 @@ const env: NodeJS.ProcessEnv = {
   KAFKA_LISTENERS: 'PLAINTEXT://localhost:0',
   LOGGERHEAD_HTTP_PORT: '0',
   LOGGERHEAD_KV_LISTENERS: 'http://localhost:0',
+  LOGGERHEAD_SCHEMAS_LISTENERS: 'http://localhost:0',
 }
 
 interface Ready {

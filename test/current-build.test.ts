@@ -64,7 +64,16 @@ test('a build whose files have lost their contents is made again', async () => {
 })
 
 test('a changed source is built, and the old build stays until the broker that runs it is gone', async () => {
-  const ports = ['--port', '0', '--http-port', '0', '--set', 'loggerhead.kv.listeners=']
+  const ports = [
+    '--port',
+    '0',
+    '--http-port',
+    '0',
+    '--set',
+    'loggerhead.kv.listeners=',
+    '--set',
+    'loggerhead.schemas.listeners=',
+  ]
   const broker = spawn(process.execPath, [bin, 'start', ...ports, '--data', join(checkout, 'data')])
   onTestFinished(() => void broker.kill('SIGKILL'))
   await once(broker.stdout, 'data')

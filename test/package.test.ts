@@ -166,9 +166,11 @@ test('runs by the name of the package', () => {
   expect(version).toMatch(/^loggerhead \d+\.\d+\.\d+ /)
 })
 
+const ANY_PORTS = ['kv', 'schemas'].map(name => `--set=loggerhead.${name}.listeners=http://localhost:0`)
+
 test('starts a broker that stores and returns records, and exits with 0 when it is stopped', async () => {
   const data = join(folder, 'data')
-  const ports = ['--port', '0', '--http-port', '0', '--set', 'loggerhead.kv.listeners=http://localhost:0']
+  const ports = ['--port', '0', '--http-port', '0', ...ANY_PORTS]
   const ready = await start(['start', ...ports, '--data', data, '--json'])
   const client = await RawClient.connect(ready.listeners[0]!.port)
   expect((await client.request(ApiVersions, 0, {})).apiKeys.length).toBeGreaterThan(10)
@@ -190,7 +192,7 @@ test('starts a broker that stores and returns records, and exits with 0 when it 
 test('writes its compile cache while it runs, so that the start after a kill is fast too', async () => {
   const cache = join(folder, 'compile-cache')
   const args = [bin, 'start', '--dev', '--port', '0', '--http-port', '0', '--data', join(folder, 'cached')]
-  const child = spawn(process.execPath, [...args, '--set', 'loggerhead.kv.listeners=http://localhost:0'], {
+  const child = spawn(process.execPath, [...args, ...ANY_PORTS], {
     env: { ...process.env, NODE_COMPILE_CACHE: cache },
   })
   onTestFinished(() => void child.kill('SIGKILL'))

@@ -131,6 +131,7 @@ export async function startLoggerhead(
   const settings = {
     listeners: `PLAINTEXT://127.0.0.1:${await freePort()}`,
     'loggerhead.http.port': '0',
+    'loggerhead.schemas.listeners': '',
     'loggerhead.kv.listeners': `http://127.0.0.1:${port}`,
   }
   const command = commandIn(parent)

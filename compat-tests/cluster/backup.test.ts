@@ -65,9 +65,11 @@ test('a backup has whole transactions, and a consumer that lives through its res
   const stops: (() => Promise<void>)[] = []
   let broker: Launched | undefined
   const start = async () => {
-    const settings = ['loggerhead.kv.listeners=', 'group.initial.rebalance.delay.ms=0'].map(
-      one => `--set=${one}`,
-    )
+    const settings = [
+      'loggerhead.kv.listeners=',
+      'loggerhead.schemas.listeners=',
+      'group.initial.rebalance.delay.ms=0',
+    ].map(one => `--set=${one}`)
     const args = [program, 'start', '--data', data, `--port=${port}`, '--http-port=0', ...settings]
     broker = launch(brokerNode(), args, join(folder, 'log'))
     const isUp = () => {

@@ -32,7 +32,12 @@ test('a single broker becomes a cluster, and another broker joins and leaves, wh
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-operations-'))
   // The cluster needs eight neighbouring ports, and those that are 10,000 higher.
   const port = await freePorts([0, 1, 2, 3, 4, 5, 6, 7].flatMap(distance => [distance, distance + 10_000]))
-  const ports = [`--port=${port}`, `--http-port=${port + 4}`, '--set=loggerhead.kv.listeners=']
+  const ports = [
+    `--port=${port}`,
+    `--http-port=${port + 4}`,
+    '--set=loggerhead.kv.listeners=',
+    '--set=loggerhead.schemas.listeners=',
+  ]
   const bootstrap = [0, 1, 2].map(index => `localhost:${port + index}`).join()
   const command = (...args: string[]) =>
     runOrThrow(brokerNode(), [program, ...args, '-b', bootstrap], { timeoutMs: 120_000 })

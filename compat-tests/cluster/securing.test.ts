@@ -83,6 +83,7 @@ class RollingCluster {
       'log.dirs': join(this.folder, String(nodeId)),
       'loggerhead.http.port': '-1',
       'loggerhead.kv.listeners': '',
+      'loggerhead.schemas.listeners': '',
     }
     const file = join(this.folder, `${nodeId}.properties`)
     const lines = Object.entries(own).map(([name, value]) => `${name}=${value}\n`)

@@ -68,9 +68,12 @@ describe.each(runtimes)('in $name,', ({ binary, flags }) => {
   }
 
   const set = (settings: Record<string, string | number>) =>
-    Object.entries({ 'loggerhead.http.port': 0, 'loggerhead.kv.listeners': '', ...settings }).flatMap(
-      ([name, value]) => ['--set', `${name}=${value}`],
-    )
+    Object.entries({
+      'loggerhead.http.port': 0,
+      'loggerhead.kv.listeners': '',
+      'loggerhead.schemas.listeners': '',
+      ...settings,
+    }).flatMap(([name, value]) => ['--set', `${name}=${value}`])
 
   test('a program uses a folder, a cluster, a thread and a store, and ends by itself', async () => {
     const args = [...flags, join(here, 'program.ts'), dist, newFolder()]

@@ -165,6 +165,7 @@ function loggerheadRecipe(
     // Several brokers run at the same time, and would compete for the default ports.
     'loggerhead.http.port': '0',
     'loggerhead.kv.listeners': '',
+    'loggerhead.schemas.listeners': '',
     // Scenarios write records with fixed timestamps, which have expired. Retention must wait until they are
     // read.
     'loggerhead.retention.initial.delay.ms': '300000',

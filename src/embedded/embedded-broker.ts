@@ -42,9 +42,6 @@ export interface EmbeddedBroker extends Contents {
    *
    * @example
    * ```ts
-   * import { createBroker } from 'loggerhead'
-   *
-   * await using broker = await createBroker({ schemaRegistry: true })
    * const subjects = await fetch(`${broker.schemaRegistry}/subjects`)
    * ```
    */

@@ -66,6 +66,7 @@ export class StoreBroker {
   ): Promise<StoreBroker> {
     const listeners = {
       listeners: 'PLAINTEXT://127.0.0.1:0',
+      'loggerhead.schemas.listeners': '',
       'loggerhead.kv.listeners': 'http://127.0.0.1:0',
     }
     const served = await startServedBroker({

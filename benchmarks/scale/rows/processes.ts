@@ -50,7 +50,12 @@ class Processes {
   }
 
   start(name: string, settings: object, ...flags: string[]): Launched {
-    const all = { 'loggerhead.http.port': -1, 'loggerhead.kv.listeners': '', ...settings }
+    const all = {
+      'loggerhead.http.port': -1,
+      'loggerhead.kv.listeners': '',
+      'loggerhead.schemas.listeners': '',
+      ...settings,
+    }
     const set = Object.entries(all).flatMap(([setting, value]) => ['--set', `${setting}=${value}`])
     const args = [COMMAND, 'start', '--data', join(this.folder, name), ...flags, ...set]
     this.all.push(launch(process.execPath, args, join(this.folder, `${name}.log`)))

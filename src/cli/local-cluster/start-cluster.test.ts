@@ -41,7 +41,8 @@ class Command {
     const env = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => !/^(KAFKA|LOGGERHEAD|npm)_/.test(name)),
     )
-    // Other tests run at the same time, and would compete for the default port.
+    // Other tests run at the same time, and would compete for the default ports.
+    env.LOGGERHEAD_SCHEMAS_LISTENERS = 'http://localhost:0'
     env.LOGGERHEAD_KV_LISTENERS = 'http://localhost:0'
     this.child = spawn(process.execPath, [bin, 'start', ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
     started.add(this.child)
