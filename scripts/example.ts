@@ -28,7 +28,7 @@ The projects are: ${projects.join(', ')}`)
   process.exit(2)
 }
 
-if (!installLocked(folder, 'examples: installing kafkajs (once)')) process.exit(1)
+if (!installLocked(folder, 'examples: installing the clients (once)')) process.exit(1)
 const installed = join(folder, 'node_modules', 'loggerhead')
 rmSync(installed, { recursive: true, force: true })
 cpSync(dirname(currentBuild()), installed, { recursive: true })

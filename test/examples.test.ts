@@ -46,6 +46,12 @@ const outputs: Record<string, string | RegExp> = {
     'offset 2: sw = jambo',
     'the group has committed offset 3, and its lag is 0',
   ),
+  'schema-evolution.ts': lines(
+    'Confluent_Schema_Registry - the schema is incompatible with version 1 of orders-value (BACKWARD): add a default to the field `count` of `shop.Order`, because old data lacks this field (READER_FIELD_MISSING_DEFAULT_VALUE at /fields/1)',
+    'plain JSON is refused with INVALID_RECORD',
+    "{ item: 'tea' }",
+    "{ item: 'milk', count: 2 }",
+  ),
   'transaction.ts': lines(
     'aborted the sale of a piano: the card was declined',
     'invoices: 4 euros for tea',

@@ -53,7 +53,8 @@ beforeAll(() => {
   writeFileSync(join(installed, 'package.json'), '{ "private": true, "type": "module" }')
   const tarball = readdirSync(folder).find(name => name.endsWith('.tgz'))!
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error']
-  const packages = [join(folder, tarball), `kafkajs@${examples.dependencies.kafkajs}`]
+  const clients = Object.entries(examples.dependencies).map(([name, version]) => `${name}@${version}`)
+  const packages = [join(folder, tarball), ...clients]
   execFileSync('npm', ['install', ...flags, ...packages], { cwd: installed, stdio: 'pipe' })
   symlinkSync(join(root, 'node_modules', 'vitest'), join(installed, 'node_modules', 'vitest'))
 }, 120_000)

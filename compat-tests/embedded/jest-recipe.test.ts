@@ -60,12 +60,26 @@ const TWO_PASSED: Outcome = { passed: 2, errors: [] }
  */
 const thoroughTests = `
 test('keeps its data in memory', async () => {
-  const [broker, other] = await Promise.all([createBroker(), createBroker()])
+  const [broker, other] = await Promise.all([createBroker({ schemaRegistry: true }), createBroker()])
   await other.close()
   await broker.produce('t', [{ value: 'x' }])
   expect(await broker.records('t')).toHaveLength(1)
+  const samples = [
+    ['AVRO', '{"type":"map","values":"int"}', [2, 2, 97, 10, 0]],
+    ['JSON', '{"type":"object"}', Buffer.from('{"a":5}')],
+    ['PROTOBUF', 'syntax = "proto3"; message M { int32 a = 1; }', [0, 8, 5]],
+  ]
+  await broker.createTopic('typed', { partitions: 3 })
+  for (const [partition, [schemaType, schema, payload]] of samples.entries()) {
+    const request = { method: 'POST', body: Buffer.from(JSON.stringify({ schemaType, schema })) }
+    const response = await fetch(broker.schemaRegistry + '/subjects/' + schemaType + '/versions', request)
+    const { id } = await response.json()
+    await broker.produce('typed', { partition, value: Buffer.of(0, 0, 0, 0, id, ...payload) })
+  }
+  const decoded = await broker.records('typed', { as: 'schema' })
+  expect(decoded.map(({ value }) => value)).toStrictEqual([{ a: 5 }, { a: 5 }, { a: 5 }])
   await broker.close()
-})
+}, 30_000)
 test('keeps its data in a folder', async () => {
   const dataDir = mkdtempSync(join(folder, 'data-'))
   const first = await createBroker({ dataDir, httpPort: 0 })

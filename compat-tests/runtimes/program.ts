@@ -47,6 +47,26 @@ const parts: Record<string, () => Promise<void>> = {
     await using remote = await connectBroker(broker.env.LOGGERHEAD_CONTROL)
     assert.deepEqual(valuesOf(await remote.records('orders')), ['tea'])
   },
+  async schemas() {
+    await using broker = await createBroker({ schemaRegistry: true })
+    const samples = [
+      ['AVRO', '{"type":"map","values":"int"}', Buffer.of(2, 2, 97, 10, 0)],
+      ['JSON', '{"type":"object"}', Buffer.from('{"a":5}')],
+      ['PROTOBUF', 'syntax = "proto3"; message M { int32 a = 1; }', Buffer.of(0, 8, 5)],
+    ] as const
+    const config = { 'confluent.value.schema.validation': true, 'loggerhead.schema.validation.payload': true }
+    for (const [index, [schemaType, schema, payload]] of samples.entries()) {
+      const request = {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ schemaType, schema }),
+      }
+      await (await fetch(`${broker.schemaRegistry}/subjects/${schemaType}-value/versions`, request)).text()
+      await broker.createTopic(schemaType, { config })
+      await broker.produce(schemaType, { value: Buffer.concat([Buffer.of(0, 0, 0, 0, index + 1), payload]) })
+      assert.deepEqual(valuesOf(await broker.records(schemaType, { as: 'schema' })), [{ a: 5 }])
+    }
+  },
   async store() {
     // Long keys are compared by the runtime.
     const keys = ['a', 'b', 'c'].map(last => `${'key'.repeat(50)}${last}`)

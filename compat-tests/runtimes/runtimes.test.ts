@@ -75,10 +75,10 @@ describe.each(runtimes)('in $name,', ({ binary, flags }) => {
       ...settings,
     }).flatMap(([name, value]) => ['--set', `${name}=${value}`])
 
-  test('a program uses a folder, a cluster, a thread and a store, and ends by itself', async () => {
+  test('a program uses a folder, a cluster, a thread, schemas and a store, and ends by itself', async () => {
     const args = [...flags, join(here, 'program.ts'), dist, newFolder()]
     const stdout = await runOrThrow(pathOf(binary), args, { timeoutMs: 50_000 })
-    expect(stdout).toBe('folder\ncluster\nthread\nstore\n')
+    expect(stdout).toBe('folder\ncluster\nthread\nschemas\nstore\n')
   })
 
   test('the command keeps a large record through a kill, and stops on SIGTERM', async () => {

@@ -48,8 +48,8 @@ export interface EmbeddedBroker extends Contents {
   readonly schemaRegistry: string
   /**
    * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
-   * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY have
-   * its URL. With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
+   * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY
+   * have its URL. With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
    */
   readonly env: Readonly<Record<string, string>>
   /** Injects errors, delays and dropped connections into the requests that you choose. */

@@ -8,7 +8,7 @@ import { findSchemaTag } from '../schemas/wire-format.ts'
 import type { Nodes } from './nodes.ts'
 import type { Decode } from './records.ts'
 
-/** Returns how one call reads a topic. It remembers no schema for later calls, because a reset removes them. */
+/** Returns how one call reads a topic. It keeps no schema for later calls, because a reset removes them. */
 export function asSchema(nodes: Nodes, topic: string): Decode<string, unknown, unknown> {
   const decoder = new RecordDecoder((id, subject) =>
     nodes.onRegistry(registry => registry.findSchema!(id, subject)),

@@ -84,7 +84,7 @@ export interface Service extends Partial<PortHandlers> {
   checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
   /** Returns the schema with an id or a GUID, for the helpers of an embedded broker, which need no rights. */
   findSchema?(id: number | string, subject: string): Promise<SchemaSource | undefined>
-  /** Writes to `ServiceHost.pastTopics`, before a full `reset()` deletes the topics. Only one broker is asked. */
+  /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
   reset?(): Promise<void> | void
@@ -93,8 +93,8 @@ export interface Service extends Partial<PortHandlers> {
 }
 
 /**
- * What outlives a shared topic that is deleted. The brokers of an embedded cluster have one together, so it
- * also reaches those that start later.
+ * The facts that outlive a deleted shared topic. The brokers of an embedded cluster share them, so they also
+ * reach those that start later.
  */
 export class PastTopics {
   /** The highest id that each context has had. */

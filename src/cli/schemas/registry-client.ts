@@ -58,7 +58,7 @@ const NOT_CONNECTED = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(?:HOST|NET)UNREACH
 /** The most entries that a registry returns for `/schemas`. */
 const PAGE_ENTRIES = 1_000
 
-/** Escapes the values in a path: path`/subjects/${subject}`. The scope '' leaves only `/config` or `/mode`. */
+/** Escapes the values in a path, and removes a slash at its end: the scope '' leaves only `/config`. */
 export function path(texts: TemplateStringsArray, ...values: readonly (string | number | boolean)[]): string {
   return String.raw(texts, ...values.map(value => encodeURIComponent(value))).replace(/\/(?=\?|$)/, '')
 }
@@ -114,7 +114,7 @@ export class RegistryClient {
     return [...found.values()]
   }
 
-  /** Like `list`, with the soft-deleted versions. Old registries do not mark them, so it compares two lists. */
+  /** Like `list`, with the soft-deleted versions. If a registry does not mark them, it compares two lists. */
   async listWithDeleted(query: Readonly<Record<string, string>> = {}): Promise<Version[]> {
     const all = await this.list({ ...query, deleted: 'true' })
     if (all.every(({ deleted }) => deleted !== undefined)) return all

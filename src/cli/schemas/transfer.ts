@@ -26,7 +26,7 @@ import {
 } from './registry-client.ts'
 import { readText } from './schema-files.ts'
 
-/** The config and the mode that a subject or a context has of its own. The scope '' is the default context. */
+/** The own config and mode of a subject or a context. The scope '' is the default context. */
 interface Settings {
   readonly scope: string
   readonly config?: Readonly<Record<string, unknown>> | undefined
@@ -134,7 +134,7 @@ async function readSettings(
   return found
 }
 
-/** Sets all configs and then all modes, because READONLY refuses a config. Ends the mode IMPORT of subjects. */
+/** Sets all configs before any mode, because READONLY refuses a config. Ends the mode IMPORT of subjects. */
 async function writeSettings(
   registry: RegistryClient,
   settings: readonly Settings[],
