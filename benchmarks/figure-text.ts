@@ -1,5 +1,5 @@
 /** Formats figures for the terminal and the documentation. */
-import { type Finding, median } from './finding.ts'
+import { type Finding, median, ratios, verdict } from './finding.ts'
 
 export function figure(value: number): string {
   if (!Number.isFinite(value)) return '–'
@@ -23,4 +23,13 @@ export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string
   const number = isFraction ? `1/${Math.round(1 / bound)}` : String(bound)
   const goal = `${sign} ${number} ${{ ratio: '×', limit: '× the limit', value: unit }[must.of]}`.trimEnd()
   return must.or ? `${goal}, or ${mustText({ must: must.or, unit })}` : goal
+}
+
+/** Prints a row of a table: what was measured, both sides, the ratio, the goal and the verdict. */
+export function printFinding(finding: Finding): void {
+  const { what, unit, ours, theirs } = finding
+  // The unit is in the first column already.
+  const goal = mustText({ ...finding, unit: '' }).trim()
+  const cells = [`${what}, ${unit}`, spread(ours), spread(theirs), spread(ratios(finding)), goal]
+  console.log(`| ${cells.join(' | ')} | ${verdict(finding)} |`)
 }

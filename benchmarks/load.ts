@@ -42,6 +42,7 @@ export type Mode =
   | 'delete'
   | 'group'
   | 'commits'
+  | 'http'
   | 'usage'
   | 'disk'
   | 'syncs'
@@ -79,6 +80,8 @@ export interface Shape {
   sendfile?: true
   /** The path of a file with the batch to send. By default, the generator sends a batch of random letters. */
   batch?: string
+  /** The path of a file with the HTTP requests to send (load/http.go). */
+  requests?: string
 }
 
 /** Builds the generator. Go's cache makes this fast if nothing has changed. */

@@ -13,8 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { run } from '../../compat-tests/support/process.ts'
-import { mustText, spread } from '../figure-text.ts'
-import { type Finding, ratios, verdict } from '../finding.ts'
+import { printFinding } from '../figure-text.ts'
 import { installCommit, installPackage, node } from '../install.ts'
 import { hostFacts } from '../machine.ts'
 import { KvCharts } from './charts.ts'
@@ -142,14 +141,6 @@ function print(what: string, quantities: readonly Quantity[], reports: Pair<KvRe
     const [ours, theirs] = [reports[0].map(of), reports[1].map(of)]
     printFinding({ what, unit, ours, theirs, ...(must && { must }) })
   }
-}
-
-function printFinding(finding: Finding): void {
-  const { what, unit, ours, theirs } = finding
-  // The unit is in the first column already.
-  const goal = mustText({ ...finding, unit: '' }).trim()
-  const cells = [`${what}, ${unit}`, spread(ours), spread(theirs), spread(ratios(finding)), goal]
-  console.log(`| ${cells.join(' | ')} | ${verdict(finding)} |`)
 }
 
 function wantedRows(): string[] {

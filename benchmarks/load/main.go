@@ -2,7 +2,7 @@
 // frames, and reads Fetch responses without decoding records. The figures therefore show the speed of the
 // broker, not of the load generator. load works with any Kafka broker, needs only Linux and Go's standard
 // library, and prints one line of JSON. It also shows what the machine allows without a broker (disk.go,
-// bare-writes.go, bare-reads.go).
+// bare-writes.go, bare-reads.go), and loads a schema registry (http.go).
 //
 //	load MODE [flags]
 package main
@@ -26,6 +26,7 @@ var modes = map[string]func(options) (report, error){
 	"delete":       runDelete,
 	"group":        runGroup,
 	"commits":      runCommits,
+	"http":         runHTTP,
 	"usage":        runUsage,
 	"disk":         runDisk,
 	"syncs":        runSyncs,
@@ -34,7 +35,7 @@ var modes = map[string]func(options) (report, error){
 }
 
 type options struct {
-	broker, pids, topic, group, batch, authority           string
+	broker, pids, topic, group, batch, requests, authority string
 	folder, sync, layout, followers                        string
 	connections, partitions, partition, replicas, inFlight int
 	records, valueBytes, acks, bytesMax, tailBytes         int
@@ -52,6 +53,7 @@ func parse(arguments []string) (o options) {
 	flags.StringVar(&o.topic, "topic", "load", "topic")
 	flags.StringVar(&o.group, "group", "load", "consumer group")
 	flags.StringVar(&o.batch, "batch", "", "produce: a file with the batch to send, which has -records records")
+	flags.StringVar(&o.requests, "requests", "", "http: a file with the requests to send")
 	flags.IntVar(&o.connections, "connections", 1, "connections, or members of a group")
 	flags.IntVar(&o.partitions, "partitions", 1, "partitions; each connection uses one")
 	flags.BoolVar(&o.spread, "spread", false, "produce: the requests of all connections visit all partitions in turn")
@@ -65,7 +67,7 @@ func parse(arguments []string) (o options) {
 	flags.IntVar(&o.bytesMax, "bytes-max", 1<<40, "stop after this many bytes of batches; bare-reads: the size of the file")
 	flags.Float64Var(&o.rate, "rate", 1_000, "latency, syncs: requests per second over all connections")
 	flags.IntVar(&o.tailBytes, "tail", 0, "fetch: read only the last bytes, up to this size, of batches with -records and -bytes")
-	flags.BoolVar(&o.once, "once", false, "fetch: stop at the end instead of starting again")
+	flags.BoolVar(&o.once, "once", false, "fetch, http: stop at the end instead of starting again")
 	flags.BoolVar(&o.cold, "cold", false, "fetch: before each pass, evict the topic's files in -folder from the page cache")
 	flags.StringVar(&o.folder, "folder", ".", "the folder for files")
 	flags.StringVar(&o.sync, "sync", "O_DIRECT", "disk, syncs, bare-writes: fdatasync, O_DSYNC, or O_DIRECT with O_DSYNC")
