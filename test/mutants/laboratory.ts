@@ -119,6 +119,11 @@ function endOf({ startTime = 0, duration = 0 }: TestResult): number {
 }
 
 const QUEUES = ['test/simulation/workers.test.ts', 'test/simulation/queue-failover.test.ts']
+const REGISTRY = [
+  'src/services/registry/registry.test.ts',
+  'test/simulation/registry-failover.test.ts',
+  'test/simulation/schemas.test.ts',
+]
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
 /**
@@ -165,6 +170,8 @@ const testsByFolder = {
   'src/coordinator/delivery/': QUEUES,
   'src/coordinator/share-state/': QUEUES,
   'src/broker/sharing/': QUEUES,
+  'src/services/registry/': REGISTRY,
+  'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,
   'src/coordinator/': ['src/coordinator'],
   'src/kv/regions/': REGION_RULES,
   'src/kv/machine/locks.ts': REGION_RULES,

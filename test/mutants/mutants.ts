@@ -9,6 +9,7 @@ import type { Mutant } from './mutant.ts'
 import { queueMutants } from './queue-mutants.ts'
 import { raftMutants } from './raft-mutants.ts'
 import { regionMutants } from './region-mutants.ts'
+import { registryMutants } from './registry-mutants.ts'
 import { repairMutants } from './repair-mutants.ts'
 import { transactionMutants } from './transaction-mutants.ts'
 import { walMutants } from './wal-mutants.ts'
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...repairMutants,
   ...groupMutants,
   ...queueMutants,
+  ...registryMutants,
   ...kvMutants,
   ...regionMutants,
   ...transactionMutants,

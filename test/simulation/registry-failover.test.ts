@@ -1,5 +1,5 @@
 /**
- * Compacts `_schemas` while a broker builds its copy of it. Random faults are too rare for that.
+ * Plays the failures of the schema registry that random faults are too rare or too short for.
  *
  * @module-tag system
  */
@@ -60,4 +60,39 @@ test('a deleted schema stays deleted if its tombstone goes between two reads of 
     await scene.register(1, 'last', '"long"')
     beforeCall(scene, outsider, 3, () => compact(scene))
     expect(await scene.call(outsider, 'GET /subjects')).toEqual(['a', 'b', 'last'])
+  }))
+
+test('a broker that was away for longer than the tombstones stay forgets what was deleted meanwhile', () =>
+  play(async (scene, outsider) => {
+    expect(await scene.call(outsider, 'GET /subjects')).toEqual(['a', 'b', 'first'])
+    const { clock } = scene.cluster.hosts.get(outsider)!
+    clock.pause()
+    await scene.deleteForGood(1, 'first')
+    await compact(scene)
+    clock.resume()
+    expect(await scene.call(outsider, 'GET /subjects')).toEqual(['a', 'b'])
+  }))
+
+test('a leader that is cut off denies no id, because another one may have given it out', () =>
+  play(async scene => {
+    const { leader, cluster } = scene
+    await scene.call(leader, 'GET /subjects')
+    for (const other of cluster.nodes.filter(nodeId => nodeId !== leader))
+      cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
+    const { error_code } = await scene.call(leader, 'GET /schemas/ids/4')
+    expect(error_code).toBeOneOf([50002, 50004])
+  }))
+
+test('a list on the leader waits until the schemas in it are committed', () =>
+  play(async scene => {
+    const { leader, cluster } = scene
+    const healed = Promise.withResolvers<void>()
+    for (const [nodeId, { disk }] of cluster.hosts)
+      if (nodeId !== leader) disk.fail({ on: ['write', 'sync'], times: Infinity, wait: () => healed.promise })
+    const registering = scene.register(leader, 'pending', '"long"')
+    await cluster.pause(50)
+    const listing = scene.call(leader, 'GET /subjects')
+    expect(await Promise.race([listing, registering, cluster.pause(200)])).toBeUndefined()
+    healed.resolve()
+    expect(await listing).toContain('pending')
   }))
