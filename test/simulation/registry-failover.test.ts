@@ -3,8 +3,10 @@
  *
  * @module-tag system
  */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { PeerMethod } from '../../src/cluster/links/peer-methods.ts'
+import { KafkaError } from '../../src/protocol/errors.ts'
+import { records } from '../../src/services/registry/state/records.ts'
 import { interceptCalls } from '../support/intercept-calls.ts'
 import { RegistryScene } from '../support/registry-scene.ts'
 
@@ -95,4 +97,46 @@ test('a list on the leader waits until the schemas in it are committed', () =>
     expect(await Promise.race([listing, registering, cluster.pause(200)])).toBeUndefined()
     healed.resolve()
     expect(await listing).toContain('pending')
+  }))
+
+test('a registration whose first answer was lost says that it may have taken effect', () =>
+  play(async (scene, outsider) => {
+    const { peers } = scene.cluster.brokers.get(outsider)!.context.cluster
+    let errors = 0
+    interceptCalls(peers, PeerMethod.CALL_SHARED_LOG, async send => {
+      const response = await send()
+      if (!response.includes('"response"')) return response
+      throw new KafkaError(errors++ === 0 ? 'NOT_LEADER_OR_FOLLOWER' : 'LEADER_NOT_AVAILABLE')
+    })
+    expect(await scene.register(outsider, 'stored', '"long"')).toMatchObject({ error_code: 50002 })
+    expect(await scene.call(1, 'GET /subjects')).toContain('stored')
+  }))
+
+test('a delete whose leader is cut off between two batches says that it may have taken effect', () =>
+  play(async scene => {
+    const { leader, cluster } = scene
+    const definition = { schemaType: 'AVRO', schema: '"int"' }
+    const versions = Array.from({ length: 2_000 }, (_, at) =>
+      records.schema('long', at + 1, 1, definition, true),
+    )
+    const timestamp = cluster.client.clock.wall()
+    await scene.produce(
+      leader,
+      '_schemas',
+      versions.map(record => ({ ...record, timestamp })),
+    )
+    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('_schemas', 0)!
+    const others = cluster.nodes.filter(nodeId => nodeId !== leader)
+    const appendAt = partition.appendAt.bind(partition)
+    vi.spyOn(partition, 'appendAt')
+      .mockImplementationOnce(appendAt)
+      .mockImplementationOnce(async (...batch) => {
+        await cluster.pause(100)
+        for (const other of others) cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
+        await cluster.until(() => !partition.replica.isServing)
+        return appendAt(...batch)
+      })
+    const { error_code } = await scene.call(leader, 'DELETE /subjects/long?permanent=true')
+    const left = await scene.call(others[0]!, 'GET /subjects/long/versions?deleted=true')
+    expect([error_code, left.length < versions.length]).toEqual([50002, true])
   }))

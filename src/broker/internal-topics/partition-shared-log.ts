@@ -35,7 +35,11 @@ const READ_BYTES = 64 << 10
 const NOTHING = Buffer.alloc(0)
 
 /** Errors after which a request was certainly not carried out. */
-const NOT_DONE = new Set<number>([ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_CONTROLLER])
+const NOT_DONE = new Set<number>([
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.NOT_CONTROLLER,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+])
 const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
 
 type Parts = Pick<

@@ -105,7 +105,10 @@ export class Writer {
     const { clock, decide } = this.#options
     let hasAppended = false
     while (true) {
-      const { copy, tail } = await this.#catchUp(deadlineMs)
+      const { copy, tail } = await this.#catchUp(deadlineMs).catch(error => {
+        // After a first batch, the caller must not hear that nothing was done.
+        throw hasAppended && error instanceof KafkaError ? new KafkaError('NOT_LEADER_OR_FOLLOWER') : error
+      })
       const end = (outcome: Outcome) => ({ outcome, copy, term: tail.term, hasAppended })
       try {
         if (clock.mono() > deadlineMs)
