@@ -42,7 +42,7 @@ test('a class shows the methods of a base that is not exported, and nothing that
 
 test('an overloaded function shows each overload, but not its implementation', () => {
   expect(section('store.md', 'openStore').match(/^function openStore/gm)).toHaveLength(4)
-  expect(section('loggerhead.md', 'Contents').match(/`records[(<]/g)).toHaveLength(3)
+  expect(section('loggerhead.md', 'Contents').match(/`records[(<]/g)).toHaveLength(4)
 })
 
 test('a section links to the types that its signatures mention', () => {

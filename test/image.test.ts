@@ -33,7 +33,7 @@ test('docker/compose.cluster.yaml describes three nodes of one cluster, which cl
     ports: [...service.matchAll(/^ +- 127\.0\.0\.1:(\d+:\d+)$/gm)].map(([, ports]) => ports),
     config: loadConfig({ files, env: { ...variablesIn(shared), ...variablesIn(service) } }),
   }))
-  expect(nodes.map(({ ports }) => ports)).toEqual([['9092:9092'], ['9093:9092'], ['9094:9092']])
+  expect(nodes.map(({ ports }) => ports)).toEqual([['9092:9092', '8081:8081'], ['9093:9092'], ['9094:9092']])
   for (const [index, { config }] of nodes.entries()) {
     const { nodeId, quorum, listeners, notices } = config
     expect(nodeId).toBe(index + 1)

@@ -380,6 +380,20 @@ test("an embedded broker loads no file with etcd's API", () => {
   expect(['embedded.js', 'kv.js'].map(hasEtcd)).toEqual([false, true])
 })
 
+test.each([['start.js', 'cluster-folder.js', 'broker.js'], ['embedded.js'], ['consume.js', 'produce.js']])(
+  '%s loads neither the schema registry, nor a format, nor their libraries',
+  (...names) => {
+    const code = codeLoadedWith(...names)
+    const sources = Array.from(code.matchAll(/^\/\/ src\/(.+\.ts)$/gm), ([, path]) => path!)
+    const light = /registry\/(?:definition|settings)|schemas\/(?:wire-format|registry-options)/
+    expect(sources.length).toBeGreaterThan(10)
+    expect(sources.filter(path => /(?:^|\/)(?:registry|schemas)\//.test(path) && !light.test(path))).toEqual(
+      [],
+    )
+    expect(code).not.toMatch(/^import .*"(?:ajv|@bufbuild)/m)
+  },
+)
+
 test('a program that calls a broker in another thread loads no broker itself', () => {
   expect(codeLoadedWith('caller.js')).not.toContain('var Dispatcher = class')
 })

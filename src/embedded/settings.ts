@@ -9,6 +9,7 @@ import type { plannedSettings, unneededSettings } from '../broker/settings/ignor
 import type { loggerheadSettings } from '../broker/settings/loggerhead-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'
 import type { TopicSettingName, TopicValueOf } from '../broker/settings/topic-settings.ts'
+import type { schemaSettings } from '../broker/settings/topics/schema-settings.ts'
 import type { ServiceSettings } from '../services/catalogue.ts'
 
 type AllSettings = typeof kafkaSettings &
@@ -42,7 +43,9 @@ type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
 export type BrokerSettings = { readonly [N in keyof AllSettings]?: WrittenFor<AllSettings[N]> | undefined }
 
 /** Settings of one topic, by Kafka's names, such as `{ 'retention.ms': 60_000 }`. */
-export type TopicSettings = { readonly [N in TopicSettingName]?: Written<TopicValueOf<N>> | undefined }
+export type TopicSettings = { readonly [N in TopicSettingName]?: Written<TopicValueOf<N>> | undefined } & {
+  readonly [N in keyof typeof schemaSettings]?: WrittenFor<(typeof schemaSettings)[N]> | undefined
+}
 
 /**
  * Converts the value of each setting to text, as it would be in `server.properties`. Undefined settings are
