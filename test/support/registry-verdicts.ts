@@ -48,9 +48,9 @@ export interface Verdict {
 interface Comparison {
   /** Whether a look-up of the newer schema finds the older one. */
   readonly isSame: boolean
-  /** The kinds of the differences at the level BACKWARD, sorted and each once. */
-  readonly backward: readonly string[]
-  readonly forward: readonly string[]
+  /** The kinds of the differences at the level BACKWARD, sorted and each once. Undefined for an error 500. */
+  readonly backward: readonly string[] | undefined
+  readonly forward: readonly string[] | undefined
 }
 
 export interface Suite<Parsed extends Schema = Schema> {
@@ -95,7 +95,12 @@ export async function disagreements<Parsed extends Schema>(suite: Suite<Parsed>)
     const pair = suite.pairOf(new SeededRandom(seed))
     if (!lines[seed]!.startsWith(hashOf(pair))) return [`seed ${seed} has another pair now: record again`]
     const verdict = verdictOf(suite.format, pair)
+    // Where Confluent has failed, any verdict will do.
+    const recorded = lines[seed]!.split(' ')
     const line = lineOf(pair, verdict, kinds)
+      .split(' ')
+      .map((word, index) => (recorded[index] === '?' ? '?' : word))
+      .join(' ')
     const isException = suite.exceptions?.includes(seed) ?? false
     if (line === lines[seed] && isException) reports.push(`seed ${seed} is no exception any more`)
     if (line !== lines[seed] && !isException)
@@ -118,7 +123,7 @@ export async function record(
   const header = [
     "# The answers of Confluent's registry, which test/support/registry-verdicts.ts records and reads.",
     '# Hashes: the pair; the stored and the normalized text of the older, then of the newer schema (- if refused).',
-    '# Then: = if the schemas are the same; the kinds of differences at BACKWARD, and at FORWARD (+ if none).',
+    '# Then: = if the schemas are the same; the kinds of differences at BACKWARD, and at FORWARD (+ if none, ? for an error).',
     LEGEND + kinds.join(' '),
   ]
   writeFileSync(suite.recording, `${[...header, ...lines].join('\n')}\n`)
@@ -131,7 +136,10 @@ function lineOf(pair: Pair, { older, newer, comparison }: Verdict, kinds: string
   const words = [hashOf(pair), ...texts.map(text => (text === undefined ? '-' : hashOf(text)))]
   if (comparison) {
     const { isSame, backward, forward } = comparison
-    words.push(isSame ? '=' : '!', ...[backward, forward].map(list => list.map(indexOf).join() || '+'))
+    words.push(
+      isSame ? '=' : '!',
+      ...[backward, forward].map(list => (list ? list.map(indexOf).join() || '+' : '?')),
+    )
   }
   return words.join(' ')
 }
@@ -202,8 +210,14 @@ export async function askRegistry(url: string, schemaType: SchemaType, pair: Pai
     const response = await fetch(new URL(path, url), { method, headers, body: JSON.stringify(body) })
     const text = await response.text()
     if (response.status === 422 || response.status === 404) return undefined
-    if (!response.ok) throw new Error(`${method} ${path}: ${text} for ${JSON.stringify(body)}`)
-    return JSON.parse(text) as { schema: string; is_compatible: boolean; messages: string[] }
+    const hasFailed = path.startsWith('/compatibility') && response.status === 500
+    if (!response.ok && !hasFailed) throw new Error(`${method} ${path}: ${text} for ${JSON.stringify(body)}`)
+    return JSON.parse(text) as {
+      schema: string
+      is_compatible: boolean
+      messages: string[]
+      error_code?: number
+    }
   }
   const register = async ({ text, dependencies }: Source) => {
     const references: object[] = []
@@ -230,6 +244,7 @@ export async function askRegistry(url: string, schemaType: SchemaType, pair: Pai
     await call('PUT', `/config/${older.subject}`, { compatibility })
     const path = `/compatibility/subjects/${older.subject}/versions/1?verbose=true`
     const answer = await call('POST', path, newer.body)
+    if (answer?.error_code === 500) return undefined
     return answer?.is_compatible ? [] : kindsIn(answer?.messages ?? [])
   }
   const comparison = {
