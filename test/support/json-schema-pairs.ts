@@ -72,7 +72,7 @@ const KEYWORDS_OF_TYPES: Record<string, readonly string[]> = {
   ],
   array: [
     ...['items', 'items', 'prefixItems', 'additionalItems', 'minItems', 'maxItems', 'uniqueItems'],
-    ...['contains', 'minContains', 'unevaluatedItems'],
+    ...['contains', 'contains', 'minContains', 'maxContains', 'unevaluatedItems'],
   ],
 }
 const ANNOTATIONS = ['title', 'description', 'default', 'default', 'readOnly', '$comment', 'connect.type']
@@ -88,10 +88,15 @@ class Author {
   readonly #isModern: boolean
   /** The values that a `$ref` may have. */
   #targets: string[] = []
+  /** The type of a flat schema with many keywords, whose edits reach the rare kinds of differences. */
+  readonly #focus: string | undefined
 
   constructor(random: Random) {
     this.#random = random
     this.#draft = this.#pick(this.#oneIn(25) ? ODD_DRAFTS : DRAFTS)
+    this.#focus = this.#oneIn(2)
+      ? this.#pick(['object', 'object', 'object', 'array', 'array', 'number'])
+      : undefined
     this.#isModern = /20\d\d/.test(this.#draft ?? '')
   }
 
@@ -100,7 +105,11 @@ class Author {
     const others = names.map(name => ({ name, root: this.#document([]) }))
     const old = { others, root: this.#document(names) }
     const edited = structuredClone(old)
-    for (let edits = this.#pick([0, 1, 1, 1, 1, 1, 1, 2, 2, 3, 5]); edits > 0; edits--) {
+    for (
+      let edits = this.#pick(this.#focus ? [2, 4, 6] : [0, 1, 1, 1, 1, 1, 2, 2, 3, 5]);
+      edits > 0;
+      edits--
+    ) {
       const other = this.#oneIn(2) ? this.#pick(edited.others) : undefined
       const targets = this.#targets
       if (other) this.#targets = []
@@ -127,7 +136,11 @@ class Author {
     const id = this.#draft?.includes('04') ? 'id' : '$id'
     if (this.#oneIn(8)) root[id] = this.#pick(['https://example.invalid/s/a.json', 'urn:example:a', 'a.json'])
     if (this.#oneIn(3)) root.title = this.#pick(['Order', 'shop.Order'])
-    Object.assign(root, this.#keywords(this.#pick([1, 2, 2, 3])))
+    if (this.#focus) {
+      root.type = this.#focus
+      for (const keyword of KEYWORDS_OF_TYPES[this.#focus]!)
+        if (!this.#oneIn(3)) root[keyword] = this.#value(keyword, 0)
+    } else Object.assign(root, this.#keywords(this.#pick([1, 2, 2, 3])))
     if (defined.length === 0) return root
     const definitions = defined.map(name => [name, this.#keywords(2)] as const)
     if (hasAnchor)
@@ -197,10 +210,11 @@ class Author {
 
   /** Changes one of the schemas of a document in place. */
   #edit(root: Keywords): void {
-    const schema = this.#pick(subschemas(root))
+    const schema = this.#focus && !this.#oneIn(4) ? root : this.#pick(subschemas(root))
     const present = Object.keys(schema).filter(keyword => ALL.includes(keyword))
     const fitting = KEYWORDS_OF_TYPES[String([schema.type].flat()[0])] ?? GENERAL
-    const set = (keyword = 'type') => Object.assign(schema, { [keyword]: this.#value(keyword, 1) })
+    const set = (keyword = 'type') =>
+      Object.assign(schema, { [keyword]: this.#value(keyword, this.#focus ? 0 : 1) })
     const replace = (other: Sketch) => {
       for (const keyword of present) delete schema[keyword]
       Object.assign(schema, other)
@@ -210,8 +224,8 @@ class Author {
       present.filter(one => /^(prop|pattern|depend).*[sd]$/.test(one) || Array.isArray(own[one])),
     )
     const combinator = present.find(keyword => COMBINATORS.includes(keyword))
-    const choice = this.#random.below(30)
-    if (choice < 11 && collection) this.#editCollection(schema, collection)
+    const choice = this.#random.below(this.#focus ? 22 : 30)
+    if (choice < 9 && collection) this.#editCollection(schema, collection)
     else if (choice < 15) set(this.#pick(fitting))
     else if (choice < 19) set(this.#pick(present))
     else if (choice < 22) delete schema[this.#pick(present)]

@@ -35,9 +35,14 @@ const ADVICE: readonly [kind: RegExp, toReader: string, toWriter: string][] = [
     'the old schema requires the property NAME: keep it',
   ],
   [
+    /^REQUIRED_PROPERTY_ADDED_TO_OPEN/,
+    'old records may lack the new property NAME, or have any value in it: remove it, or give it a default and set `compatibilityPolicy` to LENIENT',
+    'the old schema requires the property NAME: keep it',
+  ],
+  [
     /PROPERTY.*ADDED_TO_OPEN/,
-    'the old schema lacks `"additionalProperties": false`, so its records may have any value in the new property NAME: remove the property, or make its schema `{}`',
-    'without the property NAME, records may have any value there: keep it, or set `additionalProperties` to false',
+    'the old schema allows additional properties, so old records may have any value in the new property NAME: remove it, make its schema `{}`, or set `compatibilityPolicy` to LENIENT',
+    'without the property NAME, new records may have any value there: keep it, or set `additionalProperties` to false',
   ],
   [
     /^ITEM_ADDED_TO_OPEN/,

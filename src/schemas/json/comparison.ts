@@ -92,7 +92,8 @@ export class Comparison {
       return known
     }
     const start = this.#compatible.length
-    this.#budget.requireDepth(++this.#depth)
+    // References lead much deeper than a schema is nested.
+    this.#budget.requireDepth(++this.#depth / 3)
     if (isAlike) this.#alike(pair)
     else this.#unlike(pair, unwrapped ?? [])
     this.#depth--
@@ -182,9 +183,9 @@ export class Comparison {
     }
     const readers = distinctMembersOf(reader, this.#budget)
     const writers = distinctMembersOf(writer, this.#budget)
-    if (readers.length > writers.length && reader.kind === 'allOf') pair.report('PRODUCT_TYPE_EXTENDED')
-    if (readers.length < writers.length && writer.kind !== 'allOf') pair.report('SUM_TYPE_NARROWED')
-    const [few, many] = readers.length < writers.length ? [readers, writers] : [writers, readers]
+    if (readers.size > writers.size && reader.kind === 'allOf') pair.report('PRODUCT_TYPE_EXTENDED')
+    if (readers.size < writers.size && writer.kind !== 'allOf') pair.report('SUM_TYPE_NARROWED')
+    const [few, many] = readers.size < writers.size ? [readers, writers] : [writers, readers]
     const compare = (one: Shape, other: Shape) =>
       few === readers ? this.#shapes(one, other) : this.#shapes(other, one)
     const unmatched = findUnmatched(few, many, (one, other) => compare(one, other).length === 0, this.#budget)

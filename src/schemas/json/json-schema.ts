@@ -5,6 +5,7 @@
  * they are checked as doubles.
  */
 
+import { isError } from '../../base/built-ins.ts'
 import { isJsonArray, isJsonObject, type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
 import { type Budget, type Format, type MessageIndexes, type Schema, SchemaError } from '../format.ts'
 import { differenceOf } from './advice.ts'
@@ -50,7 +51,7 @@ class JsonSchema implements Schema {
   }
 
   decode(payload: Buffer, _: MessageIndexes, budget: Budget): unknown {
-    return plain(this.#read(textOf(payload), budget))
+    return plain(this.#read(textOf(payload), budget), budget)
   }
 
   toJson(payload: Buffer, _: MessageIndexes, budget: Budget): string {
@@ -76,7 +77,7 @@ class JsonSchema implements Schema {
       throw new SchemaError(`it is not JSON: ${(error as Error).message}`, { cause: error })
     }
     this.#validator ??= new Validator(this.root)
-    this.#validator.check(value, budget)
+    withinStack(budget, () => this.#validator!.check(value, budget))
   }
 }
 
@@ -91,13 +92,26 @@ function textOf(payload: Buffer): string {
 }
 
 /** Returns what `JSON.parse` would, but with a bigint for an integer that a number cannot hold. */
-function plain(json: Json): unknown {
-  if (isJsonArray(json)) return json.map(plain)
+function plain(json: Json, budget: Budget): unknown {
+  if (isJsonArray(json)) return json.map(element => plain(element, budget))
   if (isJsonObject(json))
-    return Object.fromEntries(Array.from(json, ([name, member]) => [name, plain(member)]))
+    return Object.fromEntries(Array.from(json, ([name, member]) => [name, plain(member, budget)]))
   if (!(json instanceof JsonNumber)) return json
   const value = Number(json.text)
-  return !Number.isSafeInteger(value) && /^-?\d+$/.test(json.text) ? BigInt(json.text) : value
+  if (Number.isSafeInteger(value) || !/^-?\d+$/.test(json.text)) return value
+  // The conversion takes more than linear time.
+  budget.spend(Math.floor(json.text.length ** 1.5 / 1_000))
+  return BigInt(json.text)
+}
+
+/** Reports a full stack as too much depth. With a high `depthMax`, chains of references can fill it first. */
+function withinStack<T>(budget: Budget, action: () => T): T {
+  try {
+    return action()
+  } catch (error) {
+    if (isError(error) && error.name === 'RangeError') budget.requireDepth(Infinity)
+    throw error
+  }
 }
 
 export const jsonSchema: Format<JsonSchema> = {
@@ -107,7 +121,9 @@ export const jsonSchema: Format<JsonSchema> = {
   },
 
   differences(reader, writer, newer, budget, isLenient = false) {
-    const findings = new Comparison(budget, isLenient).compare(reader.root, writer.root)
+    const findings = withinStack(budget, () =>
+      new Comparison(budget, isLenient).compare(reader.root, writer.root),
+    )
     return findings.map(finding => differenceOf(finding, newer))
   },
 }

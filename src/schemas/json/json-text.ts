@@ -47,9 +47,15 @@ export function print(json: Json, keys: 'as sent' | 'sorted'): string {
   if (typeof json === 'string') return quote(json)
   if (json === null || typeof json === 'boolean') return String(json)
   if (json instanceof JsonNumber) return spell(json)
-  if (isJsonArray(json)) return `[${json.map(element => print(element, keys)).join()}]`
-  const names = keys === 'sorted' ? [...json.keys()].sort() : [...json.keys()]
-  return `{${names.map(name => `${quote(name)}:${print(json.get(name)!, keys)}`).join()}}`
+  // `join` would copy the text again at each level.
+  let text = ''
+  if (isJsonArray(json)) {
+    for (const element of json) text += `${text && ','}${print(element, keys)}`
+    return `[${text}]`
+  }
+  for (const name of keys === 'sorted' ? [...json.keys()].sort() : json.keys())
+    text += `${text && ','}${quote(name)}:${print(json.get(name)!, keys)}`
+  return `{${text}}`
 }
 
 function quote(text: string): string {

@@ -24,6 +24,7 @@ export function faultOfPattern(pattern: string, budget: Budget): string | undefi
   let position = 0
   let [groups, classes] = [0, 0]
   let canRepeat = false
+  const names = new Set<string>()
   /** The last tokens of the current class of characters. */
   let [first, second]: (string | undefined)[] = []
   while (position < pattern.length) {
@@ -35,6 +36,9 @@ export function faultOfPattern(pattern: string, budget: Budget): string | undefi
       classes > 0 ? /^\\[^\W\d_adefhnrstvwDHQSVW]?$|^\\\d$/ : /^\\[^\W\d_abdefhnrstvwzABDGHQRSVWXZ]?$|^\\0$/
     if (unknown.test(token) || (/^\\p/i.test(token) && !PROPERTY.test(token)))
       return `it does not know ${cite(token)}`
+    if (token.startsWith('\\k') && (classes > 0 || !names.has(token.slice(2))))
+      return `no group has the name in ${cite(token)}`
+    if (classes === 0 && token.startsWith('(?<')) names.add(token.slice(2))
     if (token === '[') {
       classes++
       // A bracket that comes first is a member of the class.

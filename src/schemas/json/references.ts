@@ -100,6 +100,10 @@ export class Documents {
     const json = readSchema(dependency.text, this.#budget)
     const declared = draftOf(json)
     const own = this.#isModern || declared === 2020 ? undefined : declared
+    if (draft === 4 && !own && isJsonObject(json) && json.has('$schema'))
+      throw new SchemaError(
+        `a schema of draft 4 cannot refer to ${cite(dependency.name)}, whose draft is not 4, 6 or 7`,
+      )
     const root = this.#open(json, dependency.name, uri, own ?? draft)
     this.#opened.set(uri, root)
     return root

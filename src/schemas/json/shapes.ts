@@ -35,8 +35,8 @@ export interface Shape {
   readonly members?: readonly Shape[]
   /** Whether it describes the whole schema, and not one of its parts. */
   isWhole?: boolean
-  /** The members without those that repeat another one, once they are known. */
-  distinctMembers?: readonly Shape[]
+  /** The result of `distinctMembersOf`, once it is known. */
+  distinctMembers?: ReadonlyMap<string, Shape>
 }
 
 const KEYWORDS: Partial<Record<Kind, string>> = {
@@ -121,7 +121,7 @@ function modernParts(schema: Subschema): Shape[] {
       parts = [...parts.filter(other => other !== earlier), part]
     } else if (name !== 'format' && kinds.has(name)) {
       const kind = kinds.get(name)!
-      if (LAST.includes(name) && parts.length === 0) isAlone = false
+
       const isInList = isAlone && parts.length === 1 && parts[0]!.keywords.type !== undefined
       const takers = isInList ? (parts[0]!.members ?? parts) : parts
       const taker = kind.endsWith('Of') ? undefined : takers.find(part => part.kind === kind)
@@ -179,13 +179,14 @@ export function annotationOf({ schema, isWhole }: Shape, name: string): Json | u
   return isWhole && isJsonObject(json) ? json.get(name) : undefined
 }
 
-/** Returns the members of a combinator. Of those that are written in the same way, only the first counts. */
-export function distinctMembersOf(shape: Shape, budget: Budget): readonly Shape[] {
-  shape.distinctMembers ??= [...Map.groupBy(shape.members!, ({ kind }) => kind).values()].flatMap(group => {
-    if (group.length === 1) return group
-    return Array.from(Map.groupBy(group, member => textOf(member, budget)).values(), ([first]) => first!)
-  })
-  return shape.distinctMembers
+/** Returns the members of a combinator by a key. Members that are written in the same way count once. */
+export function distinctMembersOf(shape: Shape, budget: Budget): ReadonlyMap<string, Shape> {
+  if (shape.distinctMembers) return shape.distinctMembers
+  const members = new Map<string, Shape>()
+  for (const [kind, group] of Map.groupBy(shape.members!, ({ kind }) => kind))
+    for (const member of group) members.set(group.length === 1 ? kind : kind + textOf(member, budget), member)
+  shape.distinctMembers = members
+  return members
 }
 
 function textOf({ kind, schema, keywords, isWhole }: Shape, budget: Budget): string {
@@ -196,12 +197,15 @@ function textOf({ kind, schema, keywords, isWhole }: Shape, budget: Budget): str
     if (isWhole && (document.draft !== 2020 || !isModernKeyword(name))) return true
     if (/^(?:title|description|default|type)$/.test(name)) return isWhole
     return (
-      name !== 'format' && name in schema.keywords && kinds.has(name) && (isWhole || kinds.get(name) === kind)
+      name !== 'format' &&
+      name in schema.keywords &&
+      kinds.has(name) &&
+      (isWhole || name in keywords || (kind === 'if' && kinds.get(name) === kind))
     )
   }
   const own = new Map([...json].filter(([name]) => isOwn(name)))
   if (!isWhole && keywords.type !== undefined) own.set('type', keywords.type)
   const text = print(own, 'sorted')
-  budget.spend(json.size + Math.ceil(text.length / CHARACTERS_PER_STEP))
+  budget.spend(5 + json.size + Math.ceil(text.length / CHARACTERS_PER_STEP))
   return text
 }

@@ -6,12 +6,12 @@
  * charges the budget. This keyword also does what ajv would do without a bound, or not exactly: it follows
  * references, compares values, and divides decimal fractions.
  *
- * The target of a reference is compiled when a value first reaches it. `format` is only an annotation, and
- * dynamic references are not followed.
+ * A schema is compiled in small units, each when a value first reaches it. `format` is only an annotation,
+ * and dynamic references are not followed.
  */
 import { createRequire } from 'node:module'
-import type { Ajv2020, AnySchema, ErrorObject, ValidateFunction } from 'ajv/dist/2020.js'
-import { isError } from '../../base/built-ins.ts'
+import type { Ajv2020, AnySchema, ErrorObject } from 'ajv/dist/2020.js'
+
 import { type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
 import { Budget, SchemaError } from '../format.ts'
 import { isMultiple } from './comparison.ts'
@@ -28,10 +28,16 @@ interface Fault {
 type Check = (value: unknown) => Fault | undefined
 type Translation = Record<string, unknown>
 
-/** The steps that it takes to compile one keyword. */
-const COMPILE_STEPS = 15
-/** ajv nests the code of each property in that of the one before, so wider objects are checked in slices. */
-const WIDTH_MAX = 100
+/** The steps that it takes to compile one subschema or keyword. */
+const COMPILE_STEPS = 50
+/**
+ * The subschemas that are compiled together. ajv takes quadratic time for more, and overflows the stack at
+ * about 2,000. So the others are compiled on their own, when a value reaches them.
+ */
+const UNIT_SIZE = 64
+/** The compiled subschemas that are kept. Each takes about a kilobyte. */
+const KEPT_MAX = 50_000
+const COMBINATORS = ['allOf', 'anyOf', 'oneOf'] as const
 /** The keywords whose schemas apply to the same value as their parent. */
 const IN_PLACE = new Set(['allOf', 'anyOf', 'oneOf', 'if', 'then', 'else', 'dependentSchemas'])
 /** The keywords beside which ajv would refuse valid values, so that `unevaluated…` is not checked there. */
@@ -42,21 +48,18 @@ const UNTRACKED = {
 
 export class Validator {
   readonly #root: Subschema
-  readonly #ajv: Ajv2020
+
   readonly #patterns = new Patterns()
-  readonly #compiled = new Map<Subschema, ValidateFunction>()
+  #kept: { units: Map<Subschema, Check>; size: number; ajv?: Ajv2020 } = { units: new Map(), size: 0 }
   #budget = new Budget()
   #depth = 0
+  /** The subschemas of the unit that is being translated. */
+  #size = 0
   /** The answer for patterns that RE2 cannot run, and whether it was needed. */
   #guess = { matches: true, isUsed: false }
 
   constructor(root: Subschema) {
     this.#root = root
-    this.#ajv = newAjv((pattern, text) => {
-      const matches = this.#patterns.search(pattern, text, this.#budget)
-      this.#guess.isUsed ||= matches === undefined
-      return matches ?? this.#guess.matches
-    })
   }
 
   /** Throws a `SchemaError` unless a value from `JSON.parse` fits the schema. */
@@ -74,28 +77,38 @@ export class Validator {
   #attempt(value: unknown, matches: boolean): Fault | undefined {
     this.#depth = 0
     this.#guess = { matches, isUsed: false }
-    try {
-      return this.#apply(this.#root, value)
-    } catch (error) {
-      if (!isError(error) || error.name !== 'RangeError') throw error
-      throw new SchemaError(
-        'its schema is too complex to check it: move parts of the schema into definitions',
-        { cause: error },
-      )
-    }
+    return this.#apply(this.#root, value)
   }
 
   #apply(schema: Subschema, value: unknown): Fault | undefined {
+    this.#budget.spend()
     this.#budget.requireDepth(this.#depth++)
-    let validate = this.#compiled.get(schema)
-    if (!validate) {
-      this.#budget.spend(10 * COMPILE_STEPS)
-      validate = this.#ajv.compile(this.#translate(schema, 0))
-      this.#compiled.set(schema, validate)
-    }
-    const fault = validate(value) ? undefined : deepestOf(validate.errors!)
+    const fault = (this.#kept.units.get(schema) ?? this.#compile(schema))(value)
     this.#depth--
     return fault
+  }
+
+  #compile(schema: Subschema): Check {
+    this.#size = 0
+    const unit = this.#translate(schema, 0)
+    if (this.#kept.size > KEPT_MAX) this.#kept = { units: new Map(), size: 0 }
+    const kept = this.#kept
+    let check = (unit as { check: Check }).check
+    if (Object.keys(unit).length !== 1) {
+      this.#budget.spend(3 * COMPILE_STEPS + this.#size ** 2)
+      kept.ajv ??= newAjv((pattern, text) => this.#matches(pattern, text))
+      const validate = kept.ajv.compile(unit)
+      check = value => (validate(value) ? undefined : deepestOf(validate.errors!))
+    }
+    kept.size += this.#size
+    kept.units.set(schema, check)
+    return check
+  }
+
+  #matches(pattern: string, text: string): boolean {
+    const matches = this.#patterns.search(pattern, text, this.#budget)
+    this.#guess.isUsed ||= matches === undefined
+    return matches ?? this.#guess.matches
   }
 
   /**
@@ -105,10 +118,14 @@ export class Validator {
   #translate(schema: Subschema, depth: number, beside?: Set<string>): AnySchema {
     const { keywords, place } = schema
     this.#budget.requireDepth(depth)
-    this.#budget.spend(typeof place.json === 'boolean' ? 1 : COMPILE_STEPS)
+    this.#budget.spend(COMPILE_STEPS)
+    this.#size++
     if (typeof place.json === 'boolean') return place.json
+    if (depth > 0 && !beside && this.#size > UNIT_SIZE)
+      return { check: (value: unknown) => this.#apply(schema, value) }
     if (keywords.unevaluatedItems || keywords.unevaluatedProperties) beside ??= new Set()
-    const { own, calls } = sliced(schema, beside !== undefined)
+    const own = { ...keywords }
+    const checks = this.#takeOver(own, beside !== undefined)
     const result: Translation = {}
     for (const [name, value] of Object.entries(own)) {
       beside?.add(name)
@@ -121,14 +138,57 @@ export class Validator {
     }
     for (const [name, others] of Object.entries(UNTRACKED))
       if (others.some(other => beside?.has(other))) delete result[name]
+    if (keywords.properties && !own.properties) result.properties = objectOf(keywords.properties, () => true)
     this.#adapt(result, schema)
-    return { ...result, check: this.#checkOf(keywords, calls) }
+    return { ...result, check: this.#checkOf(own, checks) }
+  }
+
+  /** Removes a reference and wide keywords from `own`, and returns the checks that replace them. */
+  #takeOver(own: Keywords, isWatched: boolean): Check[] {
+    const checks: Check[] = []
+    const { $ref, properties } = own
+    if ($ref && isWatched) own.allOf = [...(own.allOf ?? []), $ref]
+    else if ($ref) checks.push(value => this.#apply($ref, value))
+    if (properties && properties.size > UNIT_SIZE) {
+      this.#budget.spend(properties.size)
+      delete own.properties
+      checks.push(value => this.#eachProperty(properties, value))
+    }
+    for (const name of COMBINATORS) {
+      const members = own[name]
+      if (!members || members.length <= UNIT_SIZE || isWatched) continue
+      delete own[name]
+      checks.push(value => this.#combine(name, members, value))
+    }
+    return checks
+  }
+
+  #eachProperty(properties: ReadonlyMap<string, Subschema>, value: unknown): Fault | undefined {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined
+    for (const [name, member] of Object.entries(value)) {
+      this.#budget.spend()
+      const fault = properties.has(name) ? this.#apply(properties.get(name)!, member) : undefined
+      if (fault) return { ...fault, path: `.${name}${fault.path}` }
+    }
+    return undefined
+  }
+
+  #combine(name: (typeof COMBINATORS)[number], members: Subschema[], value: unknown): Fault | undefined {
+    let matches = 0
+    for (const member of members) {
+      const fault = this.#apply(member, value)
+      if (fault ? name === 'allOf' : name === 'anyOf') return fault
+      if (!fault) matches++
+    }
+    if (name === 'allOf' || matches === 1) return undefined
+    return { path: '', problem: `matches ${matches} of the schemas in \`${name}\`` }
   }
 
   /** Returns the value of a keyword for ajv, or undefined if ajv does not check it. */
   #keyword(name: string, value: unknown, inner: (schema: Subschema) => AnySchema): unknown {
     const list = (names: Set<string>) => {
-      this.#budget.spend(names.size * (name === 'required' ? 1 : COMPILE_STEPS))
+      this.#budget.spend(names.size)
+      if (name !== 'required') this.#size += names.size
       return [...names]
     }
     switch (syntaxOf(name)) {
@@ -174,7 +234,7 @@ export class Validator {
     if (patterns.length > 0) result.patternProperties = Object.fromEntries(patterns)
   }
 
-  #checkOf(keywords: Keywords, calls: readonly Subschema[]): Check {
+  #checkOf(keywords: Keywords, checks: readonly Check[]): Check {
     const keysOf = (values: readonly Json[]) =>
       new Set(values.map(one => this.#keyOf(JSON.parse(printJson(one)), 0)))
     const choices = keywords.enum && keysOf(keywords.enum)
@@ -202,8 +262,8 @@ export class Validator {
         new Set(value.map(item => this.#keyOf(item, 0))).size < value.length
       )
         return { path: '', problem: 'must not have an item twice' }
-      for (const target of calls) {
-        const fault = this.#apply(target, value)
+      for (const check of checks) {
+        const fault = check(value)
         if (fault) return fault
       }
       return undefined
@@ -222,21 +282,6 @@ export class Validator {
   }
 }
 
-/** Returns the keywords that ajv compiles together, and the schemas that are applied on their own. */
-function sliced({ keywords, place }: Subschema, inlines: boolean): { own: Keywords; calls: Subschema[] } {
-  const own = { ...keywords }
-  const calls = keywords.$ref && !inlines ? [keywords.$ref] : []
-  if (keywords.$ref && inlines) own.allOf = [...(own.allOf ?? []), keywords.$ref]
-  const properties = [...(keywords.properties ?? [])]
-  if (properties.length > WIDTH_MAX) {
-    for (let start = 0; start < properties.length; start += WIDTH_MAX)
-      calls.push({ place, keywords: { properties: new Map(properties.slice(start, start + WIDTH_MAX)) } })
-    const any = { place: { ...place, json: true }, keywords: {} }
-    own.properties = new Map(properties.map(([name]) => [name, any]))
-  }
-  return { own, calls }
-}
-
 /** Returns the number of tests that ajv makes for a schema, without those of its subschemas. */
 function widthOf(keywords: Keywords): number {
   const { properties, required, dependentRequired, dependentSchemas, allOf, anyOf, oneOf, prefixItems } =
@@ -249,7 +294,7 @@ function widthOf(keywords: Keywords): number {
     ...(dependentRequired?.values() ?? []),
   ]
   // A branch that fails costs more, because ajv describes its error.
-  const branches = [allOf, anyOf, oneOf, prefixItems].reduce((sum, list) => sum + 2 * (list?.length ?? 0), 0)
+  const branches = [allOf, anyOf, oneOf, prefixItems].reduce((sum, list) => sum + 4 * (list?.length ?? 0), 0)
   return sets.reduce((sum, set) => sum + (set?.size ?? 0), branches)
 }
 

@@ -1,0 +1,114 @@
+/** Tests the format on random schemas and payloads. ajv, given the schema as it is, is a second opinion. */
+import { Ajv } from 'ajv'
+import { Ajv2020 } from 'ajv/dist/2020.js'
+import { expect, test } from 'vitest'
+import { byEffort } from '../../../test/support/effort.ts'
+import { pairOf } from '../../../test/support/json-schema-pairs.ts'
+import { broken } from '../../../test/support/mutations.ts'
+import { forEachSeed } from '../../../test/support/seeds.ts'
+import { type Random, SeededRandom } from '../../base/random.ts'
+import { Budget, SchemaError } from '../format.ts'
+import { jsonSchema } from './json-schema.ts'
+
+const SEEDS = byEffort({ quick: 12, ci: 300, long: 30_000 })
+const options = { timeout: byEffort({ quick: 10_000, ci: 60_000, long: 1_200_000 }) }
+
+/** Returns undefined if the action throws a `SchemaError`. Any other error fails the test. */
+function attempt<T>(action: () => T): T | undefined {
+  try {
+    return action()
+  } catch (error) {
+    if (error instanceof SchemaError) return undefined
+    throw error
+  }
+}
+
+function randomValue(random: Random, depth = 0): unknown {
+  const pick = <T>(values: T[]) => values[random.below(values.length)]!
+  const inner = () => Array.from({ length: random.below(4) }, () => randomValue(random, depth + 1))
+  const choice = random.below(depth < 3 ? 4 : 2)
+  if (choice < 2) return pick([null, true, 0, 1, 2, 6, -1, 2.5, 100, '', 'a', 'b', 'x-1', '😀😀'])
+  if (choice === 2) return inner()
+  return Object.fromEntries(inner().map(value => [pick(['a', 'b', 'c', 'id', 'x-1', '10', 'é/~']), value]))
+}
+
+test('only a SchemaError comes out of broken schemas and payloads', options, () =>
+  forEachSeed(SEEDS, seed => {
+    const random = new SeededRandom(seed)
+    const { older, newer } = pairOf(random)
+    const stored = attempt(() => jsonSchema.parse(older, new Budget(), 'stored'))
+    for (let round = 0; round < 10; round++) {
+      const text =
+        round === 0
+          ? newer.text
+          : broken(Buffer.from(newer.text), random, () => Buffer.from(older.text)).toString()
+      const checks = round % 2 ? 'new' : 'stored'
+      const schema = attempt(() => jsonSchema.parse({ ...newer, text }, new Budget(), checks))
+      if (!schema) continue
+      const again = jsonSchema.parse({ ...newer, text: schema.canonical() }, new Budget(), checks)
+      expect(again.canonical()).toBe(schema.canonical())
+      if (stored) jsonSchema.differences(schema, stored, 'reader', new Budget())
+      if (stored) jsonSchema.differences(stored, schema, 'writer', new Budget())
+      const payload = Buffer.from(JSON.stringify(randomValue(random)))
+      for (const bytes of [payload, broken(payload, random, () => payload)]) {
+        const json = attempt(() => schema.toJson(bytes, [], new Budget()))
+        if (json === undefined) continue
+        const encoded = schema.encode(json, [], new Budget())
+        expect(schema.decode(encoded, [], new Budget())).toEqual(schema.decode(bytes, [], new Budget()))
+      }
+    }
+  }),
+)
+
+test('a schema is compatible with itself', options, () =>
+  forEachSeed(SEEDS, seed => {
+    const { newer } = pairOf(new SeededRandom(seed))
+    const [one, other] = [0, 1].map(() => attempt(() => jsonSchema.parse(newer, new Budget())))
+    if (one) expect(jsonSchema.differences(one, other!, 'reader', new Budget())).toEqual([])
+  }),
+)
+
+/**
+ * The schemas that ajv alone reads in another way: look-aheads, decimal fractions, other drafts, and
+ * `contains` beside a tuple.
+ */
+const DEPARTURES = [/\(\?!/, /"multipleOf":0\.1/, /draft-0[46]|org\/schema/, /^(?=.*"contains).*[iI]tems":\[/]
+const MODERN_DEPARTURES = [/"dependencies/, /unevaluated/]
+/** ajv does not ignore the keywords beside a reference. */
+const CLASSIC_DEPARTURES = [/"\$ref":"[^"]*",|,"\$ref/]
+
+test('a payload is valid exactly if ajv alone finds it valid', options, () =>
+  forEachSeed(SEEDS, seed => {
+    const random = new SeededRandom(seed)
+    const { text } = pairOf(random).older
+    const schema = attempt(() => jsonSchema.parse({ text, dependencies: [] }, new Budget()))
+    const canonical = schema?.canonical() ?? ''
+    const isModern = canonical.includes('draft/20')
+    if (
+      !schema ||
+      [...DEPARTURES, ...(isModern ? MODERN_DEPARTURES : CLASSIC_DEPARTURES)].some(one => one.test(canonical))
+    )
+      return
+    const ajv = new (isModern ? Ajv2020 : Ajv)({
+      strict: false,
+      meta: false,
+      validateSchema: false,
+      logger: false,
+    })
+    const plain = JSON.parse(canonical)
+    for (let round = 0; round < 20; round++) {
+      const value = randomValue(random)
+      let isValid: boolean
+      try {
+        isValid = ajv.validate(plain, value)
+      } catch {
+        // ajv alone refuses some schemas, and has no limit of depth.
+        return
+      }
+      const json = JSON.stringify(value)
+      expect(attempt(() => schema.encode(json, [], new Budget())) !== undefined, `${json} for ${text}`).toBe(
+        isValid,
+      )
+    }
+  }),
+)
