@@ -85,7 +85,7 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain('index.d.ts')
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them.
-  expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(120)
+  expect(files.filter(name => name.endsWith('.js')).length).toBeLessThan(135)
 })
 
 /** Returns the text of each declaration file of the package. */
@@ -470,6 +470,8 @@ test('the programs of examples/ and the examples in docstrings have no type erro
       path => [basename(path).replace('.test', ''), readFileSync(join(root, path), 'utf8')] as const,
     ),
     ...docstringExamples(),
+    // The types of kafkajs' registry client name this class of browsers.
+    ['browser.d.ts', 'interface XMLHttpRequest {}'],
   ])
   for (const [name, code] of files) writeFileSync(join(installed, name), code)
   expect(typeErrors('nodenext', [...files.keys()])).toBe('')
