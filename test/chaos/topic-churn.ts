@@ -4,6 +4,7 @@
  */
 import type { Address } from '../../src/base/network.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
+import { SCHEMAS_TOPIC } from '../workloads/schemas/workload.ts'
 import type { History } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'
 
@@ -38,11 +39,12 @@ export class TopicChurn {
     await this.#delete(event)
   }
 
-  /** Deletes the topics of earlier rounds. None of them may come back. */
+  /** Deletes the topics of earlier rounds. None of them may come back. The registry keeps its schemas. */
   async deleteAll(): Promise<void> {
     const topics = await this.#rotating.client.refresh(null)
     for (const { name, partitions, isInternal } of topics)
-      if (!isInternal) await this.#delete({ topic: name, partitions: partitions.length })
+      if (!isInternal && name !== SCHEMAS_TOPIC)
+        await this.#delete({ topic: name, partitions: partitions.length })
   }
 
   close(): void {

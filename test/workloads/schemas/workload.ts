@@ -41,7 +41,6 @@ const PRODUCE_MS = 2_000
 /** Time in which each broker must answer after the faults. */
 const ANSWER_MS = 15_000
 /** The second writer has its own context and range of ids, so that the two registries never collide. */
-const OTHER_CONTEXT = ':.other:'
 const OTHER_IDS = 1_000_000
 const UNKNOWN_ID = 999_999
 
@@ -180,7 +179,7 @@ export class SchemaWorkload {
     const { clock, random } = this.#stage
     await client.requireTopic(SCHEMAS_TOPIC)
     const producer = new Producer(client)
-    const subject = `${OTHER_CONTEXT}${this.#newSubject()}`
+    const subject = `:.beside-${this.topic}:${this.#newSubject()}`
     this.#otherSubject = subject
     for (let version = 1; !this.#actors.isStopped && !this.#isFull(subject); version++) {
       const schema = this.#newSchema('number')
