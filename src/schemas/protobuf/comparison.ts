@@ -3,7 +3,7 @@
  *
  * Messages are paired by name, fields by number, and oneofs by name. Enums, groups, extensions, options and
  * services are never compared. An imported message counts only if a field uses it. Each pair of these is
- * compared once, from a queue, so neither cycles nor long chains of messages cost more than their size.
+ * compared once, from a queue, so neither diamonds nor long chains of messages cost more than their size.
  */
 import type { Budget, Difference } from '../format.ts'
 import { isMapEntry, type SymbolTable, type TypeDeclaration } from './symbol-table.ts'
@@ -22,6 +22,15 @@ interface Place {
   readonly name: string
   readonly readerScope: string
   readonly writerScope: string
+}
+
+/** Two messages, of which at least one is imported, and the pair whose field has led to them. */
+interface Pair {
+  readonly reader: TypeDeclaration
+  readonly writer: TypeDeclaration
+  /** Whether the writer's message was being compared already. Only its nested messages count then. */
+  readonly isOpen: boolean
+  readonly parent: Pair | undefined
 }
 
 /** A field's type, in which the entry message of a map is the map. */
@@ -52,9 +61,11 @@ class Comparison {
   #count = 0
   /** The writer's messages that are being compared. Confluent's registry skips their fields if they recur. */
   readonly #open = new Set<Message>()
-  readonly #visited = new Map<TypeDeclaration, Set<TypeDeclaration>>()
+  /** The pairs so far, by the writer's and then by the reader's message. */
+  readonly #visited = new Map<TypeDeclaration, Map<TypeDeclaration, Pair>>()
   /** The pairs of imported messages that wait, while one of them is compared. */
-  #queue: [reader: TypeDeclaration, writer: TypeDeclaration][] | undefined
+  readonly #queue: Pair[] = []
+  #current: Pair | undefined
 
   constructor(reader: LinkedFile, writer: LinkedFile, isReaderNew: boolean, budget: Budget) {
     this.#reader = reader
@@ -95,10 +106,11 @@ class Comparison {
     }
   }
 
-  #message(reader: Message, writer: Message, place: Place): void {
-    const isOpen = this.#open.has(writer)
-    this.#open.add(writer)
-    if (!isOpen) this.#fields(reader, writer, place)
+  #message(reader: Message, writer: Message, place: Place, isOpen = this.#open.has(writer)): void {
+    if (!isOpen) {
+      this.#open.add(writer)
+      this.#fields(reader, writer, place)
+    }
     this.#nested(reader.messages, writer.messages, place)
     if (!isOpen) this.#open.delete(writer)
   }
@@ -217,18 +229,33 @@ class Comparison {
   #areImportsCompatible(reader: TypeDeclaration, writer: TypeDeclaration): boolean {
     if (reader === writer || (reader.file === this.#reader.file && writer.file === this.#writer.file))
       return true
-    const partners = this.#visited.get(reader) ?? new Set()
-    if (partners.has(writer)) return true
-    this.#visited.set(reader, partners.add(writer))
-    if (this.#queue) return this.#queue.push([reader, writer]) > 0
+    const pairs = this.#visited.get(writer)
+    const earlier = pairs?.get(reader)
+    if (earlier && !earlier.isOpen) return true
+    const isOpen = this.#open.has(writer.node as Message) || (pairs !== undefined && this.#isOnPath(writer))
+    if (earlier && isOpen) return true
+    const pair = { reader, writer, isOpen, parent: this.#current }
+    this.#visited.set(writer, (pairs ?? new Map()).set(reader, pair))
+    this.#queue.push(pair)
+    if (this.#current) return true
     const count = this.#count
-    this.#queue = [[reader, writer]]
-    for (const [a, b] of this.#queue) {
-      const place = { name: localName(a), readerScope: a.fullName, writerScope: b.fullName }
-      this.#message(a.node as Message, b.node as Message, place)
+    for (this.#current of this.#queue) {
+      const { reader, writer, isOpen } = this.#current
+      const place = { name: localName(reader), readerScope: reader.fullName, writerScope: writer.fullName }
+      this.#message(reader.node as Message, writer.node as Message, place, isOpen)
     }
-    this.#queue = undefined
+    this.#current = undefined
+    this.#queue.length = 0
     return this.#count === count
+  }
+
+  /** Returns whether the search has come through a message of the writer, which is then open too. */
+  #isOnPath(writer: TypeDeclaration): boolean {
+    for (let pair = this.#current; pair; pair = pair.parent) {
+      this.#budget.spend()
+      if (pair.writer === writer) return true
+    }
+    return false
   }
 
   /** Returns items by one of their properties. Of two items with the same value, the last one counts. */
@@ -241,6 +268,7 @@ class Comparison {
 
   #report(kind: string, place: Place, member: string, advice: string): void {
     if (++this.#count > DIFFERENCES_MAX) return
+    this.#budget.spend(advice.length >> 4)
     const path = `#/${place.name.replaceAll('.', '/')}${member && `/${member}`}`
     this.#differences.push({ kind, path, advice })
   }

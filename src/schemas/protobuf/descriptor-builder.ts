@@ -71,7 +71,8 @@ export class DescriptorBuilder {
     this.#budget.spend(10)
     const scope = qualify(outer, message.name)
     const nestedType = message.messages.map(nested => this.#message(nested, scope))
-    const noOptions = this.#isProtoc ? undefined : create(wkt.OneofOptionsSchema)
+    // Confluent's oneofs and ranges always have a message of options, if only an empty one.
+    const noOptions = this.#isProtoc ? undefined : {}
     const oneofDecl = message.oneofs.map(({ name, options }) => ({
       name,
       options: optionsToDescriptor(wkt.OneofOptionsSchema, options) ?? noOptions,
@@ -97,7 +98,7 @@ export class DescriptorBuilder {
       enumType: message.enums.map(node => this.#enum(node)),
       extension: this.#extensions(message, scope),
       extensionRange: message.extensions.flatMap(({ ranges, options }) => {
-        const shared = optionsToDescriptor(wkt.ExtensionRangeOptionsSchema, options)
+        const shared = optionsToDescriptor(wkt.ExtensionRangeOptionsSchema, options) ?? noOptions
         return ranges.map(range => ({ ...boundsOf(range, 1), options: shared }))
       }),
       ...reservedOf(message.reserved, 1),
@@ -106,7 +107,7 @@ export class DescriptorBuilder {
   }
 
   #field({ label, type, name, number, options }: Field, scope: string): FieldInit {
-    this.#budget.spend(5 + 5 * options.length)
+    this.#budget.spend(4 + 4 * options.length + (scope.length >> 5))
     return {
       name,
       number,

@@ -27,6 +27,7 @@ const KEPT: Record<string, string> = {
   ServiceOptions: 'deprecated features',
   MethodOptions: 'deprecated idempotency_level features',
   ExtensionRangeOptions: 'declaration features verification',
+  FeatureSupport: 'edition_introduced edition_deprecated deprecation_warning edition_removed',
   FeatureSet: 'field_presence enum_type repeated_field_encoding utf8_validation message_encoding json_format',
 }
 
@@ -140,7 +141,7 @@ export function optionsToDescriptor<Desc extends DescMessage>(
   })
   const meta = byName.get(META_NAMES[schema.name] ?? '')
   const bytes = meta && writeParts(mergeOptions(meta), META_FIELDS)
-  if (bytes?.length) {
+  if (bytes) {
     const data = new BinaryWriter().bytes(bytes).finish()
     message.setUnknown([{ no: META_NUMBER, wireType: WireType.LengthDelimited, data }])
   } else if (!fieldsOf(schema).some(field => message.isSet(field))) return undefined

@@ -44,7 +44,6 @@ export class OptionNormalizer {
     if (options.length === 0) return options
     const mergeable = new Set<string>()
     const resolved = options.map(option => {
-      this.#budget.spend(1 + ((option.name.length + option.path.join('').length) >> 5))
       const found = option.isCustom && this.#symbols.extension(option.name, this.#scope, this.#budget)
       if (!found) return option
       if (found.node.label !== 'repeated') mergeable.add(found.fullName)
@@ -73,14 +72,13 @@ export class OptionNormalizer {
   }
 
   #value(value: OptionValue): OptionValue {
-    this.#budget.spend(1 + ('text' in value ? value.text.length >> 5 : 0))
+    this.#budget.spend()
     if (value.kind === 'number') return { kind: 'number', text: normalizeNumber(value.text, this.#budget) }
     if (value.kind === 'list')
       return value.items.length === 1 ? this.#value(value.items[0]!) : this.#list(value.items)
     if (value.kind !== 'message') return value
     const members = new Map<string, OptionValue>()
     for (const [written, member] of value.members) {
-      this.#budget.spend(1 + (written.length >> 5))
       const found =
         written.startsWith('[') && this.#symbols.extension(written.slice(1, -1), this.#scope, this.#budget)
       const name = found ? `[${found.fullName}]` : written

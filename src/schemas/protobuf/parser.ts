@@ -108,13 +108,19 @@ class Parser {
       else if (word === 'enum') message.enums.push(this.#enum())
       else if (word === 'extend') message.extends.push(this.#extend())
       else if (word === 'oneof') message.oneofs.push(this.#oneof())
-      else if (word !== 'extensions') this.#labeledField(word, message.fields, message.groups)
-      else {
-        const ranges = this.#separated(() => this.#range())
-        message.extensions.push(this.#ended({ ranges, options: this.#optionList() }))
-      }
+      else if (word === 'extensions') message.extensions.push(this.#extensions())
+      else this.#labeledField(word, message.fields, message.groups)
     })
     return message
+  }
+
+  #extensions(): Message['extensions'][number] {
+    const ranges = this.#separated(() => this.#range())
+    const [steps, start] = [this.#budget.steps, this.#scanner.position]
+    const options = this.#optionList()
+    // The normalized text and the descriptor repeat the options for each range.
+    this.#budget.spend((ranges.length - 1) * (this.#budget.steps - steps + this.#scanner.position - start))
+    return this.#ended({ ranges, options })
   }
 
   #oneof(): Oneof {
@@ -249,6 +255,7 @@ class Parser {
     if (this.#scanner.peek() !== 't') return { first, last: undefined }
     this.#scanner.keyword('to')
     const word = this.#scanner.word('a number or "max"')
+    if (/^0x/i.test(word)) this.#scanner.fail('write the end of the range in decimal digits')
     return { first, last: word === 'max' ? FIELD_NUMBER_MAX : this.#scanner.integer(word) }
   }
 

@@ -18,6 +18,8 @@ interface Layout {
   readonly required: DescField[]
   /** The steps that the library takes to build the message and its JSON, even if it is empty. */
   readonly weight: number
+  /** The steps for each field in the payload. The library goes through them again for each extension. */
+  readonly fieldWeight: number
 }
 
 interface Slot {
@@ -80,7 +82,7 @@ export class PayloadChecker {
     const start = this.#position
     const present = layout?.required.length ? new Set<number>() : undefined
     while (group !== 0 || this.#position < end) {
-      this.#budget.spend()
+      this.#budget.spend(this.#isForDecoding && layout ? layout.fieldWeight : 1)
       const tag = this.#varint(end)
       if (tag < 8 || tag > 0xffff_ffff) this.#fail('a field has an impossible number')
       const [number, wireType] = [tag >>> 3, tag & 7]
@@ -179,6 +181,7 @@ export class PayloadChecker {
         type,
         slots: new Map(fields.map(field => [field.number, slotOf(field, type)])),
         required: type.fields.filter(isRequired),
+        fieldWeight: 1 + ((fields.length - type.fields.length) >> 4),
         weight: 2 + (type.fields.reduce((sum, { jsonName }) => sum + 8 + jsonName.length, 0) >> 5),
       }
       this.#layouts.set(type, layout)
@@ -199,7 +202,13 @@ function slotOf(field: DescField | DescExtension, parent: DescMessage): Slot {
     [1, { ...plainSlot(field, `${name}.key`, field.mapKey as number), message: undefined }],
     [2, plainSlot(field, `${name}.value`, valueType as number)],
   ])
-  const layout = { type: parent, slots, required: [], weight: 2 + ((field.message?.fields.length ?? 0) >> 1) }
+  const layout = {
+    type: parent,
+    slots,
+    required: [],
+    fieldWeight: 1,
+    weight: 2 + ((field.message?.fields.length ?? 0) >> 1),
+  }
   return { ...plainSlot(field, name, Type.MESSAGE), message: undefined, layout }
 }
 
@@ -212,7 +221,7 @@ function plainSlot(field: DescField | DescExtension, name: string, type: Type): 
     isRequired: isRequired(field),
     isUtf8: type === Type.STRING && field.utf8Validation,
     message: field.message,
-    weight: 1 + (field.enum ? weightOfEnum(field.enum) : 0),
+    weight: 1 + (field.jsonName.length >> 6) + (field.enum ? weightOfEnum(field.enum) : 0),
     layout: undefined,
   }
 }

@@ -41,6 +41,10 @@ export class Scanner {
     }
   }
 
+  get position(): number {
+    return this.#position
+  }
+
   get isAtString(): boolean {
     const char = this.peek()
     return char === '"' || char === "'"
