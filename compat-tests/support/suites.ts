@@ -41,6 +41,7 @@ export const isLong = oneOf(
   'group-protocols/cluster.test.ts',
   'helm/chart.test.ts',
   'mirror-maker/**',
+  'registry/buf.test.ts',
   'security/{rights,rules,tools}.test.ts',
   'share-groups/cluster.test.ts',
   'transactions/{epochs,streams-cluster}.test.ts',
