@@ -187,3 +187,16 @@ test('a schema of 1 MiB is read, compared and used within the default limits', {
   expect(compare(schema, schema)).toEqual([])
   expect(() => check(schema, { n1049: { n19: 1 } })).toThrow('`n1049.n19` must be string,null')
 })
+
+test('the steps for a value of a recursive `oneOf` grow with its size, even if the discriminator comes last', () => {
+  const branch = (type: string) => ({ properties: { args: { items: { $ref: '#' } }, type: { const: type } } })
+  const text = JSON.stringify({ oneOf: ['a', 'b', 'c', 'd', 'e'].map(branch) })
+  const schema = jsonSchema.parse({ text, dependencies: [] }, new Budget())
+  const stepsFor = (depth: number) => {
+    const budget = new Budget()
+    schema.check(Buffer.from(`${'{"args":['.repeat(depth)}${'],"type":"e"}'.repeat(depth)}`), [], budget)
+    return budget.steps
+  }
+  stepsFor(2) // compiles the schema
+  expect(stepsFor(40)).toBeLessThan(2.2 * stepsFor(20))
+})

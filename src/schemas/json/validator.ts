@@ -52,6 +52,7 @@ export class Validator {
   readonly #patterns = new Patterns()
   #kept: { units: Map<Subschema, Check>; size: number; ajv?: Ajv2020 } = { units: new Map(), size: 0 }
   #budget = new Budget()
+  readonly #verdicts = new Map<Subschema, Map<object, Fault | undefined>>()
   #depth = 0
   /** The subschemas of the unit that is being translated. */
   #size = 0
@@ -77,7 +78,11 @@ export class Validator {
   #attempt(value: unknown, matches: boolean): Fault | undefined {
     this.#depth = 0
     this.#guess = { matches, isUsed: false }
-    return this.#apply(this.#root, value)
+    try {
+      return this.#apply(this.#root, value)
+    } finally {
+      this.#verdicts.clear()
+    }
   }
 
   #apply(schema: Subschema, value: unknown): Fault | undefined {
@@ -86,6 +91,15 @@ export class Validator {
     const fault = (this.#kept.units.get(schema) ?? this.#compile(schema))(value)
     this.#depth--
     return fault
+  }
+
+  /** Follows a reference once for each value. The branches of a recursive `oneOf` all lead to the same. */
+  #follow(target: Subschema, value: unknown): Fault | undefined {
+    if (typeof value !== 'object' || value === null) return this.#apply(target, value)
+    if (!this.#verdicts.has(target)) this.#verdicts.set(target, new Map())
+    const verdicts = this.#verdicts.get(target)!
+    if (!verdicts.has(value)) verdicts.set(value, this.#apply(target, value))
+    return verdicts.get(value)
   }
 
   #compile(schema: Subschema): Check {
@@ -148,7 +162,7 @@ export class Validator {
     const checks: Check[] = []
     const { $ref, properties } = own
     if ($ref && isWatched) own.allOf = [...(own.allOf ?? []), $ref]
-    else if ($ref) checks.push(value => this.#apply($ref, value))
+    else if ($ref) checks.push(value => this.#follow($ref, value))
     if (properties && properties.size > UNIT_SIZE) {
       this.#budget.spend(properties.size)
       delete own.properties
