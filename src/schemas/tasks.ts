@@ -139,8 +139,6 @@ export const compareSchemas = task(
   },
 )
 
-/** Steps that each byte of a payload adds to the budget of its batch. */
-const STEPS_PER_BYTE = 32
 /** Number of invalid payloads after which the others are not looked at. */
 const FAULTS_MAX = 100
 
@@ -155,12 +153,14 @@ export const checkPayloads = task(
       messages: readonly { source: KeyedSource; indexes: MessageIndexes }[]
       bytes: Buffer
       spans: Int32Array
+      /** The budget of all payloads together. */
+      stepsMax: number
     },
   ) => {
-    const { messages, bytes, spans, limits } = job
+    const { messages, bytes, spans, limits, stepsMax } = job
     const schemas: (Schema | Fault)[] = []
     for (const { source } of messages) schemas.push(await parse(source, job).catch(faultOf))
-    const budget = new Budget({ ...limits, stepsMax: limits.stepsMax + STEPS_PER_BYTE * bytes.length })
+    const budget = new Budget({ ...limits, stepsMax })
     const faults: (Fault & { payload: number })[] = []
     for (let at = 0; at < spans.length && faults.length < FAULTS_MAX && !faults.at(-1)?.limit; at += 3) {
       const schema = schemas[spans[at]!]!

@@ -90,6 +90,15 @@ test('a full registry refuses schemas, and deletes give all their bytes back', (
   })
 })
 
+test('a config that exists cannot grow beyond the limit, but its level can change', () => {
+  const limit = 'loggerhead.schemas.bytes.max'
+  return reach(limit, 650, async scene => {
+    for (const compatibility of ['NONE', 'BACKWARD_TRANSITIVE'])
+      expect(await scene.call(1, 'PUT /config/a', { compatibility })).toEqual({ compatibility })
+    return scene.call(1, 'PUT /config/a', { alias: 'b'.repeat(100) })
+  })
+})
+
 test('a large body is parsed by a task, which refuses one with too many values', () =>
   RegistryScene.play(
     async scene => {

@@ -6,7 +6,7 @@
  *     kind  receiver     content       response
  *     1     controller                 nothing. The caller then knows every topic that existed before
  *     2     leader                     end of what is committed (8 bytes)
- *     3     leader       offset (8)    `end`, `committedEnd` and `edition` (8 each), and the batches
+ *     3     leader       offset (8)    `end`, `committedEnd`, `edition`, start of the log (8 each), batches
  *     4     leader       any           the response of the service
  */
 import { pause, withinTime } from '../../base/clock.ts'
@@ -18,7 +18,7 @@ import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { NewRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch, iterateRecords } from '../../protocol/record.ts'
-import { batchBytesOf, isControl } from '../../protocol/record-batch.ts'
+import { batchBytesOf, isControl, NO_PRODUCER_ID, producerIdOf } from '../../protocol/record-batch.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
 import type { BrokerContext } from '../context.ts'
 import { logSettingsOf, partitionRulesOf } from '../settings/topic-settings.ts'
@@ -27,7 +27,7 @@ import type { LogPlace, SharedLog, SharedPart, SharedRecord, SharedTopic, TopicF
 
 const [KNOW_TOPICS, READ_INDEX, READ, CALL] = [1, 2, 3, 4]
 const TOPIC_ID_BYTES = 16
-const PART_HEAD_BYTES = 24
+const PART_HEAD_BYTES = 32
 const TIMEOUT_MS = 5_000
 const RETRY_MS = 20
 /** A reader applies this much in one turn of the event loop. */
@@ -119,10 +119,20 @@ export class PartitionSharedLog implements SharedLog {
     })
     const records: SharedRecord[] = []
     for (let at = PART_HEAD_BYTES; at < response.length; at += batchBytesOf(response, at)) {
+      // A marker without a producer skips the offsets of lost records; see `offset-jump`.
+      const marker = isControl(response, at) && {
+        key: null,
+        isLoss: producerIdOf(response, at) === NO_PRODUCER_ID,
+      }
       for (const record of iterateRecords(response, at))
-        if (record.offset >= offset) records.push(isControl(response, at) ? { ...record, key: null } : record)
+        if (record.offset >= offset) records.push(marker ? { ...record, ...marker } : record)
     }
     const field = (index: number) => readUnsigned(response, 8 * index)
+    const start = Math.min(field(3), records[0]?.offset ?? field(0))
+    if (start > offset) {
+      const timestamp = records[0]?.timestamp ?? this.#parts.clock.wall()
+      records.unshift({ offset: start - 1, timestamp, key: null, value: null, isLoss: true })
+    }
     return { records, end: field(0), committedEnd: field(1), edition: field(2) }
   }
 
@@ -176,10 +186,17 @@ export class PartitionSharedLog implements SharedLog {
     const offset = Math.max(from, partition.log.startOffset)
     const edition = this.#editionOf(partition)
     const slice =
-      offset < partition.log.committedEnd ? await readPart(partition, offset, READ_BYTES) : undefined
+      offset < partition.log.committedEnd
+        ? await readPart(partition, offset, READ_BYTES).catch(refuseAsStorage)
+        : undefined
     // After a compaction during the read, nobody knows which edition the batches have. The caller asks again.
     const kept = edition === this.#editionOf(partition) ? slice : undefined
-    const head = [kept?.nextOffset ?? offset, partition.log.committedEnd, edition].map(int64)
+    const head = [
+      kept?.nextOffset ?? offset,
+      partition.log.committedEnd,
+      edition,
+      partition.log.startOffset,
+    ].map(int64)
     const response = Buffer.concat([...head, ...(kept?.parts ?? [])])
     for (const ref of slice?.refs ?? []) ref.release()
     return response
@@ -234,6 +251,12 @@ export class PartitionSharedLog implements SharedLog {
     }
     throw failure
   }
+}
+
+function refuseAsStorage(error: unknown): never {
+  throw errorCodeOf(error) === ErrorCode.UNKNOWN_SERVER_ERROR
+    ? new KafkaError('KAFKA_STORAGE_ERROR', (error as Error).message)
+    : error
 }
 
 function int64(value: number): Buffer {

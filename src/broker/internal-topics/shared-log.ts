@@ -30,6 +30,8 @@ export interface SharedRecord {
   readonly timestamp: number
   readonly key: Buffer | null
   readonly value: Buffer | null
+  /** Whether records before it are lost: to a restore, a repair, a forced recovery, or retention. */
+  readonly isLoss?: boolean
 }
 
 /** Some whole batches of one replica. */

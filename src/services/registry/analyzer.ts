@@ -1,6 +1,6 @@
 /**
- * Implements `Analyzer` with worker threads, and remembers its results. One thread serves requests, and one
- * checks payloads, so that a long comparison holds up no producer. Each starts with its first task.
+ * Implements `Analyzer` with worker threads, and remembers its results. One thread serves requests, and two
+ * check payloads, so that a long comparison holds up no producer. Each starts with its first task.
  *
  * Invariant: a task carries at most one large schema beside its subject, or about a mebibyte of small ones,
  * because the event loop must copy them.
@@ -30,6 +30,10 @@ import type { Definition } from './state/schema-definition.ts'
 import type { StoredSchema } from './state/state.ts'
 
 export const TASK_BYTES = 1 << 20
+/** Steps that each byte of a payload adds to the budget of its batch. */
+const STEPS_PER_BYTE = 32
+/** Usual payloads need less than this part of their budget. */
+const QUICK_SHARE = 16
 
 export interface ThreadedAnalyzerOptions {
   readonly limits: Limits
@@ -44,6 +48,7 @@ export class ThreadedAnalyzer {
   readonly #turns: TurnBudget
   readonly #forRequests: Thread
   readonly #forPayloads: Thread
+  readonly #forCostlyPayloads: Thread
   /** Serializers send the same few texts again and again. */
   readonly #prepared = new LRUCache<string, { text: string; identity: string }>({
     maxSize: 16 << 20,
@@ -59,6 +64,7 @@ export class ThreadedAnalyzer {
     this.#turns = new TurnBudget(clock)
     this.#forRequests = openThread()
     this.#forPayloads = openThread()
+    this.#forCostlyPayloads = openThread()
   }
 
   /** Returns the analyzer for one request. It begins no task after a time of the monotonic clock. */
@@ -87,8 +93,14 @@ export class ThreadedAnalyzer {
     return this.#forPayloads.run(nameRecord, { source, indexes, limits: this.#jobLimits })
   }
 
-  checkPayloads(job: Omit<Parameters<typeof checkPayloads.run>[0], 'limits'>) {
-    return this.#forPayloads.run(checkPayloads, { ...job, limits: this.#jobLimits })
+  /** Payloads that take unusually many steps are checked again in another thread, and hold up no others. */
+  async checkPayloads(job: Omit<Parameters<typeof checkPayloads.run>[0], 'limits' | 'stepsMax'>) {
+    const limits = this.#jobLimits
+    const run = (thread: Thread, stepsMax: number) => thread.run(checkPayloads, { ...job, limits, stepsMax })
+    const stepsMax = limits.stepsMax + STEPS_PER_BYTE * job.bytes.length
+    const result = await run(this.#forPayloads, stepsMax / QUICK_SHARE)
+    const isCostly = 'faults' in result && result.faults.at(-1)?.limit === 'stepsMax'
+    return isCostly ? run(this.#forCostlyPayloads, stepsMax) : result
   }
 
   /** Parses the JSON of a large request. */
@@ -120,6 +132,7 @@ export class ThreadedAnalyzer {
   close(): void {
     this.#forRequests.close()
     this.#forPayloads.close()
+    this.#forCostlyPayloads.close()
   }
 
   async #prepare(schema: Resolved, checks: Checks, normalizes: boolean) {

@@ -1,8 +1,9 @@
 import { expect, test, vi } from 'vitest'
 import { RegistryScene, recordWith } from '../../../test/support/registry-scene.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { deleteTopics, growTopics } from '../../client/topics.ts'
+import { deleteTopics, growTopics, trimPartitions } from '../../client/topics.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { records } from './state/records.ts'
 
@@ -10,6 +11,11 @@ const { play } = RegistryScene
 const othersThan = (nodeId: number) => [1, 2, 3].filter(other => other !== nodeId) as [number, number]
 const foreign = (subject: string, id: number, schema: string) =>
   records.schema(subject, 1, id, { schemaType: 'AVRO', schema }, false)
+
+async function restartAll(cluster: SimulatedCluster): Promise<void> {
+  await Promise.all(cluster.nodes.map(nodeId => cluster.brokers.get(nodeId)!.close()))
+  await Promise.all(cluster.nodes.map(nodeId => cluster.start(nodeId)))
+}
 
 test('reads and refused writes create no topic, and the first schema creates a compacted one', () =>
   play(async scene => {
@@ -243,4 +249,62 @@ test('an import never replaces a version that has another id', () =>
       error_code: 42205,
     })
     expect(await scene.call(1, 'GET /schemas/ids/1')).toMatchObject({ schema: '"int"' })
+  }))
+
+test('a subject that names the default context twice is that subject, with its versions and its mode', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"int"')
+    expect(await scene.register(1, ':.::.:orders', '"string"')).toMatchObject({ error_code: 40901 })
+    expect(await scene.register(1, ':.::.::.x:orders', '"string"')).toMatchObject({ id: 1, version: 1 })
+    expect(await scene.call(2, 'GET /subjects')).toEqual([':.x:orders', 'orders'])
+  }))
+
+test('ids jump after the beginning of the topic was deleted', () =>
+  play(async scene => {
+    const { cluster } = scene
+    await scene.register(1, 'orders', '"int"')
+    await scene.configure('_schemas', { 'cleanup.policy': 'delete' })
+    await cluster.client.requireTopic('_schemas')
+    await trimPartitions(cluster.client, [{ topic: '_schemas', partition: 0, offset: 1 }])
+    await scene.configure('_schemas', { 'cleanup.policy': 'compact' })
+    await restartAll(cluster)
+    expect((await scene.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)
+  }))
+
+test('ids jump after a repair has cut a few records', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"int"')
+    const { replica, log } = scene.cluster.brokers
+      .get(scene.leader)!
+      .context.cluster.partitions.find('_schemas', 0)!
+    vi.spyOn(replica, 'jump', 'get').mockReturnValue({
+      lostSinceMs: 0,
+      term: replica.term,
+      offset: log.endOffset + 1,
+    })
+    expect((await scene.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)
+  }))
+
+test('the ids of a deleted topic stay used after a restart, once the new topic has a record', () =>
+  play(async scene => {
+    for (const subject of ['orders', ':.x:orders']) await scene.register(1, subject, '"int"')
+    for (const nodeId of [1, 2, 3]) await scene.call(nodeId, 'GET /subjects')
+    await deleteTopics(scene.cluster.client, ['_schemas'])
+    await scene.register(1, 'orders', '"long"')
+    await restartAll(scene.cluster)
+    expect(await scene.register(1, ':.x:orders', '"long"')).toMatchObject({ id: 2 })
+  }))
+
+test('odd bodies get an error of the API, or are taken as Confluent takes them', () =>
+  play(async scene => {
+    const codeOf = async (line: string, body: string | Buffer) =>
+      JSON.parse(String((await scene.cluster.portOf(1, 8081).fetch(line, body)).body)).error_code
+    const deep = `${'['.repeat(20_000)}${']'.repeat(20_000)}`
+    const register = 'POST /subjects/a/versions'
+    expect(
+      await codeOf(register, '\ufeff{"schema":"\\"int\\"","schemaTagsToAdd":{"toString":1}}'),
+    ).toBeUndefined()
+    expect(await codeOf(register, Buffer.from('{"schema":"\xff"}', 'latin1'))).toBe(400)
+    expect(await codeOf('PUT /config/a', `{"compatibility":"NONE","unknown":${deep}}`)).toBeUndefined()
+    expect(await scene.register(1, `:.${'c'.repeat(255)}:a`, '"int"')).toMatchObject({ error_code: 42208 })
   }))

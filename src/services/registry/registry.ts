@@ -11,6 +11,7 @@ import { TurnBudget } from '../../base/clock.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
 import { registryApi } from './http/api.ts'
+import { LargeRequests } from './http/large-requests.ts'
 import { SchemaStore } from './log/store.ts'
 import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
@@ -37,7 +38,13 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
   const recordCheck = new RecordCheck(store, analyzer, turns)
   const responses = new Map<number, number>([[200, 0]])
   registerMetrics(host, store, recordCheck, responses)
-  const parts = { store, texts: analyzer, turns, clusterId: () => host.membership.clusterId }
+  const parts = {
+    store,
+    texts: analyzer,
+    turns,
+    largeRequests: new LargeRequests(clock),
+    clusterId: () => host.membership.clusterId,
+  }
   return {
     http: registryApi(host, parts, (status, error) => {
       responses.set(status, (responses.get(status) ?? 0) + 1)

@@ -55,11 +55,13 @@ export function registryApi(
 ): HttpHandler {
   return async request => {
     let type = DEFAULT_TYPE
+    let call: Call | undefined
     try {
       const rights = new Rights(host, await host.authenticate(request))
       const { handler, ...match } = routeOf(request)
       type = responseTypeOf(request.header('accept'))
-      const response = responseOf(await handler(new Call(request, parts, { rights, ...match }), parts), type)
+      call = new Call(request, parts, { rights, ...match })
+      const response = responseOf(await handler(call, parts), type)
       onResponse(response.status)
       return response
     } catch (thrown) {
@@ -71,6 +73,8 @@ export function registryApi(
         headers,
         body: JSON.stringify({ error_code: error.code, message: error.message }),
       }
+    } finally {
+      call?.end()
     }
   }
 }

@@ -1,4 +1,5 @@
 /** A request of the API as its route sees it: who asks, the parameters, and the body. */
+import { isUtf8 } from 'node:buffer'
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpRequest } from '../../../base/http.ts'
 import type { Fault } from '../../../schemas/tasks.ts'
@@ -10,6 +11,7 @@ import { type Resolved, resolveAlias } from '../state/queries.ts'
 import { LATEST, readDefinition } from '../state/schema-definition.ts'
 import type { RegistryState } from '../state/state.ts'
 import { qualify } from '../state/subjects.ts'
+import type { LargeRequests } from './large-requests.ts'
 import { requireBodyType } from './media.ts'
 import type { Rights } from './rights.ts'
 
@@ -21,6 +23,7 @@ export interface Parts {
     parseBody(body: Buffer): Promise<{ value: unknown } | Fault>
   }
   readonly turns: TurnBudget
+  readonly largeRequests: LargeRequests
   readonly clusterId: () => string
 }
 
@@ -42,6 +45,8 @@ export class RawText {
 const SMALL_BYTES = 128 << 10
 /** JSON writes a quote or a line break with two characters, and some clients a letter with six. */
 const ESCAPE_FACTOR = 4
+/** The byte order mark, with which Windows' tools begin a file. */
+const BOM = Buffer.from('\ufeff')
 
 export class Call {
   readonly rights: Rights
@@ -51,6 +56,7 @@ export class Call {
   readonly context: string | undefined
   readonly #request: HttpRequest
   readonly #parts: Parts
+  #leave: (() => void) | undefined
 
   constructor(
     request: HttpRequest,
@@ -128,8 +134,12 @@ export class Call {
   async fields(bytesMax = SMALL_BYTES): Promise<Fields> {
     requireBodyType(this.#request.header('content-type'))
     const body = await this.#request.body.read(bytesMax)
-    const parsed =
-      body.length > SMALL_BYTES ? await this.#parts.texts.parseBody(body) : parseSmall(body.toString())
+    if (!isUtf8(body)) throw new RegistryError(Code.BAD_REQUEST, 'the body must be UTF-8')
+    const json = body.subarray(0, BOM.length).equals(BOM) ? body.subarray(BOM.length) : body
+    const isLarge = body.length > SMALL_BYTES
+    if (isLarge) this.#leave = await this.#parts.largeRequests.enter(body.length)
+    if (isLarge && this.#request.signal.aborted) throw new RegistryError(Code.BUSY, 'the client has gone')
+    const parsed = isLarge ? await this.#parts.texts.parseBody(json) : parseSmall(json.toString())
     if ('fault' in parsed)
       throw new RegistryError(
         Code.BAD_REQUEST,
@@ -172,6 +182,11 @@ export class Call {
     const subject = this.subject(state, operation)
     for (const reference of definition.references ?? []) this.rights.require('DESCRIBE', reference.subject)
     return subject
+  }
+
+  /** Frees what the request has held. */
+  end(): void {
+    this.#leave?.()
   }
 
   #number(name: string): number {

@@ -1,6 +1,6 @@
 /** The routes under `/config`, `/mode` and `/contexts`. */
 import type { Routes } from '../../router.ts'
-import { type Config, LEVELS, MODES } from '../state/config.ts'
+import { type Config, LEVELS, MODES, readConfig } from '../state/config.ts'
 import { Code, RegistryError } from '../state/errors.ts'
 import { optional, text } from '../state/fields.ts'
 import { configOf, modeOf, ownConfigOf, ownModeOf, subjectsWith } from '../state/queries.ts'
@@ -10,14 +10,14 @@ import type { Call, Parts, Route } from './call.ts'
 const OWN_MODES = MODES.filter(mode => mode !== 'FORWARD')
 
 export const scopeRoutes: Routes<Route> = {
-  'GET /config': readConfig,
-  'GET /config/:subject': readConfig,
+  'GET /config': getConfig,
+  'GET /config/:subject': getConfig,
   'PUT /config': setConfig,
   'PUT /config/:subject': setConfig,
   'DELETE /config': deleteConfig,
   'DELETE /config/:subject': deleteConfig,
-  'GET /mode': readMode,
-  'GET /mode/:subject': readMode,
+  'GET /mode': getMode,
+  'GET /mode/:subject': getMode,
   'PUT /mode': setMode,
   'PUT /mode/:subject': setMode,
   'DELETE /mode': deleteMode,
@@ -48,7 +48,7 @@ export function contextNamed(text: string): string {
   return name.startsWith('.') ? name : `.${name}`
 }
 
-function readConfig(call: Call, { store }: Parts) {
+function getConfig(call: Call, { store }: Parts) {
   const { scope } = call
   call.rights.requireReader(scope)
   return store.read(view => {
@@ -73,7 +73,11 @@ async function setConfig(call: Call, { store }: Parts) {
       Code.INVALID_LEVEL,
       `compatibility is ${wanted}, and must be one of ${LEVELS.join(', ')}`,
     )
-  const changes = { ...fields, compatibilityLevel: 'compatibility' in fields ? (level ?? null) : undefined }
+  const isSent = (name: string) => (name === 'compatibilityLevel' ? 'compatibility' : name) in fields
+  const sent = Object.entries(readConfig({ ...fields, compatibilityLevel: level })).filter(([name]) =>
+    isSent(name),
+  )
+  const changes = Object.fromEntries(sent.map(([name, value]) => [name, value ?? null]))
   const config = (await store.write({ kind: 'set-config', scope, changes })) as Config
   return Object.fromEntries(
     Object.entries(config).map(([name, value]) => [
@@ -88,7 +92,7 @@ function deleteConfig({ rights, scope }: Call, { store }: Parts) {
   return store.write({ kind: 'delete-config', scope })
 }
 
-function readMode(call: Call, { store }: Parts) {
+function getMode(call: Call, { store }: Parts) {
   const { scope } = call
   call.rights.requireReader(scope)
   return store.read(({ state }) => {

@@ -109,7 +109,9 @@ export const subjectRoutes: Routes<Route> = {
     const subject = call.subjectFor(proposal, await store.sync(), 'WRITE')
     const [id = -1, version = 0] = [optional(fields, 'id', int32), optional(fields, 'version', int32)]
     if (id >= 0) call.rights.requireAdministrator()
-    if (fields.schemaTagsToAdd?.toString() || fields.schemaTagsToRemove?.toString())
+    if (
+      [fields.schemaTagsToAdd, fields.schemaTagsToRemove].some(tags => Array.isArray(tags) && tags.length > 0)
+    )
       throw new RegistryError(
         Code.INVALID_SCHEMA,
         'this registry does not edit the tags of a schema: write them into its text',

@@ -231,10 +231,15 @@ export class Follower {
     }
   }
 
-  #apply(state: RegistryState, { offset, timestamp, key, value }: SharedRecord): void {
+  #apply(state: RegistryState, { offset, timestamp, key, value, isLoss }: SharedRecord): void {
+    if (isLoss) {
+      const text = `_schemas has lost records below offset ${offset + 1}, so schemas may be missing, and new ones get much higher ids`
+      this.#options.logger.limited('schemas-lost', { event: 'schemas-lost', offset }, text)
+    }
     const reason = state.apply({
       offset,
       timestamp,
+      isLoss,
       key: key?.toString() ?? null,
       value: value?.toString() ?? null,
     })

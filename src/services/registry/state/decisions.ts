@@ -20,7 +20,7 @@ import {
 } from './queries.ts'
 import { type Key, type RegistryRecord, records } from './records.ts'
 import { type Decision, type Registration, register, requireRoom, requireWritable } from './registration.ts'
-import type { RegistryState, Version } from './state.ts'
+import { type RegistryState, settingBytesOf, type Version } from './state.ts'
 import { contextOf, GLOBAL_SCOPE, isContext, isWithin, joinSubject, requireScope } from './subjects.ts'
 
 /** A write, as plain data that can travel to the leader. */
@@ -46,6 +46,23 @@ export type Command =
   | { readonly kind: 'delete-context'; readonly context: string }
 
 export async function decide(inspection: Inspection, command: Command): Promise<Decision> {
+  const decision = await decideCommand(inspection, command)
+  return inspection.state.hasUnsavedIds
+    ? { ...decision, records: withIds(inspection.state, decision.records) }
+    : decision
+}
+
+/** Yields some records. If there are any, the highest ids precede them. */
+function* withIds(state: RegistryState, others: Iterable<RegistryRecord>): Generator<RegistryRecord> {
+  let isFirst = true
+  for (const record of others) {
+    if (isFirst) yield records.ids(state.highestIds)
+    isFirst = false
+    yield record
+  }
+}
+
+function decideCommand(inspection: Inspection, command: Command): Decision | Promise<Decision> {
   const { state } = inspection
   switch (command.kind) {
     case 'register':
@@ -168,11 +185,11 @@ function setConfig(view: View, scope: string, changes: Fields): Decision {
   const config: Config = readConfig({ ...present, ...changes })
   for (const ruleSet of [config.defaultRuleSet, config.overrideRuleSet]) requireRunnable(ruleSet)
   requireWritable(view.state, scope)
-  const record = records.config(scope, config)
+  const [before, after] = [settingBytesOf(scope, present), settingBytesOf(scope, config)]
   // The level of a subject can still be changed in a registry that is full.
-  if (!present || Object.values(changes).some(value => typeof value === 'object' && value))
-    requireRoom(view, record.value!.length)
-  return { records: [record], response: config }
+  const isSmall = present !== undefined && JSON.stringify(config).length < 100
+  if (after > before && !isSmall) requireRoom(view, after - before)
+  return { records: [records.config(scope, config)], response: config }
 }
 
 function deleteConfig(view: View, scope: string): Decision {
@@ -190,7 +207,7 @@ function setMode(view: View, scope: string, mode: Mode | undefined, isForced: bo
   const { state } = view
   requireScope(scope)
   if (!mode) return { records: state.tombstonesOf({ keytype: 'MODE', subject: scope }), response: {} }
-  if (!state.modes.has(scope) && !isContext(scope)) requireRoom(view, scope.length)
+  if (!state.modes.has(scope) && !isContext(scope)) requireRoom(view, settingBytesOf(scope, mode))
   const set = records.mode(scope, mode)
   if (mode !== 'IMPORT' || isForced || modeOf(state, scope) === 'IMPORT')
     return { records: [set], response: { mode } }

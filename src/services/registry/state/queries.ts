@@ -177,7 +177,7 @@ export function resolve(
   const require = (context: string, { subject, version }: Reference) => {
     const found = findVersion(state, qualify(subject, context), version, includesDeleted)
     if (found) return found
-    const text = `the schema refers to version ${version} of ${qualify(subject, context)}, which does not exist: register that first`
+    const text = `the schema refers to version ${version} of ${qualify(subject, context)}, which ${state.findVersion(qualify(subject, context), version) ? 'is soft-deleted' : 'does not exist'}: register that first`
     throw new RegistryError(Code.INVALID_SCHEMA, text)
   }
   const visit = (from: Pick<StoredSchema, 'context' | 'definition'>) => {

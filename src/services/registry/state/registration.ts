@@ -184,12 +184,12 @@ function requireRoomForVersion(view: View, subject: string, isNewContext: boolea
     throw refuse('subjectsMax', `the registry has ${state.subjects.size} subjects`)
   if (isNewContext && state.contexts.size >= limits.contextsMax)
     throw refuse('contextsMax', `the registry has ${state.contexts.size} contexts`)
-  requireRoom(view, subject.length + bytes)
+  requireRoom(view, ENTRY_BYTES + subject.length + bytes)
 }
 
-/** Throws unless the state may grow by an entry with some bytes. */
+/** Throws unless the state may grow by some bytes. */
 export function requireRoom({ state, limits }: View, bytes: number): void {
-  if (state.bytes + ENTRY_BYTES + bytes > limits.bytesMax)
+  if (state.bytes + bytes > limits.bytesMax)
     throw limitError(
       Code.NOT_PERMITTED,
       limits,

@@ -46,6 +46,8 @@ export interface LoggedText {
   readonly timestamp: number
   readonly key: string | null
   readonly value: string | null
+  /** Whether it stands for records that the log has lost. */
+  readonly isLoss?: boolean | undefined
 }
 
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
@@ -70,6 +72,8 @@ export class RegistryState {
   readonly highestIds: Map<string, number>
   /** The same, as far as a record of its own has it. */
   readonly savedIds = new Map<string, number>()
+  /** Whether `highestIds` has some that no record of this log may have after a compaction. */
+  hasUnsavedIds: boolean
   /** The offsets of the records of schemas that cannot be read, by their keys. Their ids are unknown. */
   readonly broken = new Map<string, number>()
   /** The versions that are soft-deleted. */
@@ -85,6 +89,7 @@ export class RegistryState {
   /** `highestIds` are those of an earlier topic, which clients may still have in their caches. */
   constructor(highestIds: ReadonlyMap<string, number> = new Map()) {
     this.highestIds = new Map(highestIds)
+    this.hasUnsavedIds = highestIds.size > 0
   }
 
   /** Returns the versions of a subject in their order, with the soft-deleted ones. */
@@ -137,7 +142,8 @@ export class RegistryState {
 
   /** Applies the next record. Returns why it was skipped, if it should have had an effect. */
   apply(record: LoggedText): string | undefined {
-    if (record.offset - this.end > LOSS_OFFSETS) {
+    if (record.isLoss || record.offset - this.end > LOSS_OFFSETS) {
+      this.hasUnsavedIds = true
       const highest = Math.max(0, ...this.highestIds.values())
       this.highestIds.set(ANY_CONTEXT, jumpFrom(highest, record.timestamp, 1))
     }
@@ -182,6 +188,9 @@ export class RegistryState {
           this.savedIds.set(context, id)
           this.#noteId(context, id)
         }
+        this.hasUnsavedIds &&= [...this.highestIds].some(
+          ([context, id]) => id > (this.savedIds.get(context) ?? 0),
+        )
         return undefined
     }
   }
@@ -283,9 +292,7 @@ export class RegistryState {
   }
 
   #set<Value>(map: Map<string, Value>, scope: string, value: Value | undefined): void {
-    const bytes = (value: Value | undefined) =>
-      value ? ENTRY_BYTES + scope.length + 4 * JSON.stringify(value).length : 0
-    this.bytes += bytes(value) - bytes(map.get(scope))
+    this.bytes += settingBytesOf(scope, value) - settingBytesOf(scope, map.get(scope))
     if (value) map.set(scope, value)
     else map.delete(scope)
   }
@@ -295,6 +302,11 @@ export class RegistryState {
     if (hasValue) this.#spellings.set(ours, (this.#spellings.get(ours) ?? new Set()).add(spelling))
     else deleteFrom(this.#spellings, ours, spelling)
   }
+}
+
+/** Returns about the memory that the config or the mode of a scope takes. */
+export function settingBytesOf(scope: string, value: unknown): number {
+  return value ? ENTRY_BYTES + scope.length + 4 * JSON.stringify(value).length : 0
 }
 
 /** Returns the versions of a schema that a subject has. */

@@ -13,8 +13,12 @@ export const DEFAULT_CONTEXT = '.'
 /** Stands for any context in the prefix of a list: `:*:orders`. */
 export const ANY_CONTEXT = '*'
 export const GLOBAL_SCOPE = ':.__GLOBAL:'
+/** One record has the highest ids of all contexts, with their names. */
+const CONTEXT_LENGTH_MAX = 255
 
-export function splitSubject(subject: string): { context: string; name: string } {
+/** Skips any number of `:.:`. Otherwise a command and its record could mean different subjects. */
+export function splitSubject(spelled: string): { context: string; name: string } {
+  const subject = spelled.startsWith(':.:') ? spelled.replace(/^(?::\.:)+/, '') : spelled
   if (!subject.startsWith(':.') && !subject.startsWith(':*:'))
     return { context: DEFAULT_CONTEXT, name: subject }
   const end = subject.indexOf(':', 1)
@@ -55,6 +59,8 @@ export function topicOf(subject: string): string {
 /** Throws unless a scope may get a config or a mode. */
 export function requireScope(scope: string): void {
   const { context, name } = splitSubject(scope)
+  if (context.length > CONTEXT_LENGTH_MAX)
+    refuse(scope, `its context has more than ${CONTEXT_LENGTH_MAX} characters`)
   if (/\p{Cc}/u.test(scope)) refuse(scope, 'it has a control character')
   if (name === '__GLOBAL' || name === '__EMPTY' || context === ANY_CONTEXT)
     refuse(scope, 'the name is reserved')
@@ -68,5 +74,8 @@ export function requireSubject(subject: string): void {
 }
 
 function refuse(subject: string, reason: string): never {
-  throw new RegistryError(Code.INVALID_SUBJECT, `${JSON.stringify(subject)} cannot be a subject: ${reason}`)
+  throw new RegistryError(
+    Code.INVALID_SUBJECT,
+    `${JSON.stringify(subject.slice(0, 300))} cannot be a subject: ${reason}`,
+  )
 }
