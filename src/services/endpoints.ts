@@ -19,10 +19,7 @@ interface ServedPort {
   readonly advertised?: readonly Endpoint[]
 }
 
-const URLS = {
-  test: /^https?:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/,
-  allowed: 'a list of addresses such as http://localhost:2379 or https://:2379, separated by commas',
-}
+const URL_PATTERN = /^https?:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/
 
 /**
  * Defines a setting with the URLs of a port. Its default must be empty or on `localhost`. Nobody outside a
@@ -32,7 +29,12 @@ export function endpoints(
   fallback: string,
   { doc, inContainer }: { doc: string; inContainer?: string },
 ): Setting<readonly string[]> {
-  return { ...list(fallback, { pattern: URLS, doc }), ...(inContainer && { containerDefault: inContainer }) }
+  const port = fallback ? parseEndpoint(fallback).port : 2379
+  const allowed = `a list of addresses such as http://localhost:${port} or https://:${port}, separated by commas`
+  return {
+    ...list(fallback, { pattern: { test: URL_PATTERN, allowed }, doc }),
+    ...(inContainer && { containerDefault: inContainer }),
+  }
 }
 
 /** Returns `https` if the port for health and metrics has TLS. Otherwise returns `http`. */

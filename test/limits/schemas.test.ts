@@ -22,6 +22,12 @@ test('a schema above its size is refused', () => {
   })
 })
 
+test('a schema is also refused if only its stored form is too large', () => {
+  const limit = 'loggerhead.schemas.schema.bytes.max'
+  const schema = `${'message A{'.repeat(8)}${'}'.repeat(8)}`
+  return reach(limit, 100, scene => scene.register(1, 'a', { schemaType: 'PROTOBUF', schema }))
+})
+
 test('a schema that is nested too deeply is refused', () => {
   const limit = 'loggerhead.schemas.depth.max'
   return reach(limit, 10, scene =>

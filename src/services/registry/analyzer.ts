@@ -7,6 +7,7 @@
  */
 import { LRUCache } from 'lru-cache'
 import { type Clock, TurnBudget } from '../../base/clock.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { Task, Thread } from '../../base/threads/thread.ts'
 import type { Checks, MessageIndexes, SchemaLimits } from '../../schemas/format.ts'
 import { isSchemaType, SCHEMA_TYPES } from '../../schemas/formats.ts'
@@ -41,11 +42,19 @@ export interface ThreadedAnalyzerOptions {
   openThread(): Thread
 }
 
+/** The request for which a task runs. No task begins after its deadline, or when its client has gone. */
+interface Asker {
+  readonly deadlineMs?: number
+  readonly signal?: AbortSignal | undefined
+}
+
 export class ThreadedAnalyzer {
   readonly #limits: Limits
   readonly #jobLimits: SchemaLimits
   readonly #clock: Clock
   readonly #turns: TurnBudget
+  /** With two, the thread has its next task when one ends. */
+  readonly #tasks = new Semaphore(2)
   readonly #forRequests: Thread
   readonly #forPayloads: Thread
   readonly #forCostlyPayloads: Thread
@@ -67,25 +76,19 @@ export class ThreadedAnalyzer {
     this.#forCostlyPayloads = openThread()
   }
 
-  /** Returns the analyzer for one request. It begins no task after a time of the monotonic clock. */
-  until(deadlineMs: number): Analyzer {
-    const requireTime = () => {
-      if (this.#clock.mono() > deadlineMs)
-        throw new RegistryError(
-          Code.TIMEOUT,
-          'the schema could not be compared with all versions in time: try again, or choose a level that is not transitive',
-        )
-    }
+  /** Returns the analyzer for one request. */
+  until(deadlineMs: number, signal?: AbortSignal): Analyzer {
+    const asker = { deadlineMs, signal }
     return {
-      prepare: (schema, checks, normalizes) => this.#prepare(schema, checks, normalizes),
-      identify: (schema, resolve) => this.#identify(schema, resolve, requireTime),
-      compare: (newer, olders, demand) => this.#compare(newer, olders, demand, requireTime),
+      prepare: (schema, checks, normalizes) => this.#prepare(asker, schema, checks, normalizes),
+      identify: (schema, resolve) => this.#identify(asker, schema, resolve),
+      compare: (newer, olders, demand) => this.#compare(asker, newer, olders, demand),
     }
   }
 
   /** Returns the text of a schema for a value of the parameter `format`. */
-  async format(schema: Resolved, format: string): Promise<string> {
-    const { text } = await this.#run(formatSchema, { source: this.sourceOf(schema), format })
+  async format(schema: Resolved, format: string, signal: AbortSignal): Promise<string> {
+    const { text } = await this.#run({ signal }, formatSchema, { source: this.sourceOf(schema), format })
     return text ?? schema.definition.schema
   }
 
@@ -104,8 +107,8 @@ export class ThreadedAnalyzer {
   }
 
   /** Parses the JSON of a large request. */
-  parseBody(body: Buffer) {
-    return this.#forRequests.run(parseBody, body)
+  parseBody(body: Buffer, signal: AbortSignal) {
+    return this.#queue({ signal }, parseBody, body)
   }
 
   /** Returns a schema as a thread needs it. Throws if its format is unknown. */
@@ -135,27 +138,38 @@ export class ThreadedAnalyzer {
     this.#forCostlyPayloads.close()
   }
 
-  async #prepare(schema: Resolved, checks: Checks, normalizes: boolean) {
+  async #prepare(asker: Asker, schema: Resolved, checks: Checks, normalizes: boolean) {
     const source = this.sourceOf(schema)
     const key = `${source.key} ${checks} ${normalizes}`
     const known = this.#prepared.get(key)
     if (known) return known
-    const { text, identity } = await this.#run(prepareSchema, { source, checks, normalizes })
+    const { text, identity } = await this.#run(
+      asker,
+      prepareSchema,
+      { source, checks, normalizes },
+      `the schema is invalid as schemaType ${source.type}`,
+    )
+    const bytes = Buffer.byteLength(text)
+    if (bytes > this.#limits.schemaBytesMax) {
+      const problem = `in the form in which it is stored, the schema has ${bytes} bytes`
+      throw limitError(
+        Code.SCHEMA_TOO_LARGE,
+        this.#limits,
+        'schemaBytesMax',
+        problem,
+        'split it with references',
+      )
+    }
     const prepared = { text, identity: digestOf(identity) }
     this.#prepared.set(key, prepared)
     return prepared
   }
 
-  async #identify(
-    schema: StoredSchema,
-    resolve: () => Resolved,
-    requireTime: () => void,
-  ): Promise<string | undefined> {
+  async #identify(asker: Asker, schema: StoredSchema, resolve: () => Resolved): Promise<string | undefined> {
     await this.#turns.pause()
     if (this.#identities.has(schema)) return this.#identities.get(schema)
-    requireTime()
     try {
-      const { identity } = await this.#run(prepareSchema, {
+      const { identity } = await this.#run(asker, prepareSchema, {
         source: this.sourceOf(resolve()),
         checks: 'stored',
         normalizes: false,
@@ -163,44 +177,44 @@ export class ThreadedAnalyzer {
       this.#identities.set(schema, digestOf(identity))
     } catch (error) {
       // Nothing is remembered, because what it refers to may still be imported.
-      if (!(error instanceof RegistryError)) throw error
+      if (!(error instanceof RegistryError) || error.code === Code.TIMEOUT) throw error
     }
     return this.#identities.get(schema)
   }
 
-  async #compare(resolved: Resolved, all: Iterable<Resolved>, demand: Demand, requireTime: () => void) {
+  async #compare(asker: Asker, resolved: Resolved, all: Iterable<Resolved>, demand: Demand) {
     const newer = this.sourceOf(resolved)
     const rest = all[Symbol.iterator]()
+    const problem = 'the schema cannot be compared with an earlier version'
     const olders: KeyedSource[] = []
+    let bytes = 0
     for (let index = 0; ; ) {
-      for (
-        let bytes = olders.reduce((sum, one) => sum + costOf(one), 0);
-        bytes < TASK_BYTES;
-        bytes += costOf(olders.at(-1)!)
-      ) {
+      while (bytes < TASK_BYTES) {
         const next = rest.next()
         if (next.done) break
         olders.push(this.sourceOf(next.value))
+        bytes += costOf(olders.at(-1)!)
       }
       if (olders.length === 0) return undefined
-      requireTime()
       const { fitting, differences } = await this.#run(
+        asker,
         compareSchemas,
         { newer, olders, ...demand },
-        'the schema cannot be compared with an earlier version',
+        problem,
       )
       index += fitting
       if (differences.length > 0) return { index, differences }
-      olders.splice(0, fitting)
+      for (const done of olders.splice(0, fitting)) bytes -= costOf(done)
     }
   }
 
   async #run<Input, Output extends object>(
+    asker: Asker,
     task: Task<Input, Output | Fault>,
     job: Omit<Input, 'limits'>,
     problem = 'the schema is invalid',
   ): Promise<Output> {
-    const output = await this.#forRequests.run(task, { ...job, limits: this.#jobLimits } as Input)
+    const output = await this.#queue(asker, task, { ...job, limits: this.#jobLimits } as Input)
     if (!('fault' in output)) return output
     if (!output.limit) throw new RegistryError(Code.INVALID_SCHEMA, `${problem}: ${output.fault}`)
     const what =
@@ -208,6 +222,20 @@ export class ThreadedAnalyzer {
         ? 'the schema is nested too deeply'
         : 'the work on the schema takes too many steps'
     throw limitError(Code.INVALID_SCHEMA, this.#limits, output.limit, what, 'simplify it')
+  }
+
+  /** Tasks wait here and not in the thread, so that those for which nobody waits any more are dropped. */
+  #queue<Input, Output>(
+    { deadlineMs = Infinity, signal }: Asker,
+    task: Task<Input, Output>,
+    input: Input,
+  ): Promise<Output> {
+    return this.#tasks.run(() => {
+      if (this.#clock.mono() <= deadlineMs && !signal?.aborted) return this.#forRequests.run(task, input)
+      const text =
+        'the work on the schema has not ended in time: try again, or choose a level that is not transitive'
+      throw new RegistryError(Code.TIMEOUT, text)
+    })
   }
 
   #digestOf(definition: Definition): string {

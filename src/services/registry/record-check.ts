@@ -10,6 +10,7 @@
  * - INVALID_RECORD means that a record is wrong. If the registry cannot tell, the producer tries again.
  */
 import type { TurnBudget } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
 import type { SchemaRules } from '../../broker/settings/topics/schema-settings.ts'
 import { type InvalidRecord, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
@@ -42,6 +43,7 @@ export class RecordCheck {
   readonly #store: SchemaStore
   readonly #analyzer: ThreadedAnalyzer
   readonly #turns: TurnBudget
+  readonly #logger: Logger
   readonly #peek: Search = find => this.#store.peek(find)
   readonly #cursor = new RecordCursor()
   /** The names of records by their indexes. Null for one without a name. */
@@ -49,10 +51,11 @@ export class RecordCheck {
   /** Number of batches that were refused for their records. */
   refusals = 0
 
-  constructor(store: SchemaStore, analyzer: ThreadedAnalyzer, turns: TurnBudget) {
+  constructor(store: SchemaStore, analyzer: ThreadedAnalyzer, turns: TurnBudget, logger: Logger) {
     this.#store = store
     this.#analyzer = analyzer
     this.#turns = turns
+    this.#logger = logger
   }
 
   check(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined {
@@ -129,7 +132,15 @@ export class RecordCheck {
     const byIndex = new Map(
       invalid.sort((a, b) => a.batchIndex - b.batchIndex).map(one => [one.batchIndex, one]),
     )
-    throw new InvalidRecordsError('INVALID_RECORD', [...byIndex.values()], count)
+    const error = new InvalidRecordsError('INVALID_RECORD', [...byIndex.values()], count)
+    // Some clients show their users only the name of the error.
+    const fields = { event: 'records-without-schema', topic: rules.topic }
+    this.#logger.limited(
+      `schema-check ${rules.topic}`,
+      fields,
+      `${rules.topic} has refused a batch: ${error.message}`,
+    )
+    throw error
   }
 
   /**
@@ -150,7 +161,9 @@ export class RecordCheck {
     }
     const known = await inspect(this.#peek)
     if (typeof known !== 'string') return known
-    const certain = await this.#store.read(({ state }) => inspect(find => find(state)), batch.hasAsked)
+    const certain = await this.#store.read(({ state }) => inspect(find => find(state)), {
+      isFresh: batch.hasAsked,
+    })
     batch.hasAsked = true
     return certain
   }
@@ -176,7 +189,8 @@ export class RecordCheck {
       header ?? bytes,
       schema.definition.schemaType === 'PROTOBUF' && (!isByTopic || rules.checksPayloads),
     )
-    if (!prefix) return `has the schema ${id}, but not the indexes of one of its messages`
+    if (!prefix)
+      return `has the schema ${id}, but not the indexes of a message, which the serializer of kafkajs leaves out: use another one, or check only ids by the topic's name`
     const at = part === 'key' ? cursor.keyAt : cursor.valueAt
     const tagged = {
       schema,

@@ -305,6 +305,7 @@ test('odd bodies get an error of the API, or are taken as Confluent takes them',
       await codeOf(register, '\ufeff{"schema":"\\"int\\"","schemaTagsToAdd":{"toString":1}}'),
     ).toBeUndefined()
     expect(await codeOf(register, Buffer.from('{"schema":"\xff"}', 'latin1'))).toBe(400)
-    expect(await codeOf('PUT /config/a', `{"compatibility":"NONE","unknown":${deep}}`)).toBeUndefined()
+    expect(await codeOf('PUT /config/a', `{"compatibility":"NONE","references":${deep}}`)).toBeUndefined()
+    expect(await codeOf('PUT /config/a', `{"unknown":${deep}}`)).toBe(400)
     expect(await scene.register(1, `:.${'c'.repeat(255)}:a`, '"int"')).toMatchObject({ error_code: 42208 })
   }))

@@ -11,7 +11,7 @@ import { TurnBudget } from '../../base/clock.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
 import { registryApi } from './http/api.ts'
-import { LargeRequests } from './http/large-requests.ts'
+import { BodyLimiter } from './http/body-limiter.ts'
 import { SchemaStore } from './log/store.ts'
 import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
@@ -31,18 +31,18 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     pastTopics: host.pastTopics,
     limits,
     defaultLevel: host.settings.value('loggerhead.schemas.compatibility'),
-    analyzerUntil: deadlineMs => analyzer.until(deadlineMs),
+    analyzerUntil: (deadlineMs, signal) => analyzer.until(deadlineMs, signal),
   })
   await store.start()
   const turns = new TurnBudget(clock)
-  const recordCheck = new RecordCheck(store, analyzer, turns)
+  const recordCheck = new RecordCheck(store, analyzer, turns, logger)
   const responses = new Map<number, number>([[200, 0]])
   registerMetrics(host, store, recordCheck, responses)
   const parts = {
     store,
     texts: analyzer,
     turns,
-    largeRequests: new LargeRequests(clock),
+    bodies: new BodyLimiter(clock),
     clusterId: () => host.membership.clusterId,
   }
   return {

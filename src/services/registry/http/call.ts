@@ -7,11 +7,11 @@ import type { SchemaStore } from '../log/store.ts'
 import { Code, limitError, RegistryError } from '../state/errors.ts'
 import { type Fields, object } from '../state/fields.ts'
 import type { Proposal } from '../state/matching.ts'
-import { type Resolved, resolveAlias } from '../state/queries.ts'
+import { type Resolved, resolve, resolveAlias, type View } from '../state/queries.ts'
 import { LATEST, readDefinition } from '../state/schema-definition.ts'
 import type { RegistryState } from '../state/state.ts'
-import { qualify } from '../state/subjects.ts'
-import type { LargeRequests } from './large-requests.ts'
+import { contextOf, qualify } from '../state/subjects.ts'
+import { type BodyLimiter, SMALL_BYTES } from './body-limiter.ts'
 import { requireBodyType } from './media.ts'
 import type { Rights } from './rights.ts'
 
@@ -19,11 +19,11 @@ import type { Rights } from './rights.ts'
 export interface Parts {
   readonly store: SchemaStore
   readonly texts: {
-    format(schema: Resolved, format: string): Promise<string>
-    parseBody(body: Buffer): Promise<{ value: unknown } | Fault>
+    format(schema: Resolved, format: string, signal: AbortSignal): Promise<string>
+    parseBody(body: Buffer, signal: AbortSignal): Promise<{ value: unknown } | Fault>
   }
   readonly turns: TurnBudget
-  readonly largeRequests: LargeRequests
+  readonly bodies: BodyLimiter
   readonly clusterId: () => string
 }
 
@@ -39,12 +39,10 @@ export class RawText {
   }
 }
 
-/**
- * Size up to which the event loop parses a body. It is also the most that a config or annotations may have.
- */
-const SMALL_BYTES = 128 << 10
 /** JSON writes a quote or a line break with two characters, and some clients a letter with six. */
 const ESCAPE_FACTOR = 4
+/** Metadata and rules are sorted, merged and compared on the event loop. */
+const VALUES_MAX = 1_000
 /** The byte order mark, with which Windows' tools begin a file. */
 const BOM = Buffer.from('\ufeff')
 
@@ -69,6 +67,11 @@ export class Call {
     this.parameters = parameters
     this.query = query
     this.context = context
+  }
+
+  /** Aborted when the client has gone. */
+  get signal(): AbortSignal {
+    return this.#request.signal
   }
 
   /** The scope in the path. Without one, it is the context. */
@@ -136,17 +139,24 @@ export class Call {
     const body = await this.#request.body.read(bytesMax)
     if (!isUtf8(body)) throw new RegistryError(Code.BAD_REQUEST, 'the body must be UTF-8')
     const json = body.subarray(0, BOM.length).equals(BOM) ? body.subarray(BOM.length) : body
+    this.#leave = await this.#parts.bodies.enter(body.length)
     const isLarge = body.length > SMALL_BYTES
-    if (isLarge) this.#leave = await this.#parts.largeRequests.enter(body.length)
-    if (isLarge && this.#request.signal.aborted) throw new RegistryError(Code.BUSY, 'the client has gone')
-    const parsed = isLarge ? await this.#parts.texts.parseBody(json) : parseSmall(json.toString())
+    const parsed = isLarge
+      ? await this.#parts.texts.parseBody(json, this.signal)
+      : parseSmall(json.toString())
     if ('fault' in parsed)
       throw new RegistryError(
         Code.BAD_REQUEST,
         `the body is no JSON that the registry takes: ${parsed.fault}`,
       )
     if (parsed.value === null) throw new RegistryError(Code.NO_BODY, 'the request needs a body')
-    return object(parsed.value, 'the body')
+    const fields = object(parsed.value, 'the body')
+    if (hasTooManyValues({ ...fields, references: null }))
+      throw new RegistryError(
+        Code.BAD_REQUEST,
+        `beside its references, a body may have ${VALUES_MAX} values: send less metadata`,
+      )
+    return fields
   }
 
   /** Returns the schema in the body, and all its fields. */
@@ -181,6 +191,9 @@ export class Call {
   ): string {
     const subject = this.subject(state, operation)
     for (const reference of definition.references ?? []) this.rights.require('DESCRIBE', reference.subject)
+    // A refusal may quote any of the schemas to which these refer in turn.
+    for (const { version } of dependenciesOf({ ...this.#parts.store.view, state }, subject, definition))
+      this.rights.require('DESCRIBE', version.subject)
     return subject
   }
 
@@ -194,6 +207,29 @@ export class Call {
     if (/^[+-]?\d+$/.test(text)) return Number(text)
     throw new RegistryError(Code.NOT_FOUND, `${name} is ${text}, and must be a number`)
   }
+}
+
+/** Returns nothing if the references are invalid. Each route has its own answer to that. */
+function dependenciesOf(
+  view: View,
+  subject: string,
+  definition: Proposal['definition'],
+): Resolved['dependencies'] {
+  try {
+    return resolve(view, contextOf(subject), definition, true).dependencies
+  } catch (error) {
+    if (error instanceof RegistryError) return []
+    throw error
+  }
+}
+
+function hasTooManyValues(fields: Fields): boolean {
+  const values: unknown[] = [fields]
+  for (const value of values) {
+    if (typeof value === 'object' && value !== null) values.push(...Object.values(value).slice(0, VALUES_MAX))
+    if (values.length > VALUES_MAX) return true
+  }
+  return false
 }
 
 function parseSmall(text: string): { value: unknown } | { fault: string } {

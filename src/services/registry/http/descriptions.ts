@@ -39,7 +39,7 @@ export async function reformat<Description extends Definition>(
     // Only this format has the texts of other subjects in it.
     if (format.toLowerCase() === 'resolved')
       for (const { version } of resolved.dependencies) call.rights.require('DESCRIBE', version.subject)
-    schema = await texts.format(resolved, format)
+    schema = await texts.format(resolved, format, call.signal)
   }
   if (call.query.get('referenceFormat') === 'qualified')
     references = references?.map(one => ({ ...one, subject: qualify(one.subject, context) }))

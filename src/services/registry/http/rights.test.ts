@@ -83,7 +83,13 @@ test('lists hide what a user may not see, and no id, alias or reference shows it
     await call('PUT /config/orders-key', { alias: 'secret' })
     const { guid } = await scene.call(1, 'GET /schemas/ids/2', undefined, ROOT)
     const references = [{ name: 'Secret', subject: 'secret', version: 1 }]
+    await scene.register(1, 'orders', { schema: '["null","Secret"]', references }, ROOT)
+    const indirect = [{ name: 'U', subject: 'orders', version: 1 }]
     const refusals = await Promise.all([
+      call('POST /compatibility/subjects/orders/versions?verbose=true', {
+        schema: '"Secret"',
+        references: indirect,
+      }),
       ...[
         '/schemas/ids/2',
         '/schemas/ids/2/versions',
@@ -93,7 +99,7 @@ test('lists hide what a user may not see, and no id, alias or reference shows it
       ].map(path => call(`GET ${path}`)),
       call('POST /subjects/orders/versions?format=resolved', { schema: '["Secret"]', references }),
     ])
-    expect(refusals.map(({ error_code }) => error_code)).toEqual(Array(6).fill(40301))
+    expect(refusals.map(({ error_code }) => error_code)).toEqual(Array(7).fill(40301))
   }))
 
 test('a client logs in with a password or a bearer token, or gets 401', () =>

@@ -10,14 +10,14 @@ import type { Call, Parts, Route } from './call.ts'
 const OWN_MODES = MODES.filter(mode => mode !== 'FORWARD')
 
 export const scopeRoutes: Routes<Route> = {
-  'GET /config': getConfig,
-  'GET /config/:subject': getConfig,
+  'GET /config': describeConfig,
+  'GET /config/:subject': describeConfig,
   'PUT /config': setConfig,
   'PUT /config/:subject': setConfig,
   'DELETE /config': deleteConfig,
   'DELETE /config/:subject': deleteConfig,
-  'GET /mode': getMode,
-  'GET /mode/:subject': getMode,
+  'GET /mode': describeMode,
+  'GET /mode/:subject': describeMode,
   'PUT /mode': setMode,
   'PUT /mode/:subject': setMode,
   'DELETE /mode': deleteMode,
@@ -48,7 +48,7 @@ export function contextNamed(text: string): string {
   return name.startsWith('.') ? name : `.${name}`
 }
 
-function getConfig(call: Call, { store }: Parts) {
+function describeConfig(call: Call, { store }: Parts) {
   const { scope } = call
   call.rights.requireReader(scope)
   return store.read(view => {
@@ -92,7 +92,7 @@ function deleteConfig({ rights, scope }: Call, { store }: Parts) {
   return store.write({ kind: 'delete-config', scope })
 }
 
-function getMode(call: Call, { store }: Parts) {
+function describeMode(call: Call, { store }: Parts) {
   const { scope } = call
   call.rights.requireReader(scope)
   return store.read(({ state }) => {

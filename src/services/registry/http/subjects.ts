@@ -56,7 +56,7 @@ export const subjectRoutes: Routes<Route> = {
         id,
         ...rest,
       })
-    })
+    }, call)
   },
 
   'DELETE /subjects/:subject': async (call, { store }) =>
@@ -214,7 +214,7 @@ async function testCompatibility(
       if (isVerbose && isInvalidSchema(error)) return [error.message]
       throw error
     }
-  })
+  }, call)
   return { is_compatible: messages.length === 0, ...(isVerbose && { messages }) }
 }
 

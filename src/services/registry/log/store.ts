@@ -1,5 +1,5 @@
 /** The reads and writes that the registry offers to its API and to the check of records. */
-import type { Clock } from '../../../base/clock.ts'
+import { type Clock, TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
 import type { PastTopics } from '../../service.ts'
@@ -16,7 +16,14 @@ export interface SchemaStoreOptions extends Omit<View, 'state'> {
   readonly clock: Clock
   readonly logger: Logger
   readonly pastTopics: PastTopics
-  analyzerUntil(deadlineMs: number): Analyzer
+  analyzerUntil(deadlineMs: number, signal?: AbortSignal): Analyzer
+}
+
+interface ReadOptions {
+  /** Spares the question to the leader, because an earlier read has asked it late enough. */
+  readonly isFresh?: boolean
+  /** Ends the work on schemas when nobody waits for the result any more. */
+  readonly signal?: AbortSignal
 }
 
 /** Its methods reject with a `RegistryError`, or with a `KafkaError` if `_schemas` has no leader. */
@@ -24,6 +31,7 @@ export class SchemaStore {
   readonly #options: SchemaStoreOptions
   readonly #follower: Follower
   readonly #writer: Writer
+  readonly #turns: TurnBudget
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
@@ -31,6 +39,7 @@ export class SchemaStore {
     const follower = new Follower({ log, clock, logger, pastTopics })
     this.#options = options
     this.#follower = follower
+    this.#turns = new TurnBudget(clock)
     this.#writer = new Writer({
       log,
       follower,
@@ -71,15 +80,17 @@ export class SchemaStore {
 
   /**
    * Lets `look` read a state with every write that has ended before, on any broker. It may be called again.
-   * `isFresh` spares the question to the leader: an earlier read has asked it late enough.
    */
-  async read<T>(look: (inspection: Inspection) => T | Promise<T>, isFresh = false): Promise<T> {
+  async read<T>(
+    look: (inspection: Inspection) => T | Promise<T>,
+    { isFresh, signal }: ReadOptions = {},
+  ): Promise<T> {
     const deadlineMs = this.#options.clock.mono() + DECISION_MS
     while (true) {
       const known = isFresh ? this.#follower.currentCopy : undefined
       const copy = known && !known.isStale ? known : await this.#follower.sync()
       try {
-        const result = await look(this.#inspect(copy.state, deadlineMs))
+        const result = await look(this.#inspect(copy.state, deadlineMs, signal))
         if (await this.#follower.whenCommitted(copy)) return result
       } catch (error) {
         if (!(error instanceof RegistryError) || (await this.#follower.whenCommitted(copy))) throw error
@@ -111,9 +122,15 @@ export class SchemaStore {
     this.#follower.close()
   }
 
-  #inspect(state: RegistryState, deadlineMs: number): Inspection {
+  #inspect(state: RegistryState, deadlineMs: number, signal?: AbortSignal): Inspection {
     const { limits, defaultLevel, analyzerUntil } = this.#options
-    return { state, limits, defaultLevel, analyzer: analyzerUntil(deadlineMs) }
+    return {
+      state,
+      limits,
+      defaultLevel,
+      analyzer: analyzerUntil(deadlineMs, signal),
+      pause: () => this.#turns.pause(),
+    }
   }
 
   #warnOfObstacle(): void {

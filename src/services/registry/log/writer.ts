@@ -38,7 +38,7 @@ type Tail = NonNullable<SharedLog['tail']>
 export const DECISION_MS = 20_000
 const CALL_MS = DECISION_MS + 10_000
 /** A larger decision is written in several batches, each in its own turn of the event loop. */
-const BATCH_BYTES = 64 << 10
+const BATCH_BYTES = 16 << 10
 /** More than a batch adds to its only record. */
 const FRAME_BYTES = 100
 

@@ -70,7 +70,7 @@ function decideCommand(inspection: Inspection, command: Command): Decision | Pro
     case 'delete-version':
       return deleteVersion(state, command.subject, command.version, command.isPermanent)
     case 'delete-subject':
-      return deleteSubject(state, command.subject, command.isPermanent)
+      return deleteSubject(inspection, command.subject, command.isPermanent)
     case 'set-config':
       return setConfig(inspection, command.scope, command.changes)
     case 'delete-config':
@@ -115,8 +115,12 @@ function deleteVersion(
   }
 }
 
-function deleteSubject(state: RegistryState, subject: string, isPermanent: boolean): Decision {
-  const [all, live] = [state.versionsOf(subject), liveVersionsOf(state, subject)]
+async function deleteSubject(
+  { state, pause }: Inspection,
+  subject: string,
+  isPermanent: boolean,
+): Promise<Decision> {
+  const [all, live] = [[...state.versionsOf(subject)], liveVersionsOf(state, subject)]
   if (all.length === 0) throw subjectNotFound(subject)
   if (live.length === 0 && !isPermanent)
     throw new RegistryError(
@@ -126,6 +130,7 @@ function deleteSubject(state: RegistryState, subject: string, isPermanent: boole
   requireWritable(state, subject)
   const versions = isPermanent ? all : live
   for (const version of versions) {
+    await pause()
     requireUnreferenced(
       state,
       version,
@@ -203,7 +208,12 @@ function deleteConfig(view: View, scope: string): Decision {
   }
 }
 
-function setMode(view: View, scope: string, mode: Mode | undefined, isForced: boolean): Decision {
+async function setMode(
+  view: Inspection,
+  scope: string,
+  mode: Mode | undefined,
+  isForced: boolean,
+): Promise<Decision> {
   const { state } = view
   requireScope(scope)
   if (!mode) return { records: state.tombstonesOf({ keytype: 'MODE', subject: scope }), response: {} }
@@ -219,12 +229,15 @@ function setMode(view: View, scope: string, mode: Mode | undefined, isForced: bo
     const text = `${scope || 'the registry'} has schemas, whose ids an import could contradict: delete them, or add force=true`
     throw new RegistryError(Code.NOT_PERMITTED, text)
   }
-  const deleted = isContext(scope)
-    ? [...state.deleted].filter(({ subject }) => isWithin(subject, scope))
-    : state.versionsOf(scope)
-  for (const version of deleted) requireUnreferenced(state, version, () => true)
+  const deleted: Version[] = []
+  for (const version of [...(isContext(scope) ? state.deleted : state.versionsOf(scope))]) {
+    await view.pause()
+    if (!isWithin(version.subject, scope)) continue
+    requireUnreferenced(state, version, () => true)
+    deleted.push(version)
+  }
   function* clearAndSet() {
-    yield* removal(state, [...deleted])
+    yield* removal(state, deleted)
     yield* [records.clearSubject(scope), set]
   }
   return { records: clearAndSet(), response: { mode } }

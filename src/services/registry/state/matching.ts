@@ -37,6 +37,8 @@ export interface Analyzer {
 /** A view with what it takes to look into schemas. */
 export interface Inspection extends View {
   readonly analyzer: Analyzer
+  /** Returns a promise when a long loop should let other work run. */
+  pause(): Promise<void> | undefined
 }
 
 /** A schema that a client has sent for a subject. */
@@ -64,7 +66,10 @@ export async function prepare(
   isNew: boolean,
 ): Promise<Prepared> {
   if (definition.schema.trim() === '')
-    throw new RegistryError(Code.INVALID_SCHEMA, 'the request has no schema')
+    throw new RegistryError(
+      Code.INVALID_SCHEMA,
+      'the request has no schema: send {"schema":"TEXT"}, with the schema as a string',
+    )
   const config = configOf(inspection, subject)
   const isImport = isImporting(modeOf(inspection.state, subject))
   const checks = isImport ? 'stored' : isNew && config.validateNewSchemas !== false ? 'new' : 'lookup'

@@ -25,15 +25,17 @@ export interface RegistryRecord {
 
 const TENANT = 'default'
 
+/** Length above which a value keeps our spelling, because the other one may take long. No key has as much. */
+const RESPELLED_MAX = 64 << 10
+
 /** Returns JSON as Confluent spells it: both halves of an emoji are escaped, and escapes have capitals. */
 function jsonText(value: object): string {
-  return JSON.stringify(value).replace(
-    /\\u(\w{4})|\\\\|([\ud800-\udfff])/g,
-    (match, digits?: string, half?: string) => {
-      const hex = digits ?? half?.charCodeAt(0).toString(16)
-      return hex ? `\\u${hex.toUpperCase()}` : match
-    },
-  )
+  const json = JSON.stringify(value)
+  if (json.length > RESPELLED_MAX) return json
+  return json.replace(/\\u(\w{4})|\\\\|([\ud800-\udfff])/g, (match, digits?: string, half?: string) => {
+    const hex = digits ?? half?.charCodeAt(0).toString(16)
+    return hex ? `\\u${hex.toUpperCase()}` : match
+  })
 }
 
 export function keyText(key: Key): string {

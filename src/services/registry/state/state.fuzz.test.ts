@@ -45,8 +45,7 @@ function commandOf(random: Random, state: RegistryState): Command {
 const respell = (key: string) => JSON.stringify({ subject: undefined, ...JSON.parse(key), magic: 0 })
 
 /**
- * Removes some records that a later one with the same key replaces, and then some tombstones that stand
- * alone.
+ * Removes some records that a later one with the same key replaces, and then some lone tombstones.
  */
 function compact(random: Random, log: readonly LoggedText[]): LoggedText[] {
   const end = random.u32() % (log.length + 1)
@@ -104,7 +103,7 @@ test('the state is the same after any compaction, and no id gets a second schema
     }
     for (let step = 0; step < 80; step++) {
       const decision = await decide(
-        { state, limits, defaultLevel: 'NONE', analyzer },
+        { state, limits, defaultLevel: 'NONE', analyzer, pause: () => undefined },
         commandOf(random, state),
       ).catch(error => {
         if (!(error instanceof RegistryError)) throw error

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { NodeClock } from '../../../base/node/node-clock.ts'
-import { LargeRequests } from './large-requests.ts'
+import { BodyLimiter } from './body-limiter.ts'
 
 test('large requests take turns, and one that finds too many waiting is told to try again', async () => {
-  const requests = new LargeRequests(new NodeClock())
+  const requests = new BodyLimiter(new NodeClock())
   const entered: string[] = []
   const enter = (name: string) => requests.enter(30 << 20).finally(() => entered.push(name))
   const [first, second] = [enter('first'), enter('second')]
