@@ -18,7 +18,8 @@ export const registryMutants: readonly Mutant[] = [
     breaks: 'the registry misses an id without catching up',
     file: `${REGISTRY}/http/schemas.ts`,
     text: '  return store.read(async view => {\n',
-    instead: '  if (!find(store.state)) throw schemaNotFound(call)\n  return store.read(async view => {\n',
+    instead:
+      '  if (!find(store.state, true)) throw schemaNotFound(call)\n  return store.read(async view => {\n',
   },
   {
     breaks: 'the registry reuses the id of a deleted schema',

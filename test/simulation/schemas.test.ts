@@ -12,7 +12,7 @@ import { ClusterRun } from './cluster-run.ts'
 import { findFailure } from './failure.ts'
 
 /** In this run, everything happens that a rule is about. */
-const RICH_SEED = 9
+const RICH_SEED = 1
 
 test('the clients of the registry give each rule something to check, and the seed repeats their run', async () => {
   const run = new ClusterRun(RICH_SEED, { only: 'schemas' })

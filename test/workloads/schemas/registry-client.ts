@@ -37,6 +37,7 @@ export class RegistryClient {
   readonly #history: SchemaHistory
   /** Why the last call had no answer. */
   lastError = 'none'
+  #lastTime = 0
 
   constructor(stage: RegistryStage, history: SchemaHistory) {
     this.#stage = stage
@@ -58,13 +59,22 @@ export class RegistryClient {
     return call.answer
   }
 
+  /**
+   * Returns a time for the history that is later than all before it. Virtual time does not pass between an
+   * answer and the next call, and the checker takes calls with equal times for concurrent ones.
+   */
+  now(): number {
+    this.#lastTime = Math.max(this.#stage.clock.mono(), this.#lastTime + 1e-6)
+    return this.#lastTime
+  }
+
   #anyBroker(): number {
     const brokers = this.#stage.brokers()
     return brokers[this.#stage.random.below(brokers.length)]!
   }
 
   #begin(subject: string, request: Request, broker: number | undefined): Call {
-    const call = { subject, request, broker, calledAt: this.#stage.clock.mono(), answeredAt: Infinity }
+    const call = { subject, request, broker, calledAt: this.now(), answeredAt: Infinity }
     this.#history.calls.push(call)
     return call
   }
@@ -76,7 +86,7 @@ export class RegistryClient {
       .fetch(broker, line, sent)
       .catch(error => ({ status: 0, body: String(error) }))
     if (status === 200 || status === 404 || status === 409) {
-      call.answeredAt = this.#stage.clock.mono()
+      call.answeredAt = this.now()
       call.answer = { status, versions: status === 200 ? versionsIn(JSON.parse(body), request) : [] }
       return
     }

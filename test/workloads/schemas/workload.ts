@@ -176,7 +176,7 @@ export class SchemaWorkload {
 
   /** Writes each version with one spelling of its key, and may soft-delete it with another. */
   async #writeBeside(client: KafkaClient): Promise<void> {
-    const { clock, random } = this.#stage
+    const { random } = this.#stage
     await client.requireTopic(SCHEMAS_TOPIC)
     const producer = new Producer(client)
     const subject = `:.beside-${this.topic}:${this.#newSubject()}`
@@ -190,11 +190,11 @@ export class SchemaWorkload {
       ]
       for (const [index, key] of keys.slice(0, 1 + random.below(2)).entries()) {
         const request = { kind: 'put', version, schema, id, isDeleted: index > 0 } as const
-        const call: Call = { subject, request, calledAt: clock.mono(), answeredAt: Infinity }
+        const call: Call = { subject, request, calledAt: this.#registry.now(), answeredAt: Infinity }
         this.history.calls.push(call)
         const value = { subject, version, id, ...definitionOf(subject, schema), deleted: request.isDeleted }
         await write(client, producer, key, value)
-        Object.assign(call, { answeredAt: clock.mono(), answer: { status: 200, versions: [] } })
+        Object.assign(call, { answeredAt: this.#registry.now(), answer: { status: 200, versions: [] } })
         await this.#actors.pause(PAUSE_MS)
       }
     }
