@@ -38,17 +38,26 @@ export interface KeyedSource extends SchemaSource {
   readonly key: string
 }
 
-/** A parsed schema takes about this many bytes for each character of its texts. */
-const BYTES_PER_CHARACTER = 30
+/** The parsed schemas. What they compile on first use has its own limit, in `compiled-cache.ts`. */
 const cache = new LRUCache<string, Schema>({ maxSize: 128 << 20 })
 
 async function parse(source: KeyedSource, { limits }: Job, checks: Checks = 'stored'): Promise<Schema> {
   const key = `${source.key} ${checks} ${limits.depthMax} ${limits.stepsMax}`
   const known = cache.get(key)
   if (known) return known
-  const schema = (await loadFormat(source.type)).parse(source, new Budget(limits), checks)
-  cache.set(key, schema, { size: 4_096 + BYTES_PER_CHARACTER * lengthOf(source) })
+  const budget = new Budget(limits)
+  const schema = (await loadFormat(source.type)).parse(source, budget, checks)
+  cache.set(key, schema, { size: bytesOf(source, budget.steps) })
   return schema
+}
+
+/**
+ * Estimates the memory of a parsed schema. A pair of braces becomes several objects. And a short name in the
+ * text may mean a long one, which only the steps of the parser show.
+ */
+function bytesOf(source: SchemaSource, steps: number): number {
+  const braces = [source, ...source.dependencies].reduce((sum, { text }) => sum + text.split('{').length, 0)
+  return 4_096 + 30 * lengthOf(source) + 512 * braces + 16 * steps
 }
 
 /** Returns the number of characters in a schema and in all that it needs. */
@@ -144,7 +153,8 @@ const FAULTS_MAX = 100
 
 /**
  * Checks payloads. `spans` has three numbers for each: the place of its schema in `messages`, and its start
- * and end in `bytes`. Returns the invalid ones, by their place among the payloads.
+ * and end in `bytes`. Returns the invalid ones, by their place among the payloads. One that has reached a
+ * limit ends the work, and comes last.
  */
 export const checkPayloads = task(
   'check-payloads',
@@ -158,20 +168,27 @@ export const checkPayloads = task(
     },
   ) => {
     const { messages, bytes, spans, limits, stepsMax } = job
-    const schemas: (Schema | Fault)[] = []
-    for (const { source } of messages) schemas.push(await parse(source, job).catch(faultOf))
     const budget = new Budget({ ...limits, stepsMax })
     const faults: (Fault & { payload: number })[] = []
-    for (let at = 0; at < spans.length && faults.length < FAULTS_MAX && !faults.at(-1)?.limit; at += 3) {
-      const schema = schemas[spans[at]!]!
-      try {
-        if ('fault' in schema) faults.push({ ...schema, payload: at / 3 })
-        else schema.check(bytes.subarray(spans[at + 1], spans[at + 2]), messages[spans[at]!]!.indexes, budget)
-      } catch (error) {
-        faults.push({ ...faultOf(error), payload: at / 3 })
+    const isOver = () => faults.length === FAULTS_MAX || faults.at(-1)?.limit !== undefined
+    const messageOf = (payload: number) => messages[spans[3 * payload]!]!
+    const payloads = Array.from({ length: spans.length / 3 }, (_, payload) => payload)
+    // The schemas take turns, because together they may be larger than the caches.
+    for (const group of Map.groupBy(payloads, payload => messageOf(payload).source.key).values()) {
+      if (isOver()) break
+      const schema = await parse(messageOf(group[0]!).source, job).catch(faultOf)
+      for (const payload of group) {
+        if (isOver()) break
+        const value = bytes.subarray(spans[3 * payload + 1], spans[3 * payload + 2])
+        try {
+          if ('fault' in schema) faults.push({ ...schema, payload })
+          else schema.check(value, messageOf(payload).indexes, budget)
+        } catch (error) {
+          faults.push({ ...faultOf(error), payload })
+        }
       }
     }
-    return { faults }
+    return { faults: faults.sort((a, b) => Number(!!a.limit) - Number(!!b.limit) || a.payload - b.payload) }
   },
 )
 

@@ -100,7 +100,11 @@ test.each<[string, (size: number, budget: Budget) => unknown]>([
 const doubling = chain(40, next => ({ allOf: [next, next] }))
 const modern = { $schema: 'https://json-schema.org/draft/2020-12/schema' }
 
-test.each<[string, keyof typeof DEFAULT_LIMITS, (budget: Budget) => unknown]>([
+const long = 'k'.repeat(250_000)
+
+type Case = [string, keyof typeof DEFAULT_LIMITS, (budget: Budget) => unknown]
+
+test.each<Case>([
   ['a deep schema', 'depthMax', budget => parse(`${'{"not":'.repeat(300)}{}${'}'.repeat(300)}`, budget)],
   ['a deep default', 'depthMax', budget => parse(`{"default":${'['.repeat(100_000)}`, budget)],
   ['a schema with too many values', 'stepsMax', budget => parse({ enum: listOf(60_000, () => 0) }, budget)],
@@ -150,6 +154,35 @@ test.each<[string, keyof typeof DEFAULT_LIMITS, (budget: Budget) => unknown]>([
     'stepsMax',
     budget => check({ pattern: 'a{100}b' }, 'a'.repeat(10_000), budget),
   ],
+  ...Object.entries({
+    'a long name of a property': { properties: { [long]: {} } },
+    'a long required name': { required: [long] },
+    'a long name in a dependency': { dependencies: { a: [long] } },
+    'many empty dependencies': { dependencies: named(2_000, () => []) },
+    'a type that is repeated': { type: listOf(30_000, () => 'null') },
+    'many keywords below a name': {
+      ...modern,
+      dependentSchemas: { [long.slice(0, 5_000)]: { allOf: listOf(20, minimum => ({ minimum })) } },
+      unevaluatedProperties: false,
+    },
+  }).map(
+    ([what, schema]): Case => [`a compilation of ${what}`, 'stepsMax', budget => check(schema, null, budget)],
+  ),
+  [
+    'a check of many keys against many evaluated names',
+    'stepsMax',
+    budget =>
+      check(
+        { ...modern, properties: named(640, () => true), unevaluatedProperties: true },
+        Object.fromEntries(listOf(5_000, index => [index, 0])),
+        budget,
+      ),
+  ],
+  [
+    'a comparison of a long text deep inside a value',
+    'stepsMax',
+    budget => check({ const: 0 }, JSON.parse(`${'[0,'.repeat(50)}"${long}"${']'.repeat(50)}`), budget),
+  ],
   ['a deep payload', 'depthMax', budget => parse(true).decode(Buffer.from('['.repeat(100_000)), [], budget)],
   [
     'an integer with too many digits',
@@ -158,6 +191,13 @@ test.each<[string, keyof typeof DEFAULT_LIMITS, (budget: Budget) => unknown]>([
   ],
 ])('%s ends at %s', (_, limit, work) => {
   expect(() => work(small())).toThrow(expect.objectContaining({ name: 'SchemaLimitError', limit }))
+})
+
+test('the keywords below a long name do not each pay for it', () => {
+  const schema = { properties: { [long]: { allOf: listOf(60, minimum => ({ minimum })) } } }
+  const budget = new Budget()
+  expect(() => check(schema, { [long]: 58 }, budget)).toThrow('must be >= 59')
+  expect(budget.steps).toBeLessThan(2 * long.length)
 })
 
 test('a stack that is full before the limit of depth is reported as that limit', () => {

@@ -5,6 +5,7 @@
  * may have a pattern that we cannot run, such as one with a look-ahead.
  */
 import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
+import { CompiledCache } from '../compiled-cache.ts'
 import type { Budget } from '../format.ts'
 import { cite } from './json-text.ts'
 
@@ -69,39 +70,33 @@ function codeOf(token: string): number | undefined {
   return /^\\\w/.test(token) ? undefined : token.codePointAt(token[0] === '\\' ? 1 : 0)
 }
 
-/** The memory for the compiled patterns of one schema. */
-const BYTES_MAX = 16 * 1024 * 1024
+/** The memory that a pattern keeps for each step of its compilation. */
+const BYTES_PER_STEP = 64
 
 /** The compiled patterns of a schema. */
 export class Patterns {
-  readonly #compiled = new Map<string, LinearPattern | undefined>()
-  #bytes = 0
+  readonly #compiled = new CompiledCache<string, LinearPattern | undefined>(BYTES_PER_STEP)
 
   /** Returns whether a part of the text matches, or undefined if RE2 cannot run the pattern. */
   search(source: string, text: string, budget: Budget): boolean | undefined {
-    const pattern = this.#compiled.has(source) ? this.#compiled.get(source) : this.#compile(source, budget)
-    budget.spend(1 + Math.ceil(((pattern?.steps ?? 0) * text.length) / 16))
+    const pattern = this.#compiled.get(source, budget, () => compile(source, budget))
+    budget.spend(1 + (source.length >> 6) + Math.ceil(((pattern?.steps ?? 0) * text.length) / 16))
     return pattern?.occursIn(text)
   }
+}
 
-  #compile(source: string, budget: Budget): LinearPattern | undefined {
-    let pattern: LinearPattern | undefined
-    try {
-      // RE2 spells a code point as `\x{20ac}`.
-      pattern = new LinearPattern(
-        source.replaceAll(/\\(?:u(\w{4})|.)/g, (all, code) => (code ? `\\x{${code}}` : all)),
-      )
-    } catch (error) {
-      if (!(error instanceof PatternError)) throw error
-    }
-    const bytes = pattern?.bytes ?? 0
-    this.#bytes += bytes
-    if (this.#bytes > BYTES_MAX) {
-      this.#compiled.clear()
-      this.#bytes = bytes
-    }
-    this.#compiled.set(source, pattern)
-    budget.spend(pattern ? Math.ceil(bytes / 64) : 10_000)
+function compile(source: string, budget: Budget): LinearPattern | undefined {
+  budget.spend(source.length >> 2)
+  try {
+    // RE2 spells a code point as `\x{20ac}`.
+    const pattern = new LinearPattern(
+      source.replaceAll(/\\(?:u(\w{4})|.)/g, (all, code) => (code ? `\\x{${code}}` : all)),
+    )
+    budget.spend(Math.ceil(pattern.bytes / BYTES_PER_STEP))
     return pattern
+  } catch (error) {
+    if (!(error instanceof PatternError)) throw error
+    budget.spend(10_000)
+    return undefined
   }
 }

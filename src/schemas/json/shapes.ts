@@ -7,6 +7,7 @@
  * by other rules, in which the order of the keywords in a hash table matters.
  */
 import { isJsonObject, type Json, type JsonObject } from '../../base/json/json-parser.ts'
+import { CompiledCache } from '../compiled-cache.ts'
 import type { Budget } from '../format.ts'
 import { CHARACTERS_PER_STEP, print } from './json-text.ts'
 import { isModernKeyword, type Keywords, type Subschema } from './subschemas.ts'
@@ -36,7 +37,7 @@ export interface Shape {
   /** Whether it describes the whole schema, and not one of its parts. */
   isWhole?: boolean
   /** The result of `distinctMembersOf`, once it is known. */
-  distinctMembers?: ReadonlyMap<string, Shape>
+  distinctMembers?: CompiledCache<'members', ReadonlyMap<string, Shape>>
 }
 
 const KEYWORDS: Partial<Record<Kind, string>> = {
@@ -181,12 +182,15 @@ export function annotationOf({ schema, isWhole }: Shape, name: string): Json | u
 
 /** Returns the members of a combinator by a key. Members that are written in the same way count once. */
 export function distinctMembersOf(shape: Shape, budget: Budget): ReadonlyMap<string, Shape> {
-  if (shape.distinctMembers) return shape.distinctMembers
-  const members = new Map<string, Shape>()
-  for (const [kind, group] of Map.groupBy(shape.members!, ({ kind }) => kind))
-    for (const member of group) members.set(group.length === 1 ? kind : kind + textOf(member, budget), member)
-  shape.distinctMembers = members
-  return members
+  // Each level of nested combinators keeps the text of all that is inside it.
+  shape.distinctMembers ??= new CompiledCache(2 * CHARACTERS_PER_STEP)
+  return shape.distinctMembers.get('members', budget, () => {
+    const members = new Map<string, Shape>()
+    for (const [kind, group] of Map.groupBy(shape.members!, ({ kind }) => kind))
+      for (const member of group)
+        members.set(group.length === 1 ? kind : kind + textOf(member, budget), member)
+    return members
+  })
 }
 
 function textOf({ kind, schema, keywords, isWhole }: Shape, budget: Budget): string {

@@ -13,6 +13,7 @@ import { createRequire } from 'node:module'
 import type { Ajv2020, AnySchema, ErrorObject } from 'ajv/dist/2020.js'
 
 import { type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
+import { CompiledCache } from '../compiled-cache.ts'
 import { Budget, SchemaError } from '../format.ts'
 import { isMultiple } from './comparison.ts'
 import { CHARACTERS_PER_STEP, cite } from './json-text.ts'
@@ -28,6 +29,20 @@ interface Fault {
 type Check = (value: unknown) => Fault | undefined
 type Translation = Record<string, unknown>
 
+/** The place of a subschema in the unit that is being translated. */
+interface Position {
+  readonly depth: number
+  /** The characters of the way to it. ajv writes that way into its code for each error. */
+  readonly pathLength: number
+  /** The schemas around it that apply to the same value. ajv copies the evaluated names to each of them. */
+  readonly layers: number
+  /**
+   * An `unevaluated…` keyword must see all schemas that apply to its value, so their references are inlined.
+   * This then collects their keywords.
+   */
+  readonly beside: Set<string> | undefined
+}
+
 /** The steps that it takes to compile one subschema or keyword. */
 const COMPILE_STEPS = 50
 /**
@@ -35,8 +50,12 @@ const COMPILE_STEPS = 50
  * about 2,000. So the others are compiled on their own, when a value reaches them.
  */
 const UNIT_SIZE = 64
-/** The compiled subschemas that are kept. Each takes about a kilobyte. */
-const KEPT_MAX = 50_000
+/** A subschema with a longer way to it begins a new unit. */
+const PATH_LENGTH_MAX = 256
+/** The steps that it takes to make an instance of ajv. */
+const AJV_STEPS = 1_500
+/** The memory that ajv keeps for each step of a compilation. */
+const BYTES_PER_STEP = 24
 const COMBINATORS = ['allOf', 'anyOf', 'oneOf'] as const
 /** The keywords whose schemas apply to the same value as their parent. */
 const IN_PLACE = new Set(['allOf', 'anyOf', 'oneOf', 'if', 'then', 'else', 'dependentSchemas'])
@@ -50,12 +69,16 @@ export class Validator {
   readonly #root: Subschema
 
   readonly #patterns = new Patterns()
-  #kept: { units: Map<Subschema, Check>; size: number; ajv?: Ajv2020 } = { units: new Map(), size: 0 }
+  readonly #units = new CompiledCache<Subschema, Check>(BYTES_PER_STEP)
+  /** An instance keeps all that it has compiled, so it must be dropped with the units. */
+  readonly #ajv = new CompiledCache<'ajv', Ajv2020>(BYTES_PER_STEP)
   #budget = new Budget()
   readonly #verdicts = new Map<Subschema, Map<object, Fault | undefined>>()
   #depth = 0
   /** The subschemas of the unit that is being translated. */
   #size = 0
+  /** The names in their `properties`. */
+  #names = 0
   /** The answer for patterns that RE2 cannot run, and whether it was needed. */
   #guess = { matches: true, isUsed: false }
 
@@ -88,7 +111,7 @@ export class Validator {
   #apply(schema: Subschema, value: unknown): Fault | undefined {
     this.#budget.spend()
     this.#budget.requireDepth(this.#depth++)
-    const fault = (this.#kept.units.get(schema) ?? this.#compile(schema))(value)
+    const fault = this.#units.get(schema, this.#budget, () => this.#compile(schema))(value)
     this.#depth--
     return fault
   }
@@ -103,20 +126,23 @@ export class Validator {
   }
 
   #compile(schema: Subschema): Check {
-    this.#size = 0
-    const unit = this.#translate(schema, 0)
-    if (this.#kept.size > KEPT_MAX) this.#kept = { units: new Map(), size: 0 }
-    const kept = this.#kept
-    let check = (unit as { check: Check }).check
-    if (Object.keys(unit).length !== 1) {
-      this.#budget.spend(3 * COMPILE_STEPS + this.#size ** 2)
-      kept.ajv ??= newAjv((pattern, text) => this.#matches(pattern, text))
-      const validate = kept.ajv.compile(unit)
-      check = value => (validate(value) ? undefined : deepestOf(validate.errors!))
+    this.#size = this.#names = 0
+    const unit = this.#translate(schema, { depth: 0, pathLength: 0, layers: 0, beside: undefined })
+    if (Object.keys(unit).length === 1) return (unit as { check: Check }).check
+    this.#budget.spend(3 * COMPILE_STEPS + this.#size ** 2)
+    const validate = this.#ajv.get('ajv', this.#budget, () => this.#newAjv()).compile(unit)
+    return value => {
+      if (validate(value)) return undefined
+      const errors = validate.errors!
+      // A cached schema must not keep parts of a payload in memory.
+      validate.errors = null
+      return deepestOf(errors)
     }
-    kept.size += this.#size
-    kept.units.set(schema, check)
-    return check
+  }
+
+  #newAjv(): Ajv2020 {
+    this.#budget.spend(AJV_STEPS)
+    return newAjv((pattern, text) => this.#matches(pattern, text))
   }
 
   #matches(pattern: string, text: string): boolean {
@@ -125,17 +151,16 @@ export class Validator {
     return matches ?? this.#guess.matches
   }
 
-  /**
-   * An `unevaluated…` keyword must see all schemas that apply to its value, so their references are inlined.
-   * `beside` then collects their keywords.
-   */
-  #translate(schema: Subschema, depth: number, beside?: Set<string>): AnySchema {
+  #translate(schema: Subschema, position: Position): AnySchema {
     const { keywords, place } = schema
+    const { depth, pathLength, layers } = position
+    let { beside } = position
+    const steps = COMPILE_STEPS + (pathLength >> 1)
     this.#budget.requireDepth(depth)
-    this.#budget.spend(COMPILE_STEPS)
+    this.#budget.spend(steps)
     this.#size++
     if (typeof place.json === 'boolean') return place.json
-    if (depth > 0 && !beside && this.#size > UNIT_SIZE)
+    if (depth > 0 && !beside && (this.#size > UNIT_SIZE || pathLength > PATH_LENGTH_MAX))
       return { check: (value: unknown) => this.#apply(schema, value) }
     if (keywords.unevaluatedItems || keywords.unevaluatedProperties) beside ??= new Set()
     const own = { ...keywords }
@@ -143,18 +168,36 @@ export class Validator {
     const result: Translation = {}
     for (const [name, value] of Object.entries(own)) {
       beside?.add(name)
-      const inner = (one: Subschema) =>
-        this.#translate(one, depth + 1, IN_PLACE.has(name) ? beside : undefined)
-      const translated = this.#keyword(name, value, inner)
+      const inner = (one: Subschema, key = '') =>
+        this.#translate(one, {
+          depth: depth + 1,
+          pathLength: pathLength + name.length + key.length,
+          layers: IN_PLACE.has(name) ? layers + 1 : 0,
+          beside: IN_PLACE.has(name) ? beside : undefined,
+        })
+      const translated = this.#keyword(name, value, steps, inner)
       if (translated === undefined) continue
-      this.#budget.spend(COMPILE_STEPS)
+      this.#budget.spend(steps)
       result[name] = translated
     }
     for (const [name, others] of Object.entries(UNTRACKED))
       if (others.some(other => beside?.has(other))) delete result[name]
-    if (keywords.properties && !own.properties) result.properties = objectOf(keywords.properties, () => true)
+    if (keywords.properties && !own.properties && (beside || keywords.additionalProperties))
+      result.properties = objectOf(keywords.properties, () => true)
+    const names = Object.keys(result.properties ?? {})
+    this.#spendOn(names, 1 + layers)
+    this.#names += names.length
     this.#adapt(result, schema)
-    return { ...result, check: this.#checkOf(own, checks) }
+    // ajv notes each name that it has evaluated, and `unevaluatedProperties` compares each key with them all.
+    const perValue = beside || layers > 0 ? (names.length * (1 + layers)) >> 2 : 0
+    const perKey =
+      1 + (keywords.patternProperties ? layers : 0) + (keywords.unevaluatedProperties ? this.#names >> 5 : 0)
+    return { ...result, check: this.#checkOf(own, checks, perValue, perKey) }
+  }
+
+  /** Takes the steps for texts that ajv writes into its code, each a number of times. */
+  #spendOn(texts: Iterable<string>, times = 1): void {
+    for (const text of texts) this.#budget.spend(times * (2 + (text.length >> 2)))
   }
 
   /** Removes a reference and wide keywords from `own`, and returns the checks that replace them. */
@@ -164,7 +207,6 @@ export class Validator {
     if ($ref && isWatched) own.allOf = [...(own.allOf ?? []), $ref]
     else if ($ref) checks.push(value => this.#follow($ref, value))
     if (properties && properties.size > UNIT_SIZE) {
-      this.#budget.spend(properties.size)
       delete own.properties
       checks.push(value => this.#eachProperty(properties, value))
     }
@@ -180,7 +222,7 @@ export class Validator {
   #eachProperty(properties: ReadonlyMap<string, Subschema>, value: unknown): Fault | undefined {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined
     for (const [name, member] of Object.entries(value)) {
-      this.#budget.spend()
+      this.#budget.spend(1 + (name.length >> 6))
       const fault = properties.has(name) ? this.#apply(properties.get(name)!, member) : undefined
       if (fault) return { ...fault, path: `.${name}${fault.path}` }
     }
@@ -198,29 +240,40 @@ export class Validator {
     return { path: '', problem: `matches ${matches} of the schemas in \`${name}\`` }
   }
 
-  /** Returns the value of a keyword for ajv, or undefined if ajv does not check it. */
-  #keyword(name: string, value: unknown, inner: (schema: Subschema) => AnySchema): unknown {
-    const list = (names: Set<string>) => {
-      this.#budget.spend(names.size)
-      if (name !== 'required') this.#size += names.size
-      return [...names]
-    }
+  /**
+   * Returns the value of a keyword for ajv, or undefined if ajv does not check it. `errorSteps` are the steps
+   * for the code that describes one error.
+   */
+  #keyword(
+    name: string,
+    value: unknown,
+    errorSteps: number,
+    inner: (schema: Subschema, key?: string) => AnySchema,
+  ): unknown {
     switch (syntaxOf(name)) {
       case 'type':
+        this.#spendOn([value as string | string[]].flat())
         return [...new Set([value].flat())]
       case 'pattern':
+        this.#spendOn([value as string])
         return value
       case 'number':
       case 'count':
         return value instanceof JsonNumber && name !== 'multipleOf' ? Number(value.text) : undefined
       case 'names':
-        return list(value as Set<string>)
+        this.#spendOn(value as Set<string>)
+        return [...(value as Set<string>)]
       case 'names by name':
-        return objectOf(value as Map<string, Set<string>>, list)
+        return objectOf(value as Map<string, Set<string>>, (names, key) => {
+          this.#budget.spend(errorSteps)
+          this.#spendOn([key, ...names], 2)
+          this.#size += names.size
+          return [...names]
+        })
       case 'schema':
         return inner(value as Subschema)
       case 'schemas':
-        return (value as Subschema[]).map(inner)
+        return (value as Subschema[]).map(one => inner(one))
       case 'schemas by name':
         return objectOf(value as Map<string, Subschema>, inner)
       default:
@@ -248,20 +301,24 @@ export class Validator {
     if (patterns.length > 0) result.patternProperties = Object.fromEntries(patterns)
   }
 
-  #checkOf(keywords: Keywords, checks: readonly Check[]): Check {
-    const keysOf = (values: readonly Json[]) =>
-      new Set(values.map(one => this.#keyOf(JSON.parse(printJson(one)), 0)))
+  #checkOf(keywords: Keywords, checks: readonly Check[], stepsPerValue: number, stepsPerKey: number): Check {
+    const keysOf = (values: readonly Json[]) => {
+      const text = printJson(values)
+      this.#budget.spend(2 * values.length + (text.length >> 3))
+      return new Set((JSON.parse(text) as unknown[]).map(one => this.#keyOf(one, 0)))
+    }
     const choices = keywords.enum && keysOf(keywords.enum)
     const constant = keywords.const === undefined ? undefined : keysOf([keywords.const])
     const divisor = keywords.multipleOf && Number(keywords.multipleOf.text)
     const { uniqueItems } = keywords
-    const steps = 1 + (widthOf(keywords) >> 2)
+    const steps = 1 + stepsPerValue + (widthOf(keywords) >> 2)
     const visitsKeys = Object.keys(keywords).some(name => /.Properties|propertyNames/.test(name))
     const measures = !!(keywords.minLength ?? keywords.maxLength ?? keywords.contains)
     return value => {
       const budget = this.#budget
       budget.spend(steps)
-      if (visitsKeys && typeof value === 'object' && value !== null) budget.spend(Object.keys(value).length)
+      if (visitsKeys && typeof value === 'object' && value !== null)
+        budget.spend(stepsPerKey * Object.keys(value).length)
       if (measures && (typeof value === 'string' || Array.isArray(value)))
         budget.spend(typeof value === 'string' ? value.length >> 6 : value.length)
       if (choices && !choices.has(this.#keyOf(value, 0)))
@@ -291,8 +348,12 @@ export class Validator {
     if (typeof value === 'string') return `${value.length}"${value}`
     if (typeof value !== 'object' || value === null) return String(value)
     const inner = (member: unknown) => this.#keyOf(member, depth + 1)
-    if (Array.isArray(value)) return `[${value.map(inner).join()}]`
-    return `{${Object.entries(value).map(inner).sort().join()}}`
+    const key = Array.isArray(value)
+      ? `[${value.map(inner).join()}]`
+      : `{${Object.entries(value).map(inner).sort().join()}}`
+    // Each level copies the keys of its members.
+    this.#budget.spend(key.length >> 7)
+    return key
   }
 }
 
@@ -312,8 +373,8 @@ function widthOf(keywords: Keywords): number {
   return sets.reduce((sum, set) => sum + (set?.size ?? 0), branches)
 }
 
-function objectOf<T>(map: ReadonlyMap<string, T>, convert: (value: T) => unknown): Translation {
-  return Object.fromEntries(Array.from(map, ([name, value]) => [name, convert(value)]))
+function objectOf<T>(map: ReadonlyMap<string, T>, convert: (value: T, name: string) => unknown): Translation {
+  return Object.fromEntries(Array.from(map, ([name, value]) => [name, convert(value, name)]))
 }
 
 /** Returns the error that is furthest inside the value. Among alternatives, it belongs to the best fit. */

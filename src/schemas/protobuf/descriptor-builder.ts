@@ -68,7 +68,9 @@ export class DescriptorBuilder {
   }
 
   #message(message: Message, outer: string): MessageInit {
-    this.#budget.spend(10)
+    const { oneofs, extensions, reserved, options } = message
+    const ranges = extensions.flatMap(one => one.ranges)
+    this.#budget.spend(10 + 2 * (oneofs.length + options.length) + ranges.length + reserved.flat().length)
     const scope = qualify(outer, message.name)
     const nestedType = message.messages.map(nested => this.#message(nested, scope))
     // Confluent's oneofs and ranges always have a message of options, if only an empty one.
@@ -107,7 +109,7 @@ export class DescriptorBuilder {
   }
 
   #field({ label, type, name, number, options }: Field, scope: string): FieldInit {
-    this.#budget.spend(4 + 4 * options.length + (scope.length >> 5))
+    this.#budget.spend(4 + 4 * options.length + ((scope.length + name.length) >> 5))
     return {
       name,
       number,
@@ -153,7 +155,7 @@ export class DescriptorBuilder {
   }
 
   #enum({ name, values, reserved, options }: Enum): MessageInitShape<typeof wkt.EnumDescriptorProtoSchema> {
-    this.#budget.spend(5 + 2 * values.length)
+    this.#budget.spend(5 + 2 * values.length + reserved.flat().length)
     return {
       name,
       value: values.map(one => ({
@@ -166,6 +168,7 @@ export class DescriptorBuilder {
   }
 
   #service(service: Service, scope: string): MessageInitShape<typeof wkt.ServiceDescriptorProtoSchema> {
+    this.#budget.spend(2 + 2 * service.methods.length)
     const streaming = (isStream: boolean) => (this.#isProtoc ? isStream || undefined : isStream)
     return {
       name: service.name,

@@ -2,11 +2,12 @@
  * Implements the format Protobuf, for the syntaxes proto2 and proto3. A schema or a dependency is the text of
  * a `.proto` file, or a `FileDescriptorProto` in base64, which is what most serializers send.
  *
- * A schema keeps only its syntax trees and their symbols. All else is made on first use, within the limits
- * that `parse` was given.
+ * A schema keeps only its syntax trees and their symbols. Texts are made for each call, within the limits
+ * that `parse` was given. The first payload pays for the codec.
  */
 import { fromBinary, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
+import { CompiledCache } from '../compiled-cache.ts'
 import {
   Budget,
   type Format,
@@ -74,13 +75,15 @@ export function messageIndexesOf(text: string, name: string): MessageIndexes | u
   return (bare.startsWith(prefix) ? find(bare.slice(prefix.length)) : undefined) ?? find(bare)
 }
 
+/** The memory that a codec keeps for each step of its making, once payloads have reached all its types. */
+const CODEC_BYTES_PER_STEP = 512
+
 class ProtobufSchema implements Schema, LinkedFile {
   readonly file: ProtoFile
   readonly symbols: SymbolTable
   readonly #dependencies: ReadonlyMap<string, ProtoFile>
   readonly #limits: SchemaLimits
-  #canonical: string | undefined
-  #codec: PayloadCodec | undefined
+  readonly #codec = new CompiledCache<'codec', PayloadCodec>(CODEC_BYTES_PER_STEP)
 
   constructor(file: ProtoFile, dependencies: ReadonlyMap<string, ProtoFile>, budget: Budget) {
     this.file = file
@@ -90,8 +93,7 @@ class ProtobufSchema implements Schema, LinkedFile {
   }
 
   canonical(): string {
-    this.#canonical ??= printProto(this.file)
-    return this.#canonical
+    return printProto(this.file)
   }
 
   normalized(): string {
@@ -161,15 +163,12 @@ class ProtobufSchema implements Schema, LinkedFile {
     throw new SchemaError(`the schema has no message with the indexes [${indexes.slice(0, 20).join(', ')}]`)
   }
 
-  /** Makes the codec within a budget of its own, so that the first payload has as many steps as others. */
-  #codecFor({ limits }: Budget): PayloadCodec {
-    if (this.#codec === undefined || this.#codec.isBroken)
-      this.#codec = new PayloadCodec(
-        [...this.#dependencies.values(), this.file],
-        this.symbols,
-        new Budget(limits),
-      )
-    return this.#codec
+  #codecFor(budget: Budget): PayloadCodec {
+    const make = () => new PayloadCodec([...this.#dependencies.values(), this.file], this.symbols, budget)
+    const codec = this.#codec.get('codec', budget, make)
+    if (!codec.isBroken) return codec
+    this.#codec.clear()
+    return this.#codec.get('codec', budget, make)
   }
 }
 
