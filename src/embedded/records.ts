@@ -10,6 +10,7 @@ import {
   type NewRecord,
 } from '../protocol/new-record.ts'
 import { type BatchOptions, type BatchRecord, buildBatch } from '../protocol/record.ts'
+import { findSchemaTag } from '../schemas/wire-format.ts'
 import type { Nodes } from './nodes.ts'
 import { awaitMarkers, ISOLATIONS, type Isolation, visibleRecords } from './visible-records.ts'
 
@@ -65,11 +66,14 @@ export const asBuffers: Decode<Buffer, Buffer | null> = {
 
 export const asJson: Decode<string, unknown> = {
   text: bytes => bytes.toString(),
-  parts({ key, value, offset }, partition) {
+  parts(record, partition) {
+    const { key, value, offset } = record
     try {
       return { key: key?.toString() ?? null, value: value && JSON.parse(value.toString()) }
     } catch (error) {
-      const advice = "read it without as: 'json', or skip it with partition and from"
+      const advice = findSchemaTag(record, 'value')
+        ? "it seems to have a schema, so read it with as: 'schema'"
+        : "read it without as: 'json', or skip it with partition and from"
       throw new SyntaxError(
         `the value in partition ${partition} at offset ${offset} is not JSON (${(error as Error).message}): ${advice}`,
       )

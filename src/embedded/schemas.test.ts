@@ -100,7 +100,8 @@ test('a value that cannot be decoded is named, with the reason', { tags: 'system
   await register(broker.schemaRegistry, 'a', '"int"')
   const reasons = {
     plain: 'has no schema id',
-    [`${tagged(9, 1)}`]: 'has the schema 9, which is not registered',
+    [`${tagged(9, 1)}`]:
+      'has the schema 9, which is not registered: a client may remember it from before a reset',
     [`${tagged(1, 2, 2)}`]: 'does not fit its schema 1: ',
   }
   for (const [value, reason] of Object.entries(reasons)) {
@@ -109,6 +110,7 @@ test('a value that cannot be decoded is named, with the reason', { tags: 'system
       `the value in partition 0 at offset ${offset} ${reason}`,
     )
   }
+  await expect(broker.records('orders', { as: 'json', from: 1 })).rejects.toThrow("read it with as: 'schema'")
 })
 
 test('a reset empties the registry, ids go on, and only a deletion of the topic is a warning', {
