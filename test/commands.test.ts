@@ -35,10 +35,13 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^loggerhead kv |localhost:2379/, 'needs a key-value store: the test below runs it'],
 ]
 
+/** This page changes the topic `orders`, which other pages use. So it gets its own broker. */
+const SCHEMAS = 'docs/guides/schemas.md'
+
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-commands-'))
 const project = join(folder, 'project')
 const told = listFiles()
-  .filter(path => /^(?:README|CONTRIBUTING|docs\/.*)\.md$/.test(path))
+  .filter(path => /^(?:README|CONTRIBUTING|docs\/.*)\.md$/.test(path) && path !== SCHEMAS)
   .sort((a, b) => Number(b === 'README.md') - Number(a === 'README.md'))
   .flatMap(commandsIn)
 const commands = [...new Set(told)]
@@ -127,6 +130,21 @@ test('the commands for the key-value store work one after another', async () => 
   await stop(child)
 })
 
+test('the commands for schemas work one after another, and only those fail that the guide calls refused', async () => {
+  const { child, ready } = await start('loggerhead start --port 0')
+  const page = readFileSync(join(root, SCHEMAS), 'utf8')
+  const script = commandsIn(SCHEMAS)
+  expect(script.length).toBeGreaterThan(5)
+  for (const command of script) {
+    const { code, output } = await run(command, ready)
+    const isRefused = page.split('\n').some(line => line.startsWith(command) && line.includes('# refused'))
+    expect(code, `${command}\n${output}`).toBe(isRefused ? 1 : 0)
+    // curl exits with 0 after an error of the registry.
+    expect(output, command).not.toContain('error_code')
+  }
+  await stop(child)
+})
+
 test('every exception belongs to a command in the documentation', () => {
   const unused = elsewhere.filter(([pattern]) => !commands.some(command => pattern.test(command)))
   expect(unused).toEqual([])
@@ -164,11 +182,13 @@ function commandsIn(path: string): string[] {
  * Starts a command. Commands with `npm` or `npx` run in the repository. All other commands run in the folder
  * of a new project.
  */
-function shell(command: string): ChildProcess {
-  const [listener, http] = [broker?.listeners[0], broker?.http[0]]
+function shell(command: string, target: Ready | undefined = broker): ChildProcess {
+  const [listener, http] = [target?.listeners[0], target?.http[0]]
+  const registry = /schemas on http:\/\/([\d.:]+)/.exec(target?.text ?? '')?.[1]
   const typed = command
     .replace('localhost:9092', `localhost:${listener?.port}`)
     .replace('localhost:9644', `localhost:${http?.port}`)
+    .replace('localhost:8081', `${registry}`)
     .replace('--port 19092', '--port 0')
     .replace('--nodes 3', '--nodes 3 --port 0')
     .replaceAll(/\/(?:var\/lib|backups)\//g, `${folder}/`)
@@ -178,6 +198,7 @@ function shell(command: string): ChildProcess {
       ...env,
       KAFKA_LOG_DIRS: mkdtempSync(join(folder, 'data-')),
       ...(listener && { LOGGERHEAD_BROKERS: `localhost:${listener.port}` }),
+      ...(registry && { LOGGERHEAD_SCHEMA_REGISTRY: `http://${registry}` }),
     },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
@@ -187,8 +208,8 @@ function shell(command: string): ChildProcess {
   return child
 }
 
-function run(command: string): Promise<{ code: number | null; output: string }> {
-  const child = shell(command)
+function run(command: string, target?: Ready): Promise<{ code: number | null; output: string }> {
+  const child = shell(command, target)
   let output = ''
   for (const stream of [child.stdout!, child.stderr!]) stream.on('data', text => (output += text))
   return new Promise(resolve => child.once('close', code => resolve({ code, output })))

@@ -61,12 +61,13 @@ function newFolder(): string {
 /** Returns the output of a program when all its processes have ended. Fails if one of its commands does. */
 async function run({ language, program }: Guide, folder: string): Promise<string> {
   const first = await freePortsOfCluster()
-  const [kafka, http, kv] = [first, first + 3, first + 6]
+  const [kafka, http, kv, schemas] = [first, first + 3, first + 6, first + 9]
   const file = language === 'sh' ? 'program.sh' : `program.m${language}`
   const typed = program
     .replaceAll(':9092', `:${kafka}`)
     .replaceAll(':9644', `:${http}`)
     .replaceAll(':2379', `:${kv}`)
+    .replaceAll(':8081', `:${schemas}`)
     .replaceAll('--nodes 3', `--nodes 3 --port ${kafka}`)
   writeFileSync(join(folder, file), typed)
   const env = {
@@ -77,6 +78,8 @@ async function run({ language, program }: Guide, folder: string): Promise<string
     LOGGERHEAD_BROKERS: `localhost:${kafka}`,
     LOGGERHEAD_HTTP_PORT: String(http),
     LOGGERHEAD_KV_LISTENERS: `http://localhost:${kv}`,
+    LOGGERHEAD_SCHEMAS_LISTENERS: `http://localhost:${schemas}`,
+    LOGGERHEAD_SCHEMA_REGISTRY: `http://localhost:${schemas}`,
     ETCDCTL_ENDPOINTS: `localhost:${kv}`,
     // The store starts with the first connection, which takes seconds on a busy machine.
     ETCDCTL_DIAL_TIMEOUT: '30s',
@@ -96,7 +99,7 @@ async function run({ language, program }: Guide, folder: string): Promise<string
 }
 
 /**
- * Returns the first of nine free ports in a row, because the ports of three brokers count up. The brokers
+ * Returns the first of twelve free ports in a row, because the ports of three brokers count up. The brokers
  * reach each other on ports that are 10,000 higher.
  */
-const freePortsOfCluster = () => freePorts([0, 1, 2, 3, 4, 5, 6, 7, 8, 10_000, 10_001, 10_002])
+const freePortsOfCluster = () => freePorts([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 10_000, 10_001, 10_002])
