@@ -136,6 +136,8 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
 export function kafkaText({ error, message }: KafkaError): string {
   const hasReason = message !== error
   const text = hasReason ? `${message.replace(/[.\s]+$/, '')} (${error})` : error
+  if (error === 'INVALID_RECORD' && message.includes('has no schema id'))
+    return `${text}: loggerhead produce encodes JSON with --schema or --key-schema`
   const todo = lookUps[error] ?? (hasReason ? undefined : usualCauses[error])
   return todo === undefined ? text : `${text}: ${todo}`
 }

@@ -18,6 +18,9 @@ const FILES = {
   'two.avsc': record(TOTAL, { name: 'note', type: 'string', default: '' }),
   'bad.avsc': record(TOTAL, { name: 'note', type: 'string' }),
   'list.avsc': '{"type":"array","items":"Order"}',
+  'comma.avsc': '{"type":"enum", // sizes\n "name":"Size", "symbols":["S",]}',
+  'avro.json': record(TOTAL),
+  'json.avsc': '{"type":"object"}',
   'id.json': '{"type":"integer"}',
   'old/shop/money.proto': proto('message Money { int32 cents = 1; }'),
   'old/shop/item.proto': proto('import "shop/money.proto"; message Item { Money price = 1; }'),
@@ -100,17 +103,63 @@ describe('loggerhead schema', { tags: 'system' }, () => {
 
   test('shows and changes the settings of a subject and of the registry', async () => {
     const { cli, run } = await openRegistry()
+    await run('schema create a ./one.avsc')
     expect(await run('schema config FULL', 'schema config a')).toEqual(['compatibilityLevel FULL'])
     expect(await run('schema config a none --set normalize=true')).toEqual([
       'normalize true',
       'compatibilityLevel NONE',
     ])
     expect(await run('schema config a --reset')).toEqual(['compatibilityLevel FULL'])
-    await run('schema mode READONLY', 'schema mode a READWRITE', 'schema create a ./one.avsc')
+    await run('schema mode READONLY', 'schema mode a READWRITE', 'schema create a ./two.avsc')
     expect(await run('schema mode a --reset')).toEqual(['mode READONLY'])
-    expect(await cli('schema create a ./two.avsc')).toMatchObject(
-      failure('two.avsc: a has the mode READONLY'),
+    expect(await cli('schema create a ./bad.avsc')).toMatchObject(
+      failure('bad.avsc: a has the mode READONLY'),
     )
+  })
+
+  test('says so if a subject or a setting may be misspelled', async () => {
+    const { cli } = await openRegistry()
+    for (const line of ['schema check typo ./one.avsc', 'schema config typo FULL', 'schema mode typo'])
+      expect(await cli(line)).toMatchObject(failure('typo has no versions', 0))
+    expect(await cli('schema config full')).toMatchObject(failure('write FULL in capitals', 2))
+    expect(await cli('schema config --set foo=1')).toMatchObject(failure('--set foo: must be one of', 2))
+  })
+
+  test('names the place of an error in JSON, the right format, and its own options', async () => {
+    const { cli, run } = await openRegistry()
+    await run('schema create a ./one.avsc', 'schema create b ./one.avsc', 'schema delete b')
+    await run('schema create p-value ./old/shop/order.proto')
+    await run('topic alter orders --set confluent.value.schema.validation=true')
+    for (const [line, text, code] of [
+      ['schema create c ./comma.avsc', 'comma.avsc:2:32: '],
+      ['schema create c ./avro.json', 'if it is Avro, add --type avro'],
+      ['schema create c ./json.avsc', 'if it is JSON Schema, add --type json'],
+      ['schema create ./one.avsc c', 'name the subject first', 2],
+      ['schema delete b', 'add --permanent'],
+      ['schema mode IMPORT', 'add --force'],
+      ['produce orders', 'with --schema'],
+      ['produce orders --schema p', 'did you mean p-value?'],
+      ['produce orders --schema p-value -o %o', 'name another one with --message'],
+    ] as const)
+      expect.soft(await cli(line, { input: '{"sum":{}}' })).toMatchObject(failure(text, code))
+  })
+
+  test('check exits with 1 if the mode refuses a new version', async () => {
+    const { cli, run } = await openRegistry()
+    await run('schema create a ./one.avsc', 'schema mode READONLY', 'schema check a ./one.avsc')
+    expect(await cli('schema check a ./two.avsc')).toMatchObject({
+      code: 1,
+      lines: ['a: compatible, but the mode READONLY refuses it'],
+    })
+  })
+
+  test('create registers no import of a file that is incompatible', async () => {
+    const { cli, run } = await openRegistry()
+    const before = await run('schema create a ./old/shop/order.proto', 'schema list')
+    const refused = await cli('schema create a ./new/shop/bad.proto')
+    expect(await run('schema list')).toEqual(before)
+    expect(refused).toMatchObject(failure('nothing was registered: a: not compatible: against version 1'))
+    await run('schema create a ./new/shop/good.proto')
   })
 
   test('check says what to change, exits with 1, and registers nothing', async () => {
@@ -212,6 +261,44 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     expect(await run('schema export')).toEqual(before)
   })
 
+  test('no client takes an id of an import that has stopped', async () => {
+    const input = await exportSample()
+    const { cli } = await openRegistry()
+    const stopped = await cli('schema import -', { input: input.replace('"JSON"', '"XML"') })
+    for (const subject of ['next', ':.lab:next'])
+      expect(await cli(`schema create ${subject} ./bad.avsc`)).toMatchObject(failure('has the mode IMPORT'))
+    expect(stopped).toMatchObject(failure('until then, the mode IMPORT'))
+  })
+
+  test('the topic of the registry is deleted only after a question', async () => {
+    const { cli, run } = await openRegistry()
+    await run('schema create a ./one.avsc')
+    expect((await cli('topic delete _schemas')).notes[0]).toContain('has all schemas of the registry')
+    await run('schema get a', 'topic delete _schemas --yes')
+  })
+
+  test('an import keeps the default level of the broker, unless the exported registry had another one', async () => {
+    const [from, to] = [
+      await openRegistry(),
+      await openRegistry({ config: { 'loggerhead.schemas.compatibility': 'FULL' } }),
+    ]
+    const levelAfter = async (...lines: string[]) => {
+      await to.cli('schema import -', { input: (await from.run(...lines, 'schema export')).join('') })
+      return to.run('schema config')
+    }
+    expect(await levelAfter()).toEqual(['compatibilityLevel FULL'])
+    expect(await levelAfter('schema config :.__GLOBAL: NONE', 'schema config BACKWARD')).toEqual([
+      'compatibilityLevel BACKWARD',
+    ])
+  })
+
+  test('an export with a login says how much it has, because rights may hide subjects', async () => {
+    const { cli } = await openRegistry({ users: { ann: 'secret' } })
+    expect(await cli('schema export --user ann', { env: { LOGGERHEAD_PASSWORD: 'secret' } })).toMatchObject(
+      failure('versions in the export: 0; it lacks any subject that this user may not see', 0),
+    )
+  })
+
   test('exports more versions than one response has', async () => {
     const { broker, run } = await openRegistry({
       topics: [{ name: '_schemas', config: { 'cleanup.policy': ['compact'] } }],
@@ -242,7 +329,7 @@ describe('the connection to a registry', { tags: 'system' }, () => {
     const authority = join(await temporaryFolder(), 'ca.pem')
     writeFileSync(authority, broker.authority!)
     expect(await cli('schema list')).toMatchObject(failure('does not come from a trusted authority'))
-    expect(await cli(`schema list --tls-ca ${authority}`)).toMatchObject(failure('(401): log in with --user'))
+    expect(await cli(`schema list --tls-ca ${authority}`)).toMatchObject(failure('(401): use --user'))
     const login = `--tls-ca ${authority} --user ann`
     const asked = { code: 0, notes: ['password for ann: '] }
     const secrets = ['sécret']
@@ -346,8 +433,7 @@ describe('produce and consume', { tags: 'system' }, () => {
     expect(await cli('consume orders -e')).toMatchObject({ code: 0, notes: [], bytes })
     expect(await broker.metrics()).toContain('loggerhead_schemas_responses_total{status="404"} 100\n')
     expect(await cli('consume orders -e', { env: { LOGGERHEAD_SCHEMA_REGISTRY: '' } })).toMatchObject({
-      code: 0,
-      notes: [],
+      ...failure('name their registry with --registry', 0),
       bytes,
     })
     const dead = `--registry http://127.0.0.1:${await freePort()}`

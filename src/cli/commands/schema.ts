@@ -1,6 +1,7 @@
 /** `loggerhead schema …`: manages the schemas in any registry that has the REST API of Confluent's. */
 import { type Command, Option } from 'commander'
-import { LEVELS, MODES } from '../../services/registry/state/config.ts'
+import { LEVELS, MODES, readConfig } from '../../services/registry/state/config.ts'
+import { isContext } from '../../services/registry/state/subjects.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ClusterOptions, withSecurityOptions } from '../connect/cluster-options.ts'
 import { UsageError } from '../failure.ts'
@@ -10,7 +11,7 @@ import { collect, parsePair } from '../repeated.ts'
 import { connectRegistry } from '../schemas/connect.ts'
 import { path, type RegistryClient, type Version } from '../schemas/registry-client.ts'
 import { withRegistryOption } from '../schemas/registry-options.ts'
-import { checkSchema, createSchema } from '../schemas/schema-files.ts'
+import { checkSchema, createSchema, noteIfEmpty } from '../schemas/schema-files.ts'
 import { exportSchemas, importSchemas } from '../schemas/transfer.ts'
 import type { Terminal } from '../terminal.ts'
 
@@ -203,6 +204,9 @@ function scopeAndValue(
   [first = '', second]: ScopeArguments,
   values: readonly string[],
 ): [string, string | undefined] {
+  const upper = first.toUpperCase()
+  if (second === undefined && first !== upper && values.includes(upper))
+    throw new UsageError(`write ${upper} in capitals, or :.:${first} for the subject of that name`)
   return second === undefined && values.includes(first) ? ['', first] : [first, second]
 }
 
@@ -218,13 +222,16 @@ async function configure(
   if (compatibility !== undefined) changes.push(['compatibility', compatibility])
   if (options.reset) await registry.find('DELETE', place)
   if (changes.length > 0) await registry.send('PUT', place, Object.fromEntries(changes))
-  await showSettings(registry, terminal, place, options)
+  await showSettings(registry, terminal, scope, place, options)
 }
 
 /** Returns a field of a request. Its value is a flag, null or an object if the text is one. */
 function parseSetting(pair: string): [string, unknown] {
   const [given, text] = parsePair(pair, '--set')
   const name = given === 'compatibilityLevel' ? 'compatibility' : given
+  const names = Object.keys(readConfig({}))
+  if (name !== 'compatibility' && !names.includes(name))
+    throw new UsageError(`--set ${given}: must be one of ${names.join(', ')}`)
   try {
     return [name, /^(?:true$|false$|null$|\{)/.test(text) ? JSON.parse(text) : text]
   } catch (error) {
@@ -242,16 +249,18 @@ async function changeMode(
   const place = path`/mode/${scope}`
   if (options.reset) await registry.find('DELETE', place)
   if (mode !== undefined) await registry.send('PUT', place + path`?force=${options.force ?? false}`, { mode })
-  await showSettings(registry, terminal, place, options)
+  await showSettings(registry, terminal, scope, place, options)
 }
 
 /** Prints the config or the mode that applies, whether it is inherited or not. */
 async function showSettings(
   registry: RegistryClient,
   terminal: Terminal,
+  scope: string,
   place: string,
   options: ClusterOptions,
 ) {
+  if (!isContext(scope)) await noteIfEmpty(registry, terminal, scope)
   const settings = await registry.send<object>('GET', `${place}?defaultToGlobal=true`)
   await printResult(terminal, options, settings, () =>
     pairLines(

@@ -7,6 +7,7 @@
 import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
 import { budgetFor, type Decoded, parseStored, RecordDecoder } from '../../schemas/record-decoder.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
+import { Code } from '../../services/registry/state/errors.ts'
 import { REGISTRY_URL } from '../connect/client-settings.ts'
 import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'
 import { InputError, UsageError } from '../failure.ts'
@@ -34,7 +35,12 @@ export async function openDecoder(
   const settings = await registrySettingsFor(options, quiet)
   const isNamed = isDemanded || settings.get(REGISTRY_URL) !== undefined
   // Any program may have the default port. It gets no password, and little time.
-  if (!isNamed && (!hasRegistry(settings) || settings.usesLogin)) return async () => undefined
+  if (!isNamed && (!hasRegistry(settings) || settings.usesLogin)) {
+    terminal.note(
+      'records that seem to have a schema are not decoded: name their registry with --registry or LOGGERHEAD_SCHEMA_REGISTRY',
+    )
+    return async () => undefined
+  }
   const registry = await connectRegistry(isNamed ? options : { timeout: '2' }, quiet, settings)
   const misses = new Map<string, number>()
   let hasFailed = false
@@ -50,7 +56,7 @@ export async function openDecoder(
   return (record, part) =>
     decoder.decode(record.topic, record, part, 'toJson').catch(error => {
       if (error instanceof InputError && !isDemanded) {
-        if (isNamed && !hasFailed) terminal.note(`records are not decoded: ${error.message}`)
+        if (!hasFailed) terminal.note(`records are not decoded: ${error.message}`)
         hasFailed = true
       } else if (!(error instanceof SchemaError)) throw error
       if (!isDemanded) return undefined
@@ -77,16 +83,22 @@ export async function openEncoder(
 ): Promise<(record: Parts) => Parts> {
   const registry = await connectRegistry(options, withoutNotes(terminal))
   const encoders = {
-    key: options.keySchema && (await encoderOf(registry, `${topic}-key`, options.keySchema)),
-    value: options.schema && (await encoderOf(registry, `${topic}-value`, options.schema, options.message)),
+    key: options.keySchema ? await encoderOf(registry, `${topic}-key`, options.keySchema) : undefined,
+    value: options.schema
+      ? await encoderOf(registry, `${topic}-value`, options.schema, options.message)
+      : undefined,
   }
   let count = 0
   const encode = (part: RecordPart, json: Buffer | null) => {
     try {
-      return json && encoders[part] ? encoders[part](json.toString()) : json
+      return json && encoders[part] ? encoders[part].encode(json.toString()) : json
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
-      throw new UnfitRecordError(`the ${part} of record ${count} does not fit its schema: ${error.message}`)
+      const isFirst = part === 'value' && encoders.value?.type === 'PROTOBUF' && options.message === undefined
+      const advice = isFirst ? '; this is for its first message: name another one with --message' : ''
+      throw new UnfitRecordError(
+        `the ${part} of record ${count} does not fit its schema: ${error.message}${advice}`,
+      )
     }
   }
   return ({ key, value }) => {
@@ -98,10 +110,14 @@ export async function openEncoder(
 /** `wanted` is an id, or a subject whose latest version counts. `usual` is the subject of the topic. */
 async function encoderOf(registry: RegistryClient, usual: string, wanted: string, message?: string) {
   const isId = /^\d+$/.test(wanted)
-  const found = await registry.send<Version>(
-    'GET',
-    isId ? path`/schemas/ids/${wanted}?subject=${usual}` : path`/subjects/${wanted}/versions/latest`,
-  )
+  const place = isId
+    ? path`/schemas/ids/${wanted}?subject=${usual}`
+    : path`/subjects/${wanted}/versions/latest`
+  const found = await registry.send<Version>('GET', place).catch(async error => {
+    const likely = wanted + usual.slice(usual.lastIndexOf('-'))
+    if (error.code !== Code.SUBJECT_NOT_FOUND || (await registry.versionsOf(likely)).length === 0) throw error
+    throw new InputError(`the subject ${wanted} does not exist: did you mean ${likely}?`)
+  })
   const source = await registry.sourceOf(found.subject ?? usual, found)
   if (found.ruleSet)
     throw new InputError(
@@ -120,7 +136,8 @@ async function encoderOf(registry: RegistryClient, usual: string, wanted: string
   if (!indexes)
     throw new UsageError(`--message ${message}: the schema has no such message; see loggerhead schema get`)
   const prefix = writePrefix(isId ? Number(wanted) : found.id, source.type, indexes)
-  return (json: string) => Buffer.concat([prefix, schema.encode(json, indexes, budgetFor(json))])
+  const encode = (json: string) => Buffer.concat([prefix, schema.encode(json, indexes, budgetFor(json))])
+  return { type: source.type, encode }
 }
 
 /** The connection to the brokers names the profile already. */

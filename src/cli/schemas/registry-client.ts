@@ -42,15 +42,15 @@ export class RegistryRefusal extends InputError {
   readonly code: number
 
   constructor(code: number, message: string) {
-    super(
-      `${message.replace(/[.\s]+$/, '')} (${code})${ADVICE[String(code).slice(0, 3)] ?? ADVICE[code] ?? ''}`,
-    )
+    // The commands have options for these parameters.
+    const text = message.replace(/[.\s]+$/, '').replace(/\b(force|permanent)=true/, '--$1')
+    super(`${text} (${code})${ADVICE[String(code).slice(0, 3)] ?? ADVICE[code] ?? ''}`)
     this.code = code
   }
 }
 
 const ADVICE: Readonly<Record<string, string>> = {
-  401: ': log in with --user or LOGGERHEAD_TOKEN, and check the name and the password',
+  401: ': use --user or LOGGERHEAD_TOKEN, and check their values',
   40401: ': loggerhead schema list shows the existing subjects',
 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
@@ -71,6 +71,10 @@ export class RegistryClient {
   constructor(options: RegistryClientOptions) {
     this.#options = options
     this.#urls = options.urls
+  }
+
+  get hasLogin(): boolean {
+    return this.#options.authorization !== undefined
   }
 
   async send<Result>(method: string, path: string, request?: object): Promise<Result> {
@@ -94,6 +98,11 @@ export class RegistryClient {
       if (error instanceof RegistryRefusal && Math.floor(error.code / 100) === 404) return undefined
       throw error
     }
+  }
+
+  /** Returns the numbers of a subject's versions, without the soft-deleted ones. */
+  async versionsOf(subject: string): Promise<number[]> {
+    return (await this.find<number[]>('GET', path`/subjects/${subject}/versions`)) ?? []
   }
 
   /** Returns the versions that `/schemas` lists for a query, from all its pages. */

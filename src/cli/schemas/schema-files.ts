@@ -4,10 +4,12 @@
  */
 import { dirname, extname, join, resolve } from 'node:path'
 import { readWhole } from '../../base/disk.ts'
+import { isJsonObject, JsonError, JsonParser } from '../../base/json/json-parser.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { Budget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'
 import { loadFormat } from '../../schemas/formats.ts'
 import { type Config, demandOf } from '../../services/registry/state/config.ts'
+import { Code } from '../../services/registry/state/errors.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
 import type { ClusterOptions } from '../connect/cluster-options.ts'
 import { InputError, UsageError } from '../failure.ts'
@@ -39,6 +41,17 @@ interface SchemaFile extends Definition {
   readonly imports: ReadonlyMap<string, SchemaFile>
 }
 
+/** The answer that the registration of a file would get. */
+interface Verdict {
+  readonly subject: string
+  readonly compatible: boolean
+  /** The version that has this schema already. */
+  readonly version: number | null
+  /** The mode of the subject, if a version must be added. */
+  readonly mode: string | null
+  readonly messages: readonly string[]
+}
+
 const TYPES: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.json': 'JSON', '.proto': 'PROTOBUF' }
 
 export async function createSchema(
@@ -47,8 +60,13 @@ export async function createSchema(
   [subject, file]: [string, string],
   options: FileOptions,
 ): Promise<void> {
+  const files = await readFiles(terminal, subject, file, options)
+  // A file that is refused must not add versions of its imports.
+  const refused = files.length > 1 && (await judge(registry, files, options)).find(isRefusal)
+  if (refused)
+    throw new InputError(['nothing was registered', summaryOf(refused), ...refused.messages].join(': '))
   const created = new Map<SchemaFile, Version>()
-  for (const one of await readFiles(terminal, subject, file, options)) {
+  for (const one of files) {
     const request = requestOf(one, created)
     const query = path`?normalize=${options.normalize ?? false}`
     const answer = await registry
@@ -73,14 +91,43 @@ export async function checkSchema(
   [subject, file]: [string, string],
   options: FileOptions,
 ): Promise<void> {
+  const verdicts = await judge(registry, await readFiles(terminal, subject, file, options), options)
+  await noteIfEmpty(registry, terminal, subject)
+  await printResult(terminal, options, verdicts, () =>
+    verdicts.flatMap(one => [summaryOf(one), ...one.messages.map(message => `  ${message}`)]),
+  )
+  if (verdicts.some(isRefusal)) terminal.exit(1)
+}
+
+/** A registry takes any name for a subject, so a misspelled one would go unnoticed. */
+export async function noteIfEmpty(
+  registry: RegistryClient,
+  terminal: Terminal,
+  subject: string,
+): Promise<void> {
+  if ((await registry.versionsOf(subject)).length === 0)
+    terminal.note(`the subject ${subject} has no versions: is its name right?`)
+}
+
+function isRefusal({ compatible, mode }: Verdict): boolean {
+  return !compatible || (mode ?? 'READWRITE') !== 'READWRITE'
+}
+
+function summaryOf(verdict: Verdict): string {
+  const { subject, compatible, version, mode } = verdict
+  if (version) return `${subject}: registered as version ${version}`
+  if (!compatible) return `${subject}: not compatible`
+  return `${subject}: compatible${isRefusal(verdict) ? `, but the mode ${mode} refuses it` : ''}`
+}
+
+async function judge(
+  registry: RegistryClient,
+  files: readonly SchemaFile[],
+  options: FileOptions,
+): Promise<Verdict[]> {
   const registered = new Map<SchemaFile, Version>()
   const query = path`?normalize=${options.normalize ?? false}&verbose=true`
-  const rows: {
-    subject: string
-    compatible: boolean
-    version: number | null
-    messages: readonly string[]
-  }[] = []
+  const verdicts: Verdict[] = []
   const ask = async (one: SchemaFile) => {
     const request = requestOf(one, registered)
     const known = await registry.find<Version>('POST', path`/subjects/${one.subject}` + query, request)
@@ -93,19 +140,15 @@ export async function checkSchema(
     )
     return verdict?.is_compatible === false ? (verdict.messages ?? []) : undefined
   }
-  for (const one of await readFiles(terminal, subject, file, options)) {
+  for (const one of files) {
     const canAsk = [...one.imports.values()].every(imported => registered.has(imported))
     const messages = await (canAsk ? ask(one) : compareHere(registry, one)).catch(naming(one))
     const version = registered.get(one)?.version ?? null
-    rows.push({ subject: one.subject, compatible: !messages, version, messages: messages ?? [] })
+    const place = path`/mode/${one.subject}?defaultToGlobal=true`
+    const mode = version ? null : ((await registry.find<{ mode: string }>('GET', place))?.mode ?? null)
+    verdicts.push({ subject: one.subject, compatible: !messages, version, mode, messages: messages ?? [] })
   }
-  await printResult(terminal, options, rows, () =>
-    rows.flatMap(({ subject, compatible, version, messages }) => [
-      `${subject}: ${version ? `registered as version ${version}` : compatible ? 'compatible' : 'not compatible'}`,
-      ...messages.map(message => `  ${message}`),
-    ]),
-  )
-  if (rows.some(({ compatible }) => !compatible)) terminal.exit(1)
+  return verdicts
 }
 
 /**
@@ -115,7 +158,7 @@ export async function checkSchema(
 async function compareHere(registry: RegistryClient, file: SchemaFile): Promise<string[] | undefined> {
   const { subject } = file
   const demand = demandOf(await registry.send<Config>('GET', path`/config/${subject}?defaultToGlobal=true`))
-  const numbers = (await registry.find<number[]>('GET', path`/subjects/${subject}/versions`)) ?? []
+  const numbers = await registry.versionsOf(subject)
   const format = await loadFormat(file.schemaType)
   const newer = format.parse(await sourceOf(registry, file), new Budget())
   for (const number of demand.isBackward || demand.isForward
@@ -171,10 +214,29 @@ function requestOf(
 }
 
 /** Returns a handler that adds the name of a file to an error about its schema. */
-function naming({ path }: Pick<SchemaFile, 'path'>): (error: unknown) => never {
+function naming(file: Pick<SchemaFile, 'path' | 'schemaType' | 'schema'>): (error: unknown) => never {
   return error => {
     if (!(error instanceof RegistryRefusal || error instanceof SchemaError)) throw error
-    throw new InputError(`${path}: ${error.message}`)
+    const isInvalid = error instanceof RegistryRefusal && error.code === Code.INVALID_SCHEMA
+    const { place = '', advice = '' } = isInvalid && file.schemaType !== 'PROTOBUF' ? diagnose(file) : {}
+    throw new InputError(`${file.path}${place}: ${error.message}${advice}`)
+  }
+}
+
+/** Returns the line and the column at which a text stops being JSON, or advice if it has the other format. */
+function diagnose({ schemaType, schema }: Definition): { place?: string; advice?: string } {
+  const parser = new JsonParser(schema, { allowsComments: schemaType === 'AVRO', allowsDuplicates: true })
+  try {
+    const json = parser.next()
+    const type = isJsonObject(json) ? json.get('type') : undefined
+    if (schemaType === 'JSON' && type === 'record') return { advice: ': if it is Avro, add --type avro' }
+    if (schemaType === 'AVRO' && type === 'object')
+      return { advice: ': if it is JSON Schema, add --type json' }
+    return {}
+  } catch (error) {
+    if (!(error instanceof JsonError)) throw error
+    const lines = schema.slice(0, schema.length - parser.rest.length).split('\n')
+    return { place: `:${lines.length}:${lines.at(-1)!.length + 1}` }
   }
 }
 
@@ -195,6 +257,8 @@ async function readFiles(
   options: FileOptions,
 ): Promise<SchemaFile[]> {
   const schemaType = (options.type?.toUpperCase() as SchemaType | undefined) ?? TYPES[extname(file)]
+  if (!schemaType && TYPES[extname(subject)])
+    throw new UsageError('name the subject first, and then the file')
   if (!schemaType)
     throw new UsageError(
       `${file} does not end with ${Object.keys(TYPES).join(', ')}: name its format with --type`,
@@ -204,7 +268,10 @@ async function readFiles(
   const files = new Map<string, SchemaFile>()
   const read = async (path: string, subject: string, trail: readonly string[]): Promise<SchemaFile> => {
     const schema = await readText(terminal, path)
-    const names = schemaType === 'PROTOBUF' ? await importsIn(schema).catch(naming({ path })) : undefined
+    const names =
+      schemaType === 'PROTOBUF'
+        ? await importsIn(schema).catch(naming({ path, schemaType, schema }))
+        : undefined
     const references = given.filter(({ name }) => names?.includes(name) ?? true)
     const imports = new Map<string, SchemaFile>()
     for (const name of names ?? []) {

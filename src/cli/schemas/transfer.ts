@@ -1,7 +1,7 @@
 /**
  * `loggerhead schema export` and `import`: copy a registry through its API, with the same ids.
  *
- *     compare ─► mode IMPORT for the subjects that lack versions ─► versions ─► soft deletions ─► configs ─► modes
+ *     compare ─► mode IMPORT where versions are missing ─► versions ─► soft deletions ─► configs ─► modes
  *
  * Invariants:
  * - An import writes only what the registry lacks, so it can be run again after any step.
@@ -42,15 +42,21 @@ interface Export {
 
 const FORMAT = 'loggerhead-schemas-1'
 const REQUESTS_AT_ONCE = 8
+const DEFAULT_CONFIG = '{"compatibilityLevel":"BACKWARD"}'
 
 export async function exportSchemas(registry: RegistryClient, terminal: Terminal): Promise<void> {
   const all = await registry.listWithDeleted({ aliases: 'true' })
   const contexts = await registry.send<string[]>('GET', '/contexts')
   const subjects = all.flatMap(({ subject, aliases = [] }) => [subject, ...aliases])
   const scopes = [GLOBAL_SCOPE, '', ...contexts.map(context => joinSubject(context, '')), ...subjects]
-  const settings = [...(await readSettings(registry, scopes)).values()].filter(
-    ({ config, mode }) => config ?? mode,
-  )
+  const found = await readSettings(registry, scopes)
+  // These scopes answer even without a config. That answer must not override another registry's default.
+  for (const scope of [GLOBAL_SCOPE, '']) {
+    const { config, mode } = found.get(scope)!
+    if (config && JSON.stringify(config) !== DEFAULT_CONFIG) break
+    found.set(scope, { scope, mode })
+  }
+  const settings = [...found.values()].filter(({ config, mode }) => config ?? mode)
   const versions = all.map(one => ({
     subject: one.subject,
     version: one.version,
@@ -63,6 +69,8 @@ export async function exportSchemas(registry: RegistryClient, terminal: Terminal
   await terminal.write(
     `{"format":"${FORMAT}","versions":[${lines(versions)}\n],"settings":[${lines(settings)}\n]}\n`,
   )
+  if (registry.hasLogin)
+    terminal.note(`versions in the export: ${all.length}; it lacks any subject that this user may not see`)
 }
 
 export async function importSchemas(
@@ -77,16 +85,16 @@ export async function importSchemas(
   const ordered = inOrderOfReferences(versions)
   const missing = ordered.filter(one => !present.has(keyOf(one)))
   const deletions = ordered.filter(one => one.deleted && !present.get(keyOf(one))?.deleted).reverse()
-  const subjects = new Set([...missing, ...deletions].map(({ subject }) => subject))
-  await forEachConcurrently(REQUESTS_AT_ONCE, subjects, subject =>
-    registry.send('PUT', path`/mode/${subject}?force=true`, { mode: 'IMPORT' }),
+  const scopes = scopesOf([...missing, ...deletions])
+  await forEachConcurrently(REQUESTS_AT_ONCE, scopes, scope =>
+    registry.send('PUT', path`/mode/${scope}?force=true`, { mode: 'IMPORT' }),
   )
   const progress = new Progress(terminal, new NodeClock())
   for (const [done, one] of missing.entries()) {
     const request = { id: one.id, version: one.version, ...definitionOf(one) }
     const stored = await registry
       .send<Version>('POST', path`/subjects/${one.subject}/versions`, request)
-      .catch(naming(one))
+      .catch(naming(one, '; until then, the mode IMPORT refuses new schemas, which could take its ids'))
     if (one.ruleSet && !stored.ruleSet)
       terminal.note(`${keyOf(one)} has rules, and this registry has not kept them`)
     progress.show(() => ({
@@ -107,6 +115,12 @@ export async function importSchemas(
       ['ALREADY PRESENT', result.present],
     ]),
   )
+}
+
+/** Returns the contexts and then the subjects of versions. Any subject of a context could take their ids. */
+function scopesOf(versions: readonly Version[]): Set<string> {
+  const subjects = versions.map(({ subject }) => subject)
+  return new Set([...subjects.map(subject => joinSubject(contextOf(subject), '')), ...subjects])
 }
 
 function definitionOf({
@@ -134,14 +148,14 @@ async function readSettings(
   return found
 }
 
-/** Sets all configs before any mode, because READONLY refuses a config. Ends the mode IMPORT of subjects. */
+/** Sets all configs before any mode, because READONLY refuses a config. Ends the mode IMPORT. */
 async function writeSettings(
   registry: RegistryClient,
   settings: readonly Settings[],
   versions: readonly Version[],
 ): Promise<void> {
   const wanted = new Map(settings.map(one => [one.scope, one]))
-  const present = await readSettings(registry, [...wanted.keys(), ...versions.map(({ subject }) => subject)])
+  const present = await readSettings(registry, [...wanted.keys(), ...scopesOf(versions)])
   for (const { scope, config = {} } of settings) {
     const has = ([name, value]: [string, unknown]) =>
       JSON.stringify(value) === JSON.stringify(present.get(scope)!.config?.[name])
@@ -199,11 +213,11 @@ function inOrderOfReferences(versions: readonly Version[]): Version[] {
   return ordered
 }
 
-function naming(version: Version): (error: unknown) => never {
+function naming(version: Version, more = ''): (error: unknown) => never {
   return error => {
     if (!(error instanceof RegistryRefusal)) throw error
     throw new InputError(
-      `the import has stopped at ${keyOf(version)}: ${error.message}; correct that, and run it again`,
+      `the import has stopped at ${keyOf(version)}: ${error.message}; correct that, and run it again${more}`,
     )
   }
 }

@@ -3,7 +3,7 @@
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { type DeleteOptions, mayDeleteNames } from '../../confirm.ts'
+import { type DeleteOptions, isConfirmed, mayDeleteNames } from '../../confirm.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { kafkaText, UsageError } from '../../failure.ts'
 import { parseCount } from '../../numbers.ts'
@@ -41,6 +41,9 @@ export async function removeTopics(
   const topics = await requireTopics(client, names, { regex: options.regex })
   const found = topics.map(({ name }) => name)
   if (!(await mayDeleteNames(terminal, options, 'topic', found))) return
+  const warning = '_schemas has all schemas of the registry: without it, no consumer can decode their records'
+  if (found.includes('_schemas') && !(await isConfirmed(terminal, options, [warning], 'Delete _schemas?')))
+    return
   const removed = await deleteTopics(client, found)
   const done = removed.filter(({ error }) => !error).map(({ topic }) => topic)
   await settle(client, done, ({ errorCode }) => errorCode !== 0)
