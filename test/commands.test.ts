@@ -26,6 +26,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^npm test$|^npm run test:system$/, 'a step of .ci/run'],
   [/^npm pack$|^npm install --save-dev /, 'takes long; test/package.test.ts installs the package this way'],
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],
+  [/^LOGGERHEAD_EFFORT=ci |^npm run compat -- --long /, 'the long form of a test'],
   [/^git clone …/, 'has no public address yet'],
   [/partition-counts|guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],
   [
@@ -131,7 +132,9 @@ test('the commands for the key-value store work one after another', async () => 
 })
 
 test('the commands for schemas work one after another, and only those fail that the guide calls refused', async () => {
-  const { child, ready } = await start('loggerhead start --port 0')
+  const { child, ready } = await start(
+    'loggerhead start --port 0 --set super.users=User:ANONYMOUS --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  )
   const page = readFileSync(join(root, SCHEMAS), 'utf8')
   const script = commandsIn(SCHEMAS)
   expect(script.length).toBeGreaterThan(5)
