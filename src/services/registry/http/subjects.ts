@@ -126,9 +126,10 @@ export const subjectRoutes: Routes<Route> = {
       ...proposal,
       ...numbers,
     })) as Registered
-    return call.query.has('format')
-      ? store.read(view => reformat(call, parts, view, subject, registered))
-      : registered
+    if (!call.query.has('format')) return registered
+    // The schema is stored. Without a leader, what it refers to is almost always here already.
+    await store.sync().catch(() => {})
+    return reformat(call, parts, store.view, subject, registered)
   },
 
   'GET /subjects/:subject/versions/:version': readVersion,
