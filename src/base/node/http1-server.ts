@@ -105,7 +105,7 @@ export class Http1Server {
 
   async #serve(request: IncomingMessage, response: ServerResponse, body: Http1Body): Promise<void> {
     const gone = new AbortController()
-    response.once('close', () => gone.abort())
+    response.once('close', () => gone.abort(closedReason()))
     // A lock may take any time, and so may the next change of a stream.
     response.setTimeout(0)
     const clientHost = request.socket.remoteAddress ?? ''
@@ -221,4 +221,14 @@ function sinkOf(
       gone.abort()
     },
   }
+}
+
+let reason: unknown
+
+/**
+ * Returns the reason of every signal whose response has closed. A new one would cost a tenth of a request.
+ */
+function closedReason(): unknown {
+  reason ??= AbortSignal.abort().reason
+  return reason
 }

@@ -236,20 +236,20 @@ export class PartitionSharedLog implements SharedLog {
     const { clock, cluster } = this.#parts
     const { name, featureLevel } = this.#topic
     cluster.metadata.requireLevel(featureLevel)
-    let failure = new KafkaError('LEADER_NOT_AVAILABLE', `${name} has no leader that this broker can reach`)
+    let isUnknown = false
     for (const deadline = clock.mono() + TIMEOUT_MS; clock.mono() < deadline && !this.#isClosed; ) {
       try {
         return await ask()
       } catch (error) {
         const code = errorCodeOf(error)
         if (!NOT_DONE.has(code) && !MAYBE_DONE.has(code)) throw error
-        if (MAYBE_DONE.has(code))
-          failure = new KafkaError('REQUEST_TIMED_OUT', `the leader of ${name} has not answered`)
-        if (MAYBE_DONE.has(code) && !isRepeatable) break
+        isUnknown ||= MAYBE_DONE.has(code)
+        if (isUnknown && !isRepeatable) break
         await pause(clock, RETRY_MS, 'await-leader')
       }
     }
-    throw failure
+    if (isUnknown) throw new KafkaError('REQUEST_TIMED_OUT', `the leader of ${name} has not answered`)
+    throw new KafkaError('LEADER_NOT_AVAILABLE', `${name} has no leader that this broker can reach`)
   }
 }
 
