@@ -60,8 +60,8 @@ const faults: Readonly<Record<string, Fault>> = {
       kafka_consumergroup_members: ['1', '1'],
     },
   },
-  SchemasNotWritable: { after: 5, metrics: { loggerhead_schemas_writable: ['1', '0'] } },
   DeadLettersNotWritten: { after: 5, metrics: { loggerhead_share_group_unwritten_dead_letters: ['0', '2'] } },
+  SchemasNotWritable: { after: 5, metrics: { loggerhead_schemas_writable: ['1', '0'] } },
   LimitReached: { after: 1, metrics: { loggerhead_limit_hits_total: ['0', '0+1'] } },
 }
 
