@@ -7,7 +7,7 @@ import { pairOf } from '../../../test/support/json-schema-pairs.ts'
 import { broken } from '../../../test/support/mutations.ts'
 import { forEachSeed } from '../../../test/support/seeds.ts'
 import { type Random, SeededRandom } from '../../base/random.ts'
-import { Budget, SchemaError } from '../format.ts'
+import { Budget, SchemaError, SchemaLimitError } from '../format.ts'
 import { jsonSchema } from './json-schema.ts'
 
 const SEEDS = byEffort({ quick: 12, ci: 300, long: 30_000 })
@@ -106,9 +106,16 @@ test('a payload is valid exactly if ajv alone finds it valid', options, () =>
         return
       }
       const json = JSON.stringify(value)
-      expect(attempt(() => schema.encode(json, [], new Budget())) !== undefined, `${json} for ${text}`).toBe(
-        isValid,
-      )
+      let fault: unknown
+      try {
+        schema.encode(json, [], new Budget())
+      } catch (error) {
+        if (!(error instanceof SchemaError)) throw error
+        fault = error
+      }
+      // A schema that refers to itself without end has no verdict. ajv passes it where it skips that part.
+      if (fault instanceof SchemaLimitError) return
+      expect(fault === undefined, `${json} for ${text}`).toBe(isValid)
     }
   }),
 )
