@@ -83,8 +83,11 @@ export class PayloadChecker {
     const present = layout?.required.length ? new Set<number>() : undefined
     while (group !== 0 || this.#position < end) {
       this.#budget.spend(this.#isForDecoding && layout ? layout.fieldWeight : 1)
+      const start = this.#position
       const tag = this.#varint(end)
-      if (tag < 8 || tag > 0xffff_ffff) this.#fail('a field has an impossible number')
+      // Decoders refuse a tag of more than five bytes, even if the others are only padding.
+      if (tag < 8 || tag > 0xffff_ffff || this.#position - start > 5)
+        this.#fail('a field has an impossible number')
       const [number, wireType] = [tag >>> 3, tag & 7]
       if (wireType === WireType.EndGroup && number === group) break
       const slot = layout?.slots.get(number)

@@ -71,15 +71,19 @@ test('a damaged payload is refused, or the library can decode it and keeps its v
     new Budget(),
   )
   const toJson = (payload: Buffer) => schema.toJson(payload, [0], new Budget())
-  return forEachSeed(SEEDS, seed => {
-    const random = new SeededRandom(seed)
-    for (let round = 0; round < 50; round++) {
-      const payload = broken(valid, random, () => valid)
-      if (!unlessRefused(() => [schema.check(payload, [0], new Budget())])) continue
-      const json = toJson(payload)
-      expect(toJson(schema.encode(json, [0], new Budget()))).toBe(json)
-    }
-  })
+  return forEachSeed(
+    SEEDS,
+    seed => {
+      const random = new SeededRandom(seed)
+      for (let round = 0; round < 50; round++) {
+        const payload = broken(valid, random, () => valid)
+        if (!unlessRefused(() => [schema.check(payload, [0], new Budget())])) continue
+        const json = toJson(payload)
+        expect(toJson(schema.encode(json, [0], new Budget()))).toBe(json)
+      }
+    },
+    [239317216],
+  )
 })
 
 describe('the steps grow with the size for', () => {
