@@ -1,4 +1,5 @@
 /** Checks that secrets are never visible, and that by default only this machine can reach the broker. */
+
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
@@ -8,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { brokerNode } from '../../../compat-tests/support/broker.ts'
 import { launch, run, until } from '../../../compat-tests/support/process.ts'
 import { DescribeConfigs } from '../../../src/protocol/messages/describe-configs.ts'
+import { listFiles } from '../../support/source-files.ts'
 import type { Attack } from '../attack.ts'
 import { PASSWORD } from '../login-listeners.ts'
 import { JAAS_SECRET, SECRET, type Target } from '../target.ts'
@@ -135,8 +137,8 @@ function isLoopback(address: string): boolean {
 }
 
 /**
- * Checks that the broker has few dependencies, that a checksum pins each of them, and that no dependency runs
- * a script when it is installed.
+ * Checks that the broker installs few packages, that each dependency has a recorded reason, that a checksum
+ * pins it, and that none runs a script when it is installed.
  */
 async function supplyChain(): Promise<string[]> {
   const read = (name: string) => JSON.parse(readFileSync(join(repository, name), 'utf8'))
@@ -166,8 +168,9 @@ async function supplyChain(): Promise<string[]> {
       .filter(([, { dev, optional }]) => !dev && !optional)
       .map(([path]) => path.replace(/^.*node_modules\//, '')),
   )
-  // The broker loads neither `abstract-level` nor, outside of Windows, `cross-spawn`.
-  if (Object.keys(dependencies).length > 10) problems.push(`${Object.keys(dependencies).length} dependencies`)
+  const decisions = listFiles('docs/decisions').map(path => readFileSync(join(repository, path), 'utf8'))
+  for (const name of Object.keys(dependencies))
+    if (!decisions.some(text => text.includes(name))) problems.push(`no decision has the reason for ${name}`)
   if (atRunTime.size > 60) problems.push(`${atRunTime.size} packages are installed with the broker`)
   return problems
 }
