@@ -13,6 +13,7 @@ RUN npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
 COPY tsconfig.json ./
 COPY scripts scripts
 COPY src src
+COPY ui ui
 RUN node scripts/build.mjs --without-types \
  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund --loglevel=error
 

@@ -16,6 +16,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { bundleConsole } from './bundle-console.mjs'
 import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -181,6 +182,7 @@ export async function bundle(folder) {
     bundlePackage(commonjs),
     bundlePackage(modules),
     ...standalonePrograms.map(name => bundleAlone(name, folder)),
+    bundleConsole(join(folder, 'console')),
   ])
   for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
     writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))

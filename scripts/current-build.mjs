@@ -19,12 +19,13 @@ import { stripVTControlCharacters } from 'node:util'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
-/** The files outside of `src` that determine a build. */
+/** The files outside of `src` and `ui` that determine a build. */
 const recipe = [
   'package.json',
   'package-lock.json',
   'tsconfig.json',
   'scripts/bundle.mjs',
+  'scripts/bundle-console.mjs',
   'scripts/entry-points.mjs',
 ]
 
@@ -62,7 +63,10 @@ function hold(build) {
 
 /** Hashes the names, sizes and times of the sources. Reading their contents would delay every start. */
 function fingerprint() {
-  const lines = [...recipe.map(name => join(root, name)), ...sourcesIn(join(root, 'src'))].map(path => {
+  const lines = [
+    ...recipe.map(name => join(root, name)),
+    ...['src', 'ui'].flatMap(name => sourcesIn(join(root, name))),
+  ].map(path => {
     // Programs can set the time of the last modification back, but not that of the last change.
     const { size, mtimeMs, ctimeMs } = fs.statSync(path)
     return `${path} ${size} ${mtimeMs} ${ctimeMs}`
@@ -74,7 +78,7 @@ function sourcesIn(folder) {
   return fs.readdirSync(folder, { withFileTypes: true }).flatMap(entry => {
     const path = `${folder}/${entry.name}`
     if (entry.isDirectory()) return entry.name === 'testdata' ? [] : sourcesIn(path)
-    return /^[^.].*(?<!\.test|\.contract)\.ts$/.test(entry.name) ? [path] : []
+    return /^[^.].*(?<!\.test|\.contract)\.(?:tsx?|css|svg|html)$/.test(entry.name) ? [path] : []
   })
 }
 

@@ -15,6 +15,8 @@ export interface World {
   network: Network
   http: HttpServer
   readDocument: ReadDocument
+  /** Returns a file that the build has put into `dist/console`, or undefined if there is no such file. */
+  readAsset?: ((name: string) => Promise<Buffer | undefined>) | undefined
   host: HostProcess
   /** Returns a new thread for long computations. Without this, they run on the event loop. */
   openThread?: (() => Thread) | undefined

@@ -94,9 +94,10 @@ export class KillableWorld implements World {
   readonly readDocument: ReadDocument
   readonly host: HostProcess
   readonly openThread: World['openThread']
+  readonly readAsset: World['readAsset']
   readonly #life = new Life()
 
-  constructor({ clock, random, disk, network, http, readDocument, host, openThread }: World) {
+  constructor({ clock, random, disk, network, http, readDocument, readAsset, host, openThread }: World) {
     this.clock = new LifeClock(this.#life, clock)
     this.random = random
     this.disk = new LifeDisk(this.#life, disk)
@@ -107,6 +108,7 @@ export class KillableWorld implements World {
     }
     this.readDocument = (url, limits) => this.#life.wait(() => readDocument(url, limits))
     this.host = host
+    this.readAsset = readAsset
     this.openThread = openThread && (() => threadOf(this.#life, openThread()))
   }
 

@@ -22,8 +22,14 @@ import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { registeredEndpoints } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
-import { json } from '../services/router.ts'
-import { PastTopics, type Service, type ServiceContext, type ServiceDefinition } from '../services/service.ts'
+import { json, statusOf } from '../services/router.ts'
+import {
+  PastTopics,
+  type Service,
+  type ServiceContext,
+  type ServiceDefinition,
+  type ServiceHost,
+} from '../services/service.ts'
 import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
 import { serviceHostOf } from './service-host.ts'
 
@@ -32,9 +38,12 @@ export class HostedService {
   /** The port as the settings want it. */
   readonly port: Port | undefined
   readonly topics: readonly InternalTopic[]
+  /** The paths that it serves on the port for health and metrics. */
+  readonly httpPaths: RegExp | undefined
   readonly #context: ServiceContext<never>
   readonly #broker: Promise<Broker>
   readonly #openThread: () => Thread
+  readonly #readAsset: ServiceHost['readAsset']
   readonly #pastTopics: PastTopics
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
@@ -59,9 +68,11 @@ export class HostedService {
     this.port = definition.port && portOf(definition.port, config)
     this.#broker = broker
     this.#openThread = options.openThread ?? (() => SAME_THREAD)
+    this.#readAsset = options.readAsset ?? (async () => undefined)
     this.#pastTopics = options.pastTopics ?? new PastTopics()
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
+    this.httpPaths = definition.httpPaths?.(settings)
     this.topics = (definition.topics ?? []).map(topic => ({
       ...topic,
       clients: 'administrators',
@@ -175,6 +186,7 @@ export class HostedService {
       ...this.#context,
       openThread: this.#openThread,
       pastTopics: this.#pastTopics,
+      readAsset: this.#readAsset,
       sharedLog: () => this.sharedLog(),
     }
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
@@ -234,11 +246,4 @@ export class HostedService {
 /** Recognizes the Kafka client's error without its class, because a start must not load `src/client`. */
 function isConnectionError(error: unknown): error is ConnectionError {
   return isError(error) && error.name === 'ConnectionError' && 'address' in error
-}
-
-function statusOf({ error }: KafkaError): number {
-  if (/_AUTHORIZATION_FAILED$|^SASL_AUTHENTICATION_FAILED$/.test(error)) return 403
-  if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 404
-  if (error === 'MESSAGE_TOO_LARGE' || error === 'RECORD_LIST_TOO_LARGE') return 413
-  return error.startsWith('INVALID_') ? 400 : 503
 }

@@ -5,7 +5,7 @@
  *     /health/ready   200 if the broker serves clients normally; otherwise 503 with the reasons
  *     /metrics        all metrics in the text format of Prometheus; `authentication` has who may read them
  *
- * A service may answer further paths; see `PortDescription.healthPaths`.
+ * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
 
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'

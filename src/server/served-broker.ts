@@ -153,10 +153,11 @@ class Phase implements Sources {
 
   askService(request: HttpRequest): Promise<HttpResponse> | undefined {
     const path = request.url.split('?', 1)[0]!
-    const service = this.#services.find(({ port }) => port?.healthPaths?.test(path))
+    const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
+    const service = prober ?? this.#services.find(({ httpPaths }) => httpPaths?.test(path))
     if (!service) return undefined
     if (!this.#isRunning) return Promise.resolve(json(503, { status: this.#status(false) }))
-    return service.load().then(({ http }) => http({ ...request, body: NO_BODY }))
+    return service.load().then(({ http }) => http(prober ? { ...request, body: NO_BODY } : request))
   }
 
   get #isRunning(): boolean {

@@ -14,7 +14,7 @@ import { authenticateAsListener, needsLogin } from './authentication.ts'
 /** `port` has the endpoints on which the service listens now. */
 export function serviceHostOf(
   name: string,
-  shared: ServiceContext<never> & Pick<ServiceHost, 'openThread' | 'pastTopics' | 'sharedLog'>,
+  shared: ServiceContext<never> & Pick<ServiceHost, 'openThread' | 'pastTopics' | 'readAsset' | 'sharedLog'>,
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {

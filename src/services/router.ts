@@ -1,5 +1,6 @@
 /** Chooses the handler of a request by its method and path, and makes responses with JSON. */
 import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../base/http.ts'
+import type { KafkaError } from '../protocol/errors.ts'
 
 /** The parts of a request's URL that a route does not fix. */
 export interface RouteMatch {
@@ -83,4 +84,12 @@ function parametersOf(pattern: readonly string[], segments: readonly string[]): 
 export function json(status: number, body: object, more: HttpResponse['headers'] = {}): HttpResponse {
   const headers = { 'content-type': 'application/json; charset=utf-8', ...more }
   return { status, headers, body: `${JSON.stringify(body)}\n` }
+}
+
+/** Returns the status that tells a client whether to try again after an error of the broker. */
+export function statusOf({ error }: KafkaError): number {
+  if (/_AUTHORIZATION_FAILED$|^SASL_AUTHENTICATION_FAILED$/.test(error)) return 403
+  if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 404
+  if (error === 'MESSAGE_TOO_LARGE' || error === 'RECORD_LIST_TOO_LARGE') return 413
+  return error.startsWith('INVALID_') ? 400 : 503
 }

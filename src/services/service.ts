@@ -53,6 +53,8 @@ export interface ServiceDefinition {
   /** Those of the settings that are limits. `loggerhead_limit_hits_total` has a series for each. */
   readonly limits?: readonly string[]
   readonly port?: PortDescription
+  /** Returns the paths that it serves on `loggerhead.http.port`, beside health and metrics. */
+  httpPaths?(settings: ServiceContext<never>['settings']): RegExp | undefined
   readonly topics?: readonly ServiceTopic[]
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
   readonly sharedTopic?: SharedTopic
@@ -149,6 +151,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
   /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
   sharedLog(): Promise<SharedLog>
+  /** Returns a file of the console's page; see `World.readAsset`. */
+  readAsset(name: string): Promise<Buffer | undefined>
   /** Returns a new thread for long computations. Close it. */
   openThread(): Thread
   /** Returns the key-value store with its users. This loads its code, but does not create or open it. */

@@ -6,7 +6,7 @@ import { NodeHostProcess } from './node-host-process.ts'
 import { NodeHttpServer } from './node-http-server.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
-import { readDocument } from './read-document.ts'
+import { readAsset, readDocument } from './read-document.ts'
 import { NodeThread } from './threads/node-thread.ts'
 
 export function nodeWorld(): World {
@@ -17,6 +17,7 @@ export function nodeWorld(): World {
     network: new NodeNetwork(),
     http: new NodeHttpServer(),
     readDocument,
+    readAsset,
     host: new NodeHostProcess(),
     openThread: () => new NodeThread(),
   }

@@ -3,9 +3,11 @@
  * process trusts, and answer with status 200. Redirects are not followed.
  */
 import type { IncomingMessage } from 'node:http'
+import { hasCode } from '../disk.ts'
 import type { DocumentLimits } from '../documents.ts'
 import { DIAL_OPTIONS } from './name-cache.ts'
 import { nodeClock } from './node-clock.ts'
+import { assetOf } from './threads/programs.ts'
 
 /** Reads a document. `authorities` are the certificates to trust in place of the usual ones, as PEM. */
 export async function readDocument(
@@ -19,6 +21,18 @@ export async function readDocument(
     return await read(url, limits, timeout.signal, authorities)
   } finally {
     timer.cancel()
+  }
+}
+
+/** Implements `World.readAsset`. The name has no folder. */
+export async function readAsset(name: string): Promise<Buffer | undefined> {
+  const url = /^\w[\w.-]{0,99}$/.test(name) ? assetOf(name, import.meta.url) : undefined
+  const { readFile } = await import('node:fs/promises')
+  try {
+    return url && (await readFile(url))
+  } catch (error) {
+    if (hasCode(error, 'ENOENT')) return undefined
+    throw error
   }
 }
 

@@ -18,7 +18,7 @@ import type { settings } from './settings.ts'
 
 export type Host = ServiceHost<typeof settings>
 
-export interface Permission {
+export interface RequiredRight {
   readonly operation: number
   readonly resource: { readonly type: number; readonly name: string }
 }
@@ -29,9 +29,9 @@ export interface Permission {
  * - `public`: none, and no login. Such a route shows no data.
  * - `delegated`: a login. The route only sends requests as the caller, so their server checks the rights.
  * - `filtered`: a login. The route shows only the rows for which `host.allows` is true.
- * - a function: a login, and all the permissions that it returns.
+ * - a function: a login, and all the rights that it returns.
  */
-export type Right<Input> = 'public' | 'delegated' | 'filtered' | ((input: Input) => readonly Permission[])
+type Right<Input> = 'public' | 'delegated' | 'filtered' | { of(input: Input): readonly RequiredRight[] }['of']
 
 /** One request, after its checks. */
 export interface Call {
@@ -42,6 +42,9 @@ export interface Call {
   readonly signal: AbortSignal
   /** Returns the Kafka client of this call, with the caller's rights. It is closed when the call ends. */
   client(): Promise<KafkaClient>
+  readonly routes: ReadonlyMap<string, Pick<Route, 'summary' | 'input' | 'exists'>>
+  /** Runs a GET route with all its checks, and yields its output or the events of its stream. */
+  follow(route: string, input: unknown, signal?: AbortSignal): AsyncIterable<unknown>
   /** Returns this broker's only instance of a class. Its `close`, if it has one, is called at the stop. */
   singleton<Instance extends object>(of: new (host: Host) => Instance): Instance
 }
@@ -90,15 +93,15 @@ export function route<Schema extends v.GenericSchema, Output>(definition: Route<
   return definition
 }
 
-export function onCluster(operation: number = Operation.DESCRIBE): Permission {
+export function onCluster(operation: number = Operation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.CLUSTER, name: CLUSTER_NAME } }
 }
 
-export function onTopic(name: string, operation: number = Operation.DESCRIBE): Permission {
+export function onTopic(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.TOPIC, name } }
 }
 
-export function onGroup(name: string, operation: number = Operation.DESCRIBE): Permission {
+export function onGroup(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.GROUP, name } }
 }
 

@@ -1,4 +1,7 @@
-/** Finds the programs that the package runs in threads. */
+/** Finds the programs that the package runs in threads, and the files of the console's page. */
+
+/** The files of our build that may contain this code. */
+const OUR_PARTS = /\/(?:parts|commonjs)\/(?:base|broker|caller)\.c?js$/
 
 /**
  * Returns the address of a program, given that of the file that asks. If the source runs directly, the
@@ -12,6 +15,10 @@ export function programOf(
 ): URL | undefined {
   const [, source] = /^(.*\/src\/)base\/node\/[\w/-]+\.ts$/.exec(url ?? '') ?? []
   if (source) return new URL(`${name}.ts`, source)
-  const isOurs = /\/(?:parts|commonjs)\/(?:base|broker|caller)\.c?js$/.test(url ?? '')
-  return isOurs ? new URL(`../${name}.js`, url) : undefined
+  return OUR_PARTS.test(url ?? '') ? new URL(`../${name}.js`, url) : undefined
+}
+
+/** Returns the address of a file of the page, like `programOf`. Only our build has these files. */
+export function assetOf(name: string, url: string | undefined): URL | undefined {
+  return OUR_PARTS.test(url ?? '') ? new URL(`../console/${name}`, url) : undefined
 }

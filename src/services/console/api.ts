@@ -1,0 +1,218 @@
+/**
+ * Serves `/api/v1`. Every request takes the same steps, whatever its route:
+ *
+ *     find the route ─► authenticate ─► refuse changes in read-only mode ─► check the input ─► check the right
+ *                    ─► serve ─► log a change with its user
+ *
+ * `live` runs the routes that a tab watches through the same checks. No other code calls a route.
+ */
+import type { HttpRequest, HttpResponse, WritePart } from '../../base/http.ts'
+import type { KafkaClient } from '../../client/kafka-client.ts'
+import { nameOf, Operation, ResourceType } from '../../security/acl.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import { json } from '../router.ts'
+import { failureOf } from './failure.ts'
+import { checkInput, readInput } from './input.ts'
+import { type Call, Download, type Host, type Route, refusal } from './route.ts'
+import { authenticate } from './sessions.ts'
+
+const PREFIX = '/api/v1'
+/** The fields of an input that name what is changed. The others may have passwords or records. */
+const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'user', 'broker']
+
+type Caller = Pick<Call, 'principal' | 'request' | 'signal'>
+
+export class Api {
+  readonly #host: Host
+  readonly #routes: ReadonlyMap<string, Route>
+  readonly #singletons = new Map<unknown, { close?(): unknown }>()
+  readonly #stop = new AbortController()
+
+  constructor(host: Host, routes: Readonly<Record<string, Route>>) {
+    this.#host = host
+    this.#routes = new Map(Object.entries(routes))
+  }
+
+  async serve(request: HttpRequest): Promise<HttpResponse> {
+    try {
+      const path = request.url.split('?', 1)[0]!
+      const name = `${request.method} ${path.startsWith(`${PREFIX}/`) ? path.slice(PREFIX.length) : path}`
+      const route = this.#find(name)
+      const isPublic = route.right === 'public'
+      const principal = isPublic
+        ? { user: '', host: request.clientHost }
+        : await authenticate(request, this.#host)
+      const isChange = request.method !== 'GET' && !route.isSafe
+      if (isChange && this.#host.settings.value('loggerhead.console.mode') === 'read-only')
+        throw refusal(
+          403,
+          'READ_ONLY',
+          'the console changes nothing, because loggerhead.console.mode=read-only',
+        )
+      const input = checkInput(await readInput(request, route), route)
+      this.#authorize(route, input, principal)
+      const signal = AbortSignal.any([request.signal, this.#stop.signal])
+      const responding = this.#respond(route, input, { principal, request, signal })
+      if (isChange) this.#logChange(name, input, principal, responding)
+      return await responding
+    } catch (error) {
+      // A client that has gone makes its handler fail in many ways, and none of them is a bug.
+      if (request.signal.aborted) throw error
+      const { status, ...failure } = failureOf(error, this.#host)
+      return json(status, failure)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort()
+    await Promise.all([...this.#singletons.values()].map(singleton => singleton.close?.()))
+  }
+
+  #find(name: string): Route {
+    const route = this.#routes.get(name)
+    if (route && route.exists?.(this.#host) !== false) return route
+    throw refusal(404, 'NOT_FOUND', `there is no route ${name}: ${PREFIX}/openapi.json lists them`)
+  }
+
+  #authorize({ right }: Route, input: unknown, principal: Principal): void {
+    for (const { operation, resource } of typeof right === 'function' ? right(input) : []) {
+      if (this.#host.authorize(principal, operation, resource)) continue
+      const type = nameOf(ResourceType, resource.type)
+      const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
+      const message = `${principal.user} needs the right ${nameOf(Operation, operation)} on ${what}`
+      throw refusal(403, `${type}_AUTHORIZATION_FAILED`, message)
+    }
+  }
+
+  async #respond(route: Route, input: unknown, caller: Caller): Promise<HttpResponse> {
+    const { call, end } = this.#begin(caller)
+    let isStreamed = false
+    try {
+      const output = await route.serve(input, call)
+      if (!(output instanceof Download) && !isStream(output)) return json(200, output ?? {})
+      // A stream that fails at once gets the status of its error.
+      const parts = await started(output instanceof Download ? output.parts : lines(output, call))
+      isStreamed = true
+      return { status: 200, headers: headersOf(output), body: write => send(parts, write, call).finally(end) }
+    } finally {
+      if (!isStreamed) await end()
+    }
+  }
+
+  /** Yields the output of a GET route, or each event of its stream. */
+  async *#follow(name: string, given: unknown, caller: Caller): AsyncGenerator<unknown> {
+    const route = this.#find(name)
+    if (!name.startsWith('GET ')) throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
+    const input = checkInput(given, route)
+    this.#authorize(route, input, caller.principal)
+    const { call, end } = this.#begin(caller)
+    try {
+      const output = await route.serve(input, call)
+      if (output instanceof Download) throw refusal(400, 'INVALID_REQUEST', `${name} is a download`)
+      for await (const event of isStream(output) ? output : [output]) {
+        // A stream may outlive the right with which it began.
+        this.#authorize(route, input, caller.principal)
+        yield event
+      }
+    } finally {
+      await end()
+    }
+  }
+
+  #begin(caller: Caller): { call: Call; end(): Promise<void> } {
+    const host = this.#host
+    let client: Promise<KafkaClient> | undefined
+    const end = async () => {
+      caller.signal.removeEventListener('abort', end)
+      await client?.then(
+        one => one.close(),
+        () => {},
+      )
+    }
+    caller.signal.addEventListener('abort', end)
+    const call: Call = {
+      ...caller,
+      host,
+      routes: this.#routes,
+      async client() {
+        caller.signal.throwIfAborted()
+        client ??= host.client(caller.principal)
+        return client
+      },
+      singleton: <Instance extends object>(of: new (host: Host) => Instance) => {
+        if (!this.#singletons.has(of)) this.#singletons.set(of, new of(host))
+        return this.#singletons.get(of) as Instance
+      },
+      follow: (name, input, signal = caller.signal) => this.#follow(name, input, { ...caller, signal }),
+    }
+    return { call, end }
+  }
+
+  #logChange(route: string, input: unknown, { user, host }: Principal, outcome: Promise<unknown>): void {
+    const named = Object.entries(input as object).filter(([field]) => LOGGED_FIELDS.includes(field))
+    const target = Object.fromEntries(named.map(([field, value]) => [field, String(value).slice(0, 300)]))
+    const log = (isDone: boolean) =>
+      this.#host.logger.info(
+        { event: 'console-change', route, user, client: host, target, isDone },
+        isDone ? 'a user has changed something in the console' : 'a change in the console has failed',
+      )
+    outcome.then(
+      () => log(true),
+      () => log(false),
+    )
+  }
+}
+
+type Part = string | Uint8Array
+
+function isStream(output: unknown): output is AsyncIterable<unknown> {
+  return typeof output === 'object' && output !== null && Symbol.asyncIterator in output
+}
+
+/** Yields events as JSON lines. An error after the first event becomes the last line. */
+async function* lines(events: AsyncIterable<unknown>, { host, signal }: Call): AsyncGenerator<string> {
+  let hasBegun = false
+  try {
+    for await (const event of events) {
+      hasBegun = true
+      yield `${JSON.stringify(event)}\n`
+    }
+  } catch (error) {
+    if (!hasBegun) throw error
+    if (!signal.aborted) yield `${JSON.stringify({ failure: failureOf(error, host) })}\n`
+  }
+}
+
+/** Waits for the first part, and returns it with the others. */
+async function started(parts: Download['parts']) {
+  const rest = (async function* () {
+    yield* parts
+  })()
+  return { first: await rest.next(), rest }
+}
+
+async function send(
+  { first, rest }: { first: IteratorResult<Part>; rest: AsyncGenerator<Part, void> },
+  write: WritePart,
+  { signal }: Call,
+): Promise<void> {
+  try {
+    for (let next = first; !next.done; next = await rest.next()) {
+      await write(next.value)
+      signal.throwIfAborted()
+    }
+  } finally {
+    await rest.return()
+  }
+}
+
+function headersOf(output: unknown): Record<string, string> {
+  // The second header keeps nginx from holding lines back.
+  if (!(output instanceof Download))
+    return { 'content-type': 'application/x-ndjson', 'x-accel-buffering': 'no' }
+  const filename = output.filename.replace(/[^\w.-]/g, '_')
+  return {
+    'content-type': 'application/octet-stream',
+    'content-disposition': `attachment; filename="${filename}"`,
+  }
+}

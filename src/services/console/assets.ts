@@ -1,0 +1,32 @@
+/** Serves the files of the page. `scripts/bundle-console.mjs` builds, names and compresses them. */
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
+import { type Host, refusal } from './route.ts'
+
+const TYPES: Readonly<Record<string, string>> = {
+  html: 'text/html; charset=utf-8',
+  js: 'text/javascript; charset=utf-8',
+  css: 'text/css; charset=utf-8',
+  svg: 'image/svg+xml',
+}
+
+const NOT_BUILT =
+  'this broker runs from its sources or from the bundle of an application, which lack the page: start it with the command loggerhead, or keep the package out of the bundle'
+
+export async function serveAsset(request: HttpRequest, host: Host): Promise<HttpResponse> {
+  const path = request.url.split('?', 1)[0]!
+  if (request.method !== 'GET' && request.method !== 'HEAD')
+    throw refusal(405, 'METHOD_NOT_ALLOWED', `${path} supports only GET`)
+  const isPage = path === '/'
+  const name = isPage ? 'index.html' : /^\/assets\/([\w-]+\.(?:js|css|svg))$/.exec(path)?.[1]
+  const takesGzip = /\bgzip\b(?! *; *q=0(?:\.0*)?(?:,|$))/.test(request.header('accept-encoding') ?? '')
+  const body = name && (await host.readAsset(takesGzip ? `${name}.gz` : name))
+  if (!name || !body)
+    throw isPage ? refusal(503, 'NOT_BUILT', NOT_BUILT) : refusal(404, 'NOT_FOUND', 'there is no such file')
+  const headers = {
+    'content-type': TYPES[name.split('.').at(-1)!]!,
+    'cache-control': isPage ? 'no-cache' : 'max-age=31536000, immutable',
+    vary: 'accept-encoding',
+    ...(takesGzip && { 'content-encoding': 'gzip' }),
+  }
+  return { status: 200, headers, body }
+}

@@ -1,0 +1,14 @@
+/**
+ * The console: a page in the browser, and the API that it uses, on the port for health and metrics.
+ * docs/internals/console.md follows a request through its parts.
+ */
+import type { ServiceContext, ServiceDefinition } from '../service.ts'
+import { settings } from './settings.ts'
+
+export const webConsole = {
+  name: 'console',
+  settings,
+  httpPaths: (values: ServiceContext<typeof settings>['settings']) =>
+    values.value('loggerhead.console.mode') === 'off' ? undefined : /^\/(?:$|assets\/|api\/)/,
+  load: () => import('./console.ts'),
+} satisfies ServiceDefinition

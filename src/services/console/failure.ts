@@ -1,0 +1,44 @@
+/** Gives all errors of the API one form, `Failure`. */
+import { isError } from '../../base/built-ins.ts'
+import { HttpError } from '../../base/http.ts'
+import { ConnectionError } from '../../client/connection-error.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { statusOf } from '../router.ts'
+import type { Failure, Host } from './route.ts'
+
+/** The errors for the statuses with which the server and its authentication refuse a request. */
+const ERRORS: Readonly<Record<number, string>> = {
+  401: 'LOGIN_REQUIRED',
+  403: 'FORBIDDEN',
+  413: 'REQUEST_TOO_LARGE',
+  429: 'TOO_MANY_REQUESTS',
+  503: 'UNAVAILABLE',
+}
+
+/** Returns what the caller learns of an error. The message of a bug may have secrets, and is only logged. */
+export function failureOf(error: unknown, { logger }: Host): Failure & { status: number } {
+  if (error instanceof HttpError) return { status: error.response.status, ...bodyOf(error) }
+  if (error instanceof KafkaError)
+    return { status: statusOfKafka(error), error: error.error, message: error.message }
+  if (error instanceof ConnectionError) {
+    const name = error.code === 'ETIMEDOUT' ? 'REQUEST_TIMED_OUT' : 'BROKER_NOT_AVAILABLE'
+    return { status: 503, error: name, message: error.message }
+  }
+  const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
+  logger.limited('service console', fields, `the service console has a bug: ${String(error)}`, 'error')
+  return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: 'the console has a bug: see the log' }
+}
+
+function bodyOf({ response: { status, headers, body } }: HttpError): Failure {
+  const isJson = headers?.['content-type']?.startsWith('application/json')
+  const { error, message }: Partial<Failure> = isJson ? JSON.parse(String(body)) : { error: String(body) }
+  if (error !== undefined && message !== undefined) return { error, message }
+  return { error: ERRORS[status] ?? 'INVALID_REQUEST', message: error?.trim() ?? `status ${status}` }
+}
+
+function statusOfKafka(error: KafkaError): number {
+  if (/_NOT_FOUND$|^UNKNOWN_(?:TOPIC|MEMBER)/.test(error.error)) return 404
+  if (/_EXISTS$|^NON_EMPTY_GROUP$|^GROUP_SUBSCRIBED_TO_TOPIC$|_IN_PROGRESS$|_DISABLED$/.test(error.error))
+    return 409
+  return error.error === 'POLICY_VIOLATION' || error.error === 'OFFSET_OUT_OF_RANGE' ? 400 : statusOf(error)
+}
