@@ -5,7 +5,7 @@
  * - `npm run test:system` runs the tests with this tag: those that start programs, or take more than a
  *   second.
  *
- * The last line of the output is `N passed, N failed`. Biome and the compiler count as one test each.
+ * The last line of the output is `N passed, N failed`. Each run of Biome or the compiler counts as a test.
  */
 import { commit } from '../test/support/commit.ts'
 import { byEffort } from '../test/support/effort.ts'
@@ -18,6 +18,7 @@ const beganMs = performance.now()
 const checks = {
   biome: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'],
   types: ['node_modules/typescript/bin/tsc', '--noEmit'],
+  'types of the page': ['node_modules/typescript/bin/tsc', '--project', 'ui'],
 }
 const checked = await Promise.all(
   Object.entries(isSystem ? {} : checks).map(async ([name, args]) => ({ name, isGood: await runNode(args) })),

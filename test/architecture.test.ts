@@ -14,7 +14,7 @@ import { listFiles, root, SourceFile } from './support/source-files.ts'
 
 const files = listFiles()
 const sources = files
-  .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples)\/.*\.ts$/.test(path))
+  .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples|ui)\/.*\.ts$/.test(path))
   .map(path => new SourceFile(path))
 const product = sources.filter(file => file.path.startsWith('src/') && !file.isTest)
 /**

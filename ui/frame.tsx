@@ -1,0 +1,144 @@
+/** The frame around every page: the menu, the state of the connection, and the page that the view names. */
+import type { ComponentType } from 'preact'
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useLive, useQuery } from './data/hooks.ts'
+import { interruption } from './data/live.ts'
+import { session } from './data/session.ts'
+import { useStore } from './data/store.ts'
+import { theme, toggleTheme } from './data/theme.ts'
+import { href, useView } from './data/view.ts'
+import { PAGES, type PageDefinition } from './pages/index.ts'
+import { Toasts } from './parts/forms.tsx'
+import { Icon } from './parts/icon.tsx'
+import { Empty, Loaded, Notice, Page } from './parts/layout.tsx'
+
+const logo = document.querySelector<HTMLLinkElement>('link[rel=icon]')!.href
+
+export function Frame() {
+  const query = useQuery('GET /session', {})
+  session.value = query.data
+  if (query.data) return <Console />
+  return (
+    <main class="alone">
+      <h1 class="brand">
+        <img src={logo} alt="" /> Loggerhead
+      </h1>
+      <Loaded query={query}>{() => null}</Loaded>
+    </main>
+  )
+}
+
+function Console() {
+  const { path, parameters } = useView()
+  // This keeps the stream open on every page, so that each one notices a lost connection.
+  useLive('GET /session', {}, 60_000)
+  const problem = useStore(interruption)
+  const page = pagesOfBroker().get(path)
+  const identity = JSON.stringify([path, page?.identity?.map(name => parameters[name])])
+  const main = useRef<HTMLElement>(null)
+  useLayoutEffect(() => scrollTo(0, 0), [path])
+  return (
+    <>
+      <button type="button" class="skip" onClick={() => main.current!.focus()}>
+        Skip to the page
+      </button>
+      <Menu key={path} current={page?.under ?? path} />
+      <main ref={main} class="stack" tabIndex={-1}>
+        {problem && (
+          <Notice tone="bad">
+            <strong>Disconnected:</strong> {problem.message}. The page shows the last known state, and tries
+            again.
+          </Notice>
+        )}
+        <Content key={identity} page={page} />
+      </main>
+      <Toasts />
+    </>
+  )
+}
+
+function pagesOfBroker(): Map<string, PageDefinition> {
+  const { routes } = session.value!
+  return new Map(Object.entries(PAGES).filter(([, { needs }]) => !needs || routes.includes(needs)))
+}
+
+function Menu({ current }: { current: string }) {
+  const { user, nodeId, isReadOnly } = session.value!
+  const [isOpen, setOpen] = useState(false)
+  const entries = [...pagesOfBroker()].flatMap(([path, { menu }]) => (menu ? [{ path, ...menu }] : []))
+  const otherTheme = useStore(theme) === 'dark' ? 'light' : 'dark'
+  return (
+    <aside class={isOpen ? 'menu open' : 'menu'}>
+      <header>
+        <a class="brand" href={href('')}>
+          <img src={logo} alt="" /> Loggerhead
+        </a>
+        <button
+          type="button"
+          class="quiet"
+          aria-label="Menu"
+          aria-expanded={isOpen}
+          onClick={() => setOpen(!isOpen)}
+        >
+          <Icon name="menu" />
+        </button>
+      </header>
+      <nav aria-label="Pages">
+        {['Data', 'Insight', 'Operations'].map(section => (
+          <div key={section}>
+            <p>{section}</p>
+            {entries
+              .filter(entry => entry.section === section)
+              .map(({ path, title, icon }) => (
+                <a key={path} href={href(path)} aria-current={path === current ? 'page' : undefined}>
+                  <Icon name={icon} />
+                  {title}
+                </a>
+              ))}
+          </div>
+        ))}
+      </nav>
+      <footer>
+        <div>
+          <strong>{user === 'ANONYMOUS' ? 'No login' : user}</strong>
+          <span class="muted">
+            Broker {nodeId}
+            {isReadOnly && ' · read-only'}
+          </span>
+        </div>
+        <button type="button" class="quiet" aria-label={`Use the ${otherTheme} theme`} onClick={toggleTheme}>
+          <Icon name="theme" />
+        </button>
+      </footer>
+    </aside>
+  )
+}
+
+function Content({ page }: { page: PageDefinition | undefined }) {
+  const [loaded, setLoaded] = useState<{ default?: ComponentType; hasFailed?: true }>({})
+  const [bug] = useErrorBoundary(reportError)
+  useEffect(() => void page?.load().then(setLoaded, () => setLoaded({ hasFailed: true })), [page])
+  if (!page)
+    return (
+      <Page title="No such page">
+        <Empty icon="search" title="This broker has no page at this address">
+          <a href={href('')}>Go to the overview</a>
+        </Empty>
+      </Page>
+    )
+  // After an upgrade, the broker no longer has the files that this tab knows.
+  if (loaded.hasFailed || bug)
+    return (
+      <Page title="This page cannot be shown">
+        <Empty
+          icon="warning"
+          title={bug ? `It has a bug: ${bug}` : 'The broker is down, or has been upgraded'}
+        >
+          <button type="button" onClick={() => location.reload()}>
+            Reload
+          </button>
+        </Empty>
+      </Page>
+    )
+  return loaded.default ? <loaded.default /> : <Loaded query={{}}>{() => null}</Loaded>
+}

@@ -1,0 +1,23 @@
+/** The list of all pages, in the order of the menu. The browser loads a page when the user opens it. */
+import type { ComponentType } from 'preact'
+import type { RouteName } from '../data/api.ts'
+import type { IconName } from '../parts/icon.tsx'
+
+export interface PageDefinition {
+  /** Its entry in the menu. Without one, `under` names the page whose entry is marked. */
+  readonly menu?: { section: 'Data' | 'Insight' | 'Operations'; title: string; icon: IconName }
+  readonly under?: string
+  /** The parameters that say what the page shows. When one changes, the page begins with a fresh state. */
+  readonly identity?: readonly string[]
+  /** The page exists only if the broker has this route. */
+  readonly needs?: RouteName
+  load(): Promise<{ default: ComponentType }>
+}
+
+/** The pages by their path after `#/`. */
+export const PAGES: Readonly<Record<string, PageDefinition>> = {
+  '': {
+    menu: { section: 'Data', title: 'Overview', icon: 'overview' },
+    load: () => import('./overview.tsx'),
+  },
+}
