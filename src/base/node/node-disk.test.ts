@@ -51,6 +51,10 @@ describe('with the rules of Windows,', () => {
   })
 })
 
+test.runIf(process.platform === 'linux')('a folder whose parent takes none is refused at once', async () => {
+  await expect(new NodeDisk().makeDirectory('/proc/data/orders')).rejects.toMatchObject({ code: 'ENOENT' })
+})
+
 test('where O_DSYNC is not enough, as on macOS, a sync follows each write', async () => {
   const folder = await temporaryFolder()
   onTestFinished(() => rm(folder, { recursive: true }))

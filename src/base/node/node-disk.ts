@@ -11,6 +11,7 @@ import type {
   LockOptions,
   OpenOptions,
 } from '../disk.ts'
+import { hasCode } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { retryingOn } from './file-calls.ts'
@@ -97,7 +98,7 @@ export class NodeDisk implements Disk {
   }
 
   async makeDirectory(path: string): Promise<void> {
-    await fs.promises.mkdir(path, { recursive: true })
+    await makeFolders(path)
   }
 
   async exists(path: string): Promise<boolean> {
@@ -166,5 +167,22 @@ export class NodeDisk implements Disk {
         signal,
       )
     }
+  }
+}
+
+/**
+ * Creates a folder and its missing parents. Node's own `recursive` never returns if a parent exists and still
+ * answers ENOENT, as `/proc` and a deleted working directory do.
+ */
+async function makeFolders(path: string, hasParent = dirname(path) === path): Promise<void> {
+  try {
+    await fs.promises.mkdir(path)
+  } catch (error) {
+    if (hasCode(error, 'ENOENT') && !hasParent) {
+      await makeFolders(dirname(path))
+      return makeFolders(path, true)
+    }
+    const found = await fs.promises.stat(path).catch(() => undefined)
+    if (!found?.isDirectory()) throw error
   }
 }
