@@ -85,6 +85,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],
       ['sharing'],
       ['handlers', 'metrics', 'service-clients'],
+      ['insight'],
     ],
   }
   const findings: string[] = []
@@ -194,6 +195,8 @@ describe('a service', () => {
         .filter(
           ({ path = '' }) => /^src\/(broker|cluster|coordinator)\//.test(path) && !interfaces.includes(path),
         )
+        // The types of the views are those of `host.insight`.
+        .filter(({ path = '', isTypeOnly }) => !(isTypeOnly && path.startsWith('src/broker/insight/')))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
     )
     expect(findings).toEqual([])

@@ -58,6 +58,7 @@ import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
 import { startHousekeeping } from './housekeeping.ts'
+import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
@@ -149,6 +150,8 @@ export interface Broker {
   readonly registry: Metrics
   /** Checks the bearer tokens that clients send to a service. */
   readonly logins: Pick<Logins, 'checkToken'>
+  /** Asks this broker and the others for the views that the console shows. */
+  readonly insight: Insight
   /** Returns all metrics in the Prometheus text format. */
   metrics(): Promise<string>
   /** Returns the checks that decide whether the broker is ready to serve clients, each with its result. */
@@ -264,6 +267,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     readiness,
     registry: metrics,
     logins: open.logins,
+    insight: new Insight({ context, server: open.server, engines: cluster.engines }),
     metrics: () => metrics.text(),
     health: () => healthOf({ server: open.server, readiness, ...context }),
     clientFor: (principal, options) => open.serviceClients.create(principal, options),

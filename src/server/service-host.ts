@@ -27,6 +27,7 @@ export function serviceHostOf(
     ...shared,
     metrics: broker.registry,
     membership: membershipOf(broker, port),
+    insight: broker.insight,
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: request => authenticateAsListener(request, broker),
     get needsLogin() {

@@ -14,6 +14,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
 import type { Thread } from '../base/threads/thread.ts'
 import type { World } from '../base/world.ts'
+import type { Insight } from '../broker/insight/insight.ts'
 import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import type { SharedLog, SharedTopic } from '../broker/internal-topics/shared-log.ts'
 import type { KvNode } from '../broker/kv/kv-node.ts'
@@ -122,6 +123,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   extends ServiceContext<Settings> {
   readonly metrics: Metrics
   readonly membership: Membership
+  /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
+  readonly insight: Pick<Insight, 'ask' | 'askAll'>
   readonly pastTopics: PastTopics
   /** Whether `authenticate` takes nobody for ANONYMOUS. */
   readonly needsLogin: boolean

@@ -57,6 +57,8 @@ export const PeerMethod = {
   VERIFY_QUEUE: numbered(6, FeatureLevel.SHARE_GROUPS),
   /** A request for the leader of a topic that a service shares with other writers; see `shared-log`. */
   CALL_SHARED_LOG: numbered(7, FeatureLevel.SCHEMAS),
+  /** Asks a broker for one of the views that the console shows; see `insight`. */
+  ASK_VIEW: numbered(8, FeatureLevel.INSIGHT),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

@@ -66,6 +66,8 @@ export const FeatureLevel = {
   SHARE_GROUPS: 13,
   /** The schema registry. An older leader would neither decide its writes nor check records. */
   SCHEMAS: 14,
+  /** Brokers ask each other for the views that the console shows. */
+  INSIGHT: 15,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -84,10 +86,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   12: 'consumer groups (KIP-848), streams groups (KIP-1071), and access rules for ranges of addresses',
   13: 'share groups (KIP-932), which read a topic as a queue',
   14: 'the schema registry, and the check of records against it',
+  15: 'the console of each broker can look inside the others',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 14
+export const NEWEST_LEVEL = 15
 
 /** The levels that a build supports. */
 export interface LevelRange {

@@ -1,0 +1,12 @@
+/**
+ * The table of all views. A broker loads it when it is first asked.
+ *
+ * Brokers of different versions ask each other. So a released view may gain optional fields, and any other
+ * change needs a new name.
+ */
+import type { View } from './view.ts'
+
+export const VIEWS = {
+  /** Shows that the broker answers. */
+  ping: () => null,
+} satisfies Record<string, View>
