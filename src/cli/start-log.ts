@@ -6,7 +6,7 @@ import type { LocalCertificates } from '../base/node/local-authority.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { type Config, skipsSyncsLocally } from '../broker/settings/load.ts'
 import { allPorts } from '../services/catalogue.ts'
-import { httpScheme } from '../services/endpoints.ts'
+import { consoleUrlOf, httpScheme } from '../services/endpoints.ts'
 import { portOf } from '../services/port.ts'
 import { connectOptions } from './lifecycle/connect-options.ts'
 import { HeldLines } from './lifecycle/held-lines.ts'
@@ -94,7 +94,8 @@ export function readyText(
   const next = first
     ? `${ownCommand} cluster info${connectOptions(first, config, certificates)}`
     : 'start the brokers'
-  return `${parts.join(', ')}; next: ${next}`
+  const page = first && http[0] && consoleUrlOf(http[0], config)
+  return `${parts.join(', ')}${page ? `; console: ${page}` : ''}; next: ${next}`
 }
 
 /** Returns one URL for each port. `localhost` means two addresses with the same port. */

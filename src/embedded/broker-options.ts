@@ -48,6 +48,11 @@ export interface BrokerOptions {
    */
   schemaRegistry?: boolean | number
   /**
+   * Whether the console is served, at the URL in `broker.consoleUrl`. `true` means any free port, and a
+   * number means that port. Health and metrics share it. The default is false.
+   */
+  console?: boolean | number
+  /**
    * Topics to create before `createBroker` resolves. If only a name is given, the topic has the broker's
    * default settings.
    */
@@ -80,6 +85,7 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   httpPort: true,
   kvPort: true,
   schemaRegistry: true,
+  console: true,
   topics: true,
   config: true,
   extraConfig: true,
@@ -131,28 +137,33 @@ export function securityOf(
   return { protocol: `SASL_${transport}`, settings: { ...certificate, ...logins } }
 }
 
-/** Returns the port of the schema registry, which is 0 for any free one. Undefined if it stays closed. */
-export function registryPortOf({
-  schemaRegistry = false,
-}: Pick<BrokerOptions, 'schemaRegistry'>): number | undefined {
-  if (typeof schemaRegistry === 'boolean') return schemaRegistry ? 0 : undefined
-  if (!Number.isInteger(schemaRegistry)) refuse('schemaRegistry', schemaRegistry, 'true, false or a port')
-  return schemaRegistry
+/** Returns the port that an option asks for, which is 0 for any free one. Undefined if it stays closed. */
+export function optionalPortOf(
+  options: BrokerOptions,
+  name: 'schemaRegistry' | 'console',
+): number | undefined {
+  const { [name]: value = false } = options
+  if (typeof value === 'boolean') return value ? 0 : undefined
+  if (!Number.isInteger(value)) refuse(name, value, 'true, false or a port')
+  return value
 }
 
 /** Returns the settings of a broker with these options. */
 export function configOf(options: BrokerOptions, issued?: IssuedCertificate, services?: Services): Config {
   requireKnownOptions(options, OPTIONS, 'createBroker', services)
+  const consolePort = optionalPortOf(options, 'console')
   const {
     dataDir,
     port = 0,
     host = 'localhost',
-    httpPort = -1,
+    httpPort = consolePort ?? -1,
     kvPort,
     dev = dataDir === undefined,
   } = options
+  if (consolePort && consolePort !== httpPort)
+    refuse('console', consolePort, `true or ${httpPort}, because it shares httpPort`)
   const security = securityOf(options, issued)
-  const registryPort = registryPortOf(options)
+  const registryPort = optionalPortOf(options, 'schemaRegistry')
   const overrides = {
     listeners: `${security.protocol}://${formatAddress({ host, port })}`,
     ...security.settings,

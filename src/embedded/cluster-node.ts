@@ -156,7 +156,12 @@ export class ClusterNode {
       whileRunning: work => run.world.outlive(work, () => killed(this.id)),
     }
     const { kv, schemas } = served.ports
-    this.#ports = { clients: run.embedded.port, store: kv![0]?.port, registry: schemas![0]?.port }
+    this.#ports = {
+      clients: run.embedded.port,
+      store: kv![0]?.port,
+      registry: schemas![0]?.port,
+      http: served.http[0]?.port,
+    }
   }
 
   /** Removes what is left of a broker that could not start. */

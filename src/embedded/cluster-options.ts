@@ -3,7 +3,7 @@
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
-import { type BrokerOptions, registryPortOf, requireKnownOptions, securityOf } from './broker-options.ts'
+import { type BrokerOptions, optionalPortOf, requireKnownOptions, securityOf } from './broker-options.ts'
 import { settingTextsOf } from './settings.ts'
 
 /** The options of `createCluster`. Those without a comment are the same as for `createBroker`. */
@@ -27,6 +27,8 @@ export interface ClusterOptions extends Omit<BrokerOptions, 'host' | 'httpPort'>
    * first broker, and the others count up. The default is false.
    */
   schemaRegistry?: boolean | number
+  /** Whether each broker serves the console, health and metrics. The ports are as for `schemaRegistry`. */
+  console?: boolean | number
 }
 
 /** The ports of one broker. 0 means any free port. */
@@ -36,6 +38,8 @@ export interface NodePorts {
   readonly store: number | undefined
   /** The port of the schema registry. Undefined if it is not served. */
   readonly registry: number | undefined
+  /** The port of the console, health and metrics. Without one, they are not served. */
+  readonly http?: number | undefined
 }
 
 /** How one broker starts. */
@@ -55,6 +59,7 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   users: true,
   kvPort: true,
   schemaRegistry: true,
+  console: true,
   dev: true,
   topics: true,
   config: true,
@@ -74,9 +79,10 @@ export function nodeIdsOf(options: ClusterOptions): number[] {
   const { nodes = 3, port = 0, kvPort = 0 } = options
   if (!Number.isInteger(nodes) || nodes < 2 || nodes > NODES_MAX)
     throw new RangeError(`nodes is ${nodes}, but must be a whole number from 2 to ${NODES_MAX}`)
-  const schemaRegistry = registryPortOf(options) ?? 0
+  const schemaRegistry = optionalPortOf(options, 'schemaRegistry') ?? 0
+  const console = optionalPortOf(options, 'console') ?? 0
   const portMax = 65_536 - nodes
-  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry })) {
+  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry, console })) {
     if (!Number.isInteger(value) || value < 0 || value > portMax)
       throw new RangeError(`${name} is ${value}, but must be a whole number from 0 to ${portMax}`)
   }
@@ -89,7 +95,8 @@ export function firstPortsOf(options: ClusterOptions, nodeId: number): NodePorts
   return {
     clients: countUp(options.port) ?? 0,
     store: countUp(options.kvPort),
-    registry: countUp(registryPortOf(options)),
+    registry: countUp(optionalPortOf(options, 'schemaRegistry')),
+    http: countUp(optionalPortOf(options, 'console')),
   }
 }
 
@@ -108,7 +115,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
   const settings = {
     'loggerhead.dev': dev,
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),
-    'loggerhead.http.port': -1,
+    'loggerhead.http.port': ports.http ?? -1,
     ...closedPorts(),
     ...(ports.store !== undefined && { 'loggerhead.kv.listeners': `http://localhost:${ports.store}` }),
     ...(ports.registry !== undefined && {

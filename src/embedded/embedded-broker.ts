@@ -12,7 +12,7 @@ import type { Broker } from '../broker/broker.ts'
 import { handlers } from '../broker/handlers/index.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import type { Services } from '../services/catalogue.ts'
-import { httpScheme, parseEndpoint } from '../services/endpoints.ts'
+import { consoleUrlOf, httpScheme, parseEndpoint } from '../services/endpoints.ts'
 import { type BrokerOptions, configOf, newTopicsOf } from './broker-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
@@ -46,6 +46,15 @@ export interface EmbeddedBroker extends Contents {
    * ```
    */
   readonly schemaRegistry: string
+  /**
+   * The URL of the console, such as `http://127.0.0.1:9644`. Throws without the option `console`.
+   *
+   * @example
+   * ```ts
+   * console.log(`look inside the broker at ${broker.consoleUrl}`)
+   * ```
+   */
+  readonly consoleUrl: string
   /**
    * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
    * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY
@@ -148,6 +157,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly registryAddress: string | undefined
   readonly env: Readonly<Record<string, string>>
   readonly faults: FaultInjector
+  readonly #consoleUrl: string | undefined
   readonly #broker: Broker
   readonly #actions: Actions
 
@@ -159,6 +169,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.port = first!.port
     this.authority = shared.authority
     this.httpAddress = http[0] && `${httpScheme(config)}://${formatAddress(http[0])}`
+    this.#consoleUrl = http[0] && consoleUrlOf(http[0], config)
     const urlOf = (setting: string, [address]: readonly Address[] = []) => {
       if (!address) return undefined
       const [wanted] = config.anyValue(setting) as readonly string[]
@@ -181,6 +192,13 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     if (this.registryAddress !== undefined) return this.registryAddress
     throw new Error(
       'the schema registry does not listen: start the broker with the option `schemaRegistry: true`, or with `loggerhead run --schema-registry`',
+    )
+  }
+
+  get consoleUrl(): string {
+    if (this.#consoleUrl !== undefined) return this.#consoleUrl
+    throw new Error(
+      'the console is not served: start the broker with the option `console: true`, and do not set loggerhead.console.mode to off',
     )
   }
 

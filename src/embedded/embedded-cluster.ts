@@ -37,6 +37,16 @@ export interface EmbeddedCluster extends Contents {
    * `cluster.node(2).schemaRegistry`. Throws without the option `schemaRegistry`.
    */
   readonly schemaRegistry: string
+  /**
+   * The URL of the console on the first broker that runs. Each broker shows the whole cluster:
+   * `cluster.node(2).consoleUrl`. Throws without the option `console`.
+   *
+   * @example
+   * ```ts
+   * console.log(`watch the elections at ${cluster.consoleUrl}/#/raft`)
+   * ```
+   */
+  readonly consoleUrl: string
   /** Environment variables for other processes, as in `broker.env`. They name the brokers that run. */
   readonly env: Readonly<Record<string, string>>
   /** The certificate that clients must trust, in the PEM format. Undefined without the option `tls`. */
@@ -174,6 +184,10 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   get schemaRegistry(): string {
     return (this.#serving[0] ?? this.node(1)).schemaRegistry
+  }
+
+  get consoleUrl(): string {
+    return (this.#serving[0] ?? this.node(1)).consoleUrl
   }
 
   get env(): Record<string, string> {

@@ -83,3 +83,10 @@ function hostOf({ quorum, nodeId, listeners }: Config): string {
   const [first] = listeners
   return ownHost(quorum.servers, nodeId) ?? announcedAddress(first!, { quorum, nodeId }, first!).host
 }
+
+/** Returns the URL at which a browser on this machine finds the console. Undefined if that is off. */
+export function consoleUrlOf({ host, port }: Address, config: Config): string | undefined {
+  if (config.anyValue('loggerhead.console.mode') === 'off') return undefined
+  // Browsers refuse the addresses that stand for all of them.
+  return `${httpScheme(config)}://${formatAddress({ host: isWildcard(host) ? 'localhost' : host, port })}`
+}

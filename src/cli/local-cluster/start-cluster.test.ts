@@ -95,7 +95,7 @@ test('runs three nodes, says once that all are ready, and starts a killed one ag
   expect(new Set(ready.store!.map(({ port }) => port)).size).toBe(3)
   expect(ready.data).toEqual([1, 2, 3].map(node => `${data}/${node}`))
   expect(ready.text).toMatch(
-    /^ready on \S+:\d+, \S+:\d+ and \S+:\d+, keys and values on .*, health and metrics on .*; next: /,
+    /^ready on \S+:\d+, \S+:\d+ and \S+:\d+, keys and values on .*, health and metrics on .*; console: http:\S+; next: /,
   )
   expect(command.lines.filter(line => line.includes('"event":"ready"'))).toHaveLength(1)
   const warnings = command.lines.filter(line => /"level":"(warn|error)"/.test(line))
