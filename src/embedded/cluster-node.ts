@@ -125,6 +125,7 @@ export class ClusterNode {
       const disk = skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
       return startServedBroker({
         config,
+        isEmbedded: true,
         ...world,
         disk,
         peerNetwork,

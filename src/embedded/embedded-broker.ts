@@ -97,7 +97,7 @@ export async function startEmbeddedBroker(
     { context, service, resetServices, whileRunning: work => work },
   ])
   const config = configOf(options, issued, world.services)
-  const served = await startServedBroker({ config, ...world, pastTopics: nodes.pastTopics })
+  const served = await startServedBroker({ config, ...world, pastTopics: nodes.pastTopics, isEmbedded: true })
   const { service, resetServices } = served
   const { context } = served.broker
   const gaps = new ResetGaps()

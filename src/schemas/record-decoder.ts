@@ -34,8 +34,38 @@ export async function parseStored(source: SchemaSource): Promise<Schema> {
 }
 
 /** Returns a budget that grows with a payload, so that only a hostile one exceeds it. */
-export function budgetFor({ length }: { length: number }): Budget {
-  return new Budget({ ...DEFAULT_LIMITS, stepsMax: DEFAULT_LIMITS.stepsMax + STEPS_PER_BYTE * length })
+export function budgetFor({ length }: { length: number }, limits = DEFAULT_LIMITS): Budget {
+  return new Budget({ ...limits, stepsMax: limits.stepsMax + STEPS_PER_BYTE * length })
+}
+
+/** A key or a value with the schema that it names, and with the header if that has the name. */
+export interface TaggedPayload {
+  readonly id: number | string
+  readonly header: Buffer | null
+  readonly bytes: Buffer
+}
+
+/** Returns a payload as the method `as` of its schema makes it. Throws a `SchemaError` if it does not fit. */
+export function decodeTagged<As extends 'decode' | 'toJson'>(
+  { type, schema }: { type: SchemaType; schema: Schema },
+  { id, header, bytes }: TaggedPayload,
+  as: As,
+  limits = DEFAULT_LIMITS,
+): ReturnType<Schema[As]> {
+  let fault: string | undefined
+  // The serializer of kafkajs writes Protobuf without indexes.
+  for (const hasIndexes of type === 'PROTOBUF' ? [true, false] : [false]) {
+    try {
+      const prefix = readIndexes(header ?? bytes, hasIndexes)
+      if (!prefix) throw new SchemaError('the indexes of its message are malformed')
+      const payload = header ? bytes : bytes.subarray(prefix.end)
+      return schema[as](payload, prefix.indexes, budgetFor(payload, limits)) as ReturnType<Schema[As]>
+    } catch (error) {
+      if (!(error instanceof SchemaError)) throw error
+      fault ??= error.message
+    }
+  }
+  throw new SchemaError(`does not fit its schema ${id}: ${fault}`)
 }
 
 export class RecordDecoder {
@@ -60,30 +90,10 @@ export class RecordDecoder {
   ): Promise<Decoded<ReturnType<Schema[As]>>> {
     const tag = findSchemaTag(record, part)
     if (!tag) throw new SchemaError('has no schema id')
-    const { id, header } = tag
+    const { id } = tag
     const found = await this.#open(id, `${topic}-${part}`)
     if (!found) throw new SchemaError(`has the schema ${id}, which is not registered`)
-    const bytes = record[part]!
-    const read = (hasIndexes: boolean) => {
-      const prefix = readIndexes(header ?? bytes, hasIndexes)
-      if (!prefix) throw new SchemaError('the indexes of its message are malformed')
-      const payload = header ? bytes : bytes.subarray(prefix.end)
-      return {
-        id,
-        value: found.schema[as](payload, prefix.indexes, budgetFor(payload)) as ReturnType<Schema[As]>,
-      }
-    }
-    let fault: string | undefined
-    // The serializer of kafkajs writes Protobuf without indexes.
-    for (const hasIndexes of found.type === 'PROTOBUF' ? [true, false] : [false]) {
-      try {
-        return read(hasIndexes)
-      } catch (error) {
-        if (!(error instanceof SchemaError)) throw error
-        fault ??= error.message
-      }
-    }
-    throw new SchemaError(`does not fit its schema ${id}: ${fault}`)
+    return { id, value: decodeTagged(found, { ...tag, bytes: record[part]! }, as) }
   }
 
   #open(id: number | string, subject: string) {

@@ -21,6 +21,8 @@ import {
   type SchemaSource,
 } from './format.ts'
 import { loadFormat } from './formats.ts'
+import { budgetFor, decodeTagged, type TaggedPayload } from './record-decoder.ts'
+import { writePrefix } from './wire-format.ts'
 
 /** A `SchemaError` as plain data. */
 export interface Fault {
@@ -192,6 +194,45 @@ export const checkPayloads = task(
   },
 )
 
+/** A few bytes can mean a long text, for example an array of records with long field names. */
+const JSON_LENGTH_MAX = 16 << 20
+
+/** Returns payloads of one schema as JSON, or for each the reason why it cannot be decoded. */
+export const decodePayloads = task(
+  'decode-payloads',
+  async (job: Job & { source: KeyedSource; payloads: readonly TaggedPayload[] }) => {
+    const { type } = job.source
+    const schema = await parse(job.source, job)
+    let length = 0
+    return job.payloads.map(payload => {
+      try {
+        const json =
+          length > JSON_LENGTH_MAX ? '' : decodeTagged({ type, schema }, payload, 'toJson', job.limits)
+        length += json.length
+        return length > JSON_LENGTH_MAX ? { fault: 'is too large as JSON' } : { type, json }
+      } catch (error) {
+        return { fault: faultOf(error).fault }
+      }
+    })
+  },
+)
+
+/** Returns the key or the value for a text in JSON, with the id of its schema in front. */
+export const encodePayload = task(
+  'encode-payload',
+  async (job: Job & { id: number; source: KeyedSource; json: string; message: string | undefined }) => {
+    const { id, source, json, message, limits } = job
+    const schema = await parse(source, job)
+    const indexes =
+      message === undefined || source.type !== 'PROTOBUF'
+        ? []
+        : (await import('./protobuf/protobuf.ts')).messageIndexesOf(source.text, message)
+    if (!indexes) throw new SchemaError(`the schema has no message ${message}`)
+    const payload = schema.encode(json, indexes, budgetFor(json, limits))
+    return { bytes: Buffer.concat([writePrefix(id, source.type, indexes), payload]) }
+  },
+)
+
 /** Parses a large body of a request. Only a value with few parts may go back to the event loop. */
 export const parseBody = task('parse-body', async (body: Buffer) => {
   const text = body.toString()
@@ -209,5 +250,7 @@ export const SCHEMA_TASKS: readonly Task<never, unknown>[] = [
   nameRecord,
   compareSchemas,
   checkPayloads,
+  decodePayloads,
+  encodePayload,
   parseBody,
 ]

@@ -31,7 +31,7 @@ import {
   type ServiceHost,
 } from '../services/service.ts'
 import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
-import { serviceHostOf } from './service-host.ts'
+import { type Siblings, serviceHostOf } from './service-host.ts'
 
 export class HostedService {
   readonly definition: ServiceDefinition
@@ -45,6 +45,7 @@ export class HostedService {
   readonly #openThread: () => Thread
   readonly #readAsset: ServiceHost['readAsset']
   readonly #pastTopics: PastTopics
+  readonly #siblings: Siblings
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
@@ -57,6 +58,7 @@ export class HostedService {
     definition: ServiceDefinition,
     options: StartOptions & { pastTopics?: PastTopics },
     broker: Promise<Broker>,
+    siblings: Siblings,
   ) {
     const { config, clock, random, logger } = options
     for (const name of Object.keys(definition.settings))
@@ -67,6 +69,7 @@ export class HostedService {
     this.definition = definition
     this.port = definition.port && portOf(definition.port, config)
     this.#broker = broker
+    this.#siblings = siblings
     this.#openThread = options.openThread ?? (() => SAME_THREAD)
     this.#readAsset = options.readAsset ?? (async () => undefined)
     this.#pastTopics = options.pastTopics ?? new PastTopics()
@@ -184,6 +187,7 @@ export class HostedService {
     if (this.#isClosed) throw new Error('the broker stops')
     const shared = {
       ...this.#context,
+      ...this.#siblings,
       openThread: this.#openThread,
       pastTopics: this.#pastTopics,
       readAsset: this.#readAsset,

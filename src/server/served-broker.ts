@@ -7,7 +7,7 @@
  * Their clients wait until the broker has started.
  */
 
-import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
+import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../base/http.ts'
 import { NO_BODY } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
@@ -22,13 +22,17 @@ import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
+import { findObstacle } from './port-reach.ts'
 import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
+import type { Siblings } from './service-host.ts'
 
 export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
   /** The default is all of them. `config` must have been loaded with their settings. */
   services?: Services
   /** By default, the broker has its own. */
   pastTopics?: PastTopics
+  /** Whether the broker is part of another program; see `findObstacle`. */
+  isEmbedded?: boolean
   /** Called when the broker has locked its data folders, before it recovers them. */
   onLocked?(): void
 }
@@ -54,7 +58,10 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const { services: definitions = SERVICES as Services, onLocked, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
-  const services = definitions.map(definition => new HostedService(definition, start, started.promise))
+  const siblings = siblingsOf(name => services.find(({ port }) => port?.name === name), options)
+  const services: HostedService[] = definitions.map(
+    one => new HostedService(one, start, started.promise, siblings),
+  )
   const phase = new Phase(services)
   const metrics = healthRoutes(phase)
   let healthPort: OpenPort | undefined
@@ -105,6 +112,25 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     started.reject(error)
     await Promise.all([closeServices(), healthPort?.close()])
     throw error
+  }
+}
+
+/** Lets the services use each other for their callers. `find` returns the service that has a port. */
+function siblingsOf(
+  find: (port: string) => HostedService | undefined,
+  options: ServedBrokerOptions,
+): Siblings {
+  const requireReach: Siblings['requireReach'] = (name, { host }) => {
+    const port = find(name)?.port
+    const message = port ? findObstacle(port, host, options) : `this broker has no service for ${name}`
+    if (message !== undefined) throw new HttpError(json(403, { error: 'PORT_NOT_REACHABLE', message }))
+  }
+  return {
+    requireReach,
+    async schemas(principal, signal) {
+      requireReach('schemas', principal)
+      return (await find('schemas')!.require()).schemasFor!(principal, signal)
+    },
   }
 }
 

@@ -11,10 +11,15 @@ import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
 import { authenticateAsListener, needsLogin } from './authentication.ts'
 
+/** The ways from one service to the others. */
+export type Siblings = Pick<ServiceHost, 'requireReach' | 'schemas'>
+
 /** `port` has the endpoints on which the service listens now. */
 export function serviceHostOf(
   name: string,
-  shared: ServiceContext<never> & Pick<ServiceHost, 'openThread' | 'pastTopics' | 'readAsset' | 'sharedLog'>,
+  shared: ServiceContext<never> &
+    Pick<ServiceHost, 'openThread' | 'pastTopics' | 'readAsset' | 'sharedLog'> &
+    Siblings,
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {

@@ -31,6 +31,7 @@ import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
+import type { SchemaAccess } from './schema-access.ts'
 
 /** The settings of one service, by name. `broker/settings/setting` has the functions that define them. */
 export type SettingGroup = Readonly<Record<string, Setting>>
@@ -87,6 +88,8 @@ export interface Service extends Partial<PortHandlers> {
   checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
   /** Returns the schema with an id or a GUID, for the helpers of an embedded broker, which need no rights. */
   findSchema?(id: number | string, subject: string): Promise<SchemaSource | undefined>
+  /** Answers `ServiceHost.schemas`. */
+  schemasFor?(principal: Principal, signal: AbortSignal): SchemaAccess
   /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
@@ -160,6 +163,13 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   openThread(): Thread
   /** Returns the key-value store with its users. This loads its code, but does not create or open it. */
   kv(): Promise<KvNode>
+  /**
+   * Throws an `HttpError` with status 403 unless a caller could use a port, such as `kv`.
+   * Only such a caller may see the data of the service behind it.
+   */
+  requireReach(port: string, principal: Principal): void
+  /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */
+  schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
 }
 
 /** The brokers of the cluster. */

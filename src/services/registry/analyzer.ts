@@ -106,6 +106,11 @@ export class ThreadedAnalyzer {
     return isCostly ? run(this.#forCostlyPayloads, stepsMax) : result
   }
 
+  /** Runs a task on payloads for a request. It holds up no producer. */
+  runFor<Input, Output>(signal: AbortSignal, task: Task<Input, Output>, job: Omit<Input, 'limits'>) {
+    return this.#queue({ signal }, task, { ...job, limits: this.#jobLimits } as Input)
+  }
+
   /** Parses the JSON of a large request. */
   parseBody(body: Buffer, signal: AbortSignal) {
     return this.#queue({ signal }, parseBody, body)

@@ -9,14 +9,16 @@
  */
 import { TurnBudget } from '../../base/clock.ts'
 import type { Service, ServiceHost } from '../service.ts'
+import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
 import { registryApi } from './http/api.ts'
 import { BodyLimiter } from './http/body-limiter.ts'
+import { Rights } from './http/rights.ts'
 import { SchemaStore } from './log/store.ts'
 import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
-import { LIMITS, type Limits } from './state/errors.ts'
-import { findById, resolveAlias, resolveStored } from './state/queries.ts'
+import { LIMITS, type Limits, type RegistryError } from './state/errors.ts'
+import { findByTag, resolveStored } from './state/queries.ts'
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service> {
   const { clock, logger, openThread } = host
@@ -45,21 +47,20 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     bodies: new BodyLimiter(clock),
     clusterId: () => host.membership.clusterId,
   }
+  const onError = ({ limit }: RegistryError) => limit && host.noteLimit(LIMITS[limit])
   return {
     http: registryApi(host, parts, (status, error) => {
       responses.set(status, (responses.get(status) ?? 0) + 1)
-      if (error?.limit) host.noteLimit(LIMITS[error.limit])
+      if (error) onError(error)
     }),
+    schemasFor: (principal, signal) =>
+      new RegistryAccess({ parts, analyzer, rights: new Rights(host, principal), signal, onError }),
     needsLogin: () => host.needsLogin,
     serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),
     findSchema: (id, subject) =>
       store.read(view => {
-        const { state } = view
-        const schema =
-          typeof id === 'string'
-            ? state.findByGuid(id)[0]
-            : findById(state, id, resolveAlias(state, subject))?.schema
+        const schema = findByTag(view.state, id, subject)?.schema
         return schema && analyzer.sourceOf(resolveStored(view, schema))
       }),
     prepareReset: () => store.prepareReset(),

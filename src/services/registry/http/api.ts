@@ -55,13 +55,11 @@ export function registryApi(
 ): HttpHandler {
   return async request => {
     let type = DEFAULT_TYPE
-    let call: Call | undefined
     try {
       const rights = new Rights(host, await host.authenticate(request))
-      const { handler, ...match } = routeOf(request)
+      const route = routeOf(request)
       type = responseTypeOf(request.header('accept'))
-      call = new Call(request, parts, { rights, ...match })
-      const response = responseOf(await handler(call, parts), type)
+      const response = responseOf(await callRoute(request, rights, parts, route), type)
       onResponse(response.status)
       return response
     } catch (thrown) {
@@ -73,14 +71,27 @@ export function registryApi(
         headers,
         body: JSON.stringify({ error_code: error.code, message: error.message }),
       }
-    } finally {
-      call?.end()
     }
   }
 }
 
+/** Returns the result of the route that a request names. */
+export async function callRoute(
+  request: Omit<HttpRequest, 'clientHost'>,
+  rights: Rights,
+  parts: Parts,
+  { handler, ...match } = routeOf(request),
+): Promise<unknown> {
+  const call = new Call(request, parts, { rights, ...match })
+  try {
+    return await handler(call, parts)
+  } finally {
+    call.end()
+  }
+}
+
 /** Finds the route of a request. `/contexts/NAME` may precede any path, and a slash may follow it. */
-function routeOf({ method, url }: HttpRequest) {
+function routeOf({ method, url }: Pick<HttpRequest, 'method' | 'url'>) {
   const path = url.split('?', 1)[0]!
   const segments = path.split('/').filter(Boolean)
   const hasContext = segments[0] === 'contexts' && segments.length > 2
@@ -123,7 +134,7 @@ async function writeList(entries: readonly unknown[], write: WritePart): Promise
 }
 
 /** Returns the error that the client gets. Throws a bug again, which the server then logs. */
-function registryErrorOf(error: unknown): RegistryError {
+export function registryErrorOf(error: unknown): RegistryError {
   if (error instanceof RegistryError) return error
   if (error instanceof HttpError) {
     const { status, body } = error.response

@@ -52,12 +52,12 @@ export class Call {
   readonly query: URLSearchParams
   /** The context in a path that begins with `/contexts/NAME`. */
   readonly context: string | undefined
-  readonly #request: HttpRequest
+  readonly #request: Omit<HttpRequest, 'clientHost'>
   readonly #parts: Parts
   #leave: (() => void) | undefined
 
   constructor(
-    request: HttpRequest,
+    request: Omit<HttpRequest, 'clientHost'>,
     parts: Parts,
     { rights, parameters, query, context }: Pick<Call, 'rights' | 'parameters' | 'query' | 'context'>,
   ) {

@@ -122,6 +122,13 @@ export function missingVersion(
   return hasSubject(state, subject, includesDeleted) ? versionNotFound(number) : subjectNotFound(subject)
 }
 
+/** Returns a version with the id or the GUID that a record names. `subject` is that of its topic. */
+export function findByTag(state: RegistryState, id: number | string, subject: string): Version | undefined {
+  return typeof id === 'string'
+    ? state.findByGuid(id)[0]?.versions[0]
+    : findById(state, id, resolveAlias(state, subject))
+}
+
 /** Returns the version in which a subject has the schema with an id or a GUID. It may be soft-deleted. */
 export function findInSubject(
   state: RegistryState,

@@ -1,0 +1,123 @@
+/** Implements `SchemaAccess`: the registry as another service of this broker uses it for one caller. */
+import { HttpError } from '../../base/http.ts'
+import { NO_BODY } from '../../base/http-exchange.ts'
+import { decodePayloads, encodePayload, type KeyedSource } from '../../schemas/tasks.ts'
+import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
+import { json } from '../router.ts'
+import type { DecodedPayload, SchemaAccess } from '../schema-access.ts'
+import type { ThreadedAnalyzer } from './analyzer.ts'
+import { callRoute, registryErrorOf } from './http/api.ts'
+import type { Parts } from './http/call.ts'
+import type { Rights } from './http/rights.ts'
+import { Code, RegistryError, subjectNotFound } from './state/errors.ts'
+import { findByTag, findVersion, resolveAlias, resolveStored, type View } from './state/queries.ts'
+import { LATEST } from './state/schema-definition.ts'
+import type { StoredSchema } from './state/state.ts'
+import { qualify } from './state/subjects.ts'
+
+type SchemaId = number | string
+
+export interface RegistryAccessOptions {
+  readonly parts: Parts
+  readonly analyzer: ThreadedAnalyzer
+  readonly rights: Rights
+  /** Aborted when the caller has gone. */
+  readonly signal: AbortSignal
+  onError(error: RegistryError): void
+}
+
+export class RegistryAccess implements SchemaAccess {
+  readonly #options: RegistryAccessOptions
+
+  constructor(options: RegistryAccessOptions) {
+    this.#options = options
+  }
+
+  request<Result>(method: string, url: string, fields?: object): Promise<Result> {
+    const { parts, rights, signal } = this.#options
+    const read = async (bytesMax: number) => {
+      const bytes = Buffer.from(JSON.stringify(fields ?? null))
+      if (bytes.length <= bytesMax) return bytes
+      throw new HttpError(json(413, { error: `the request has more than ${bytesMax} bytes` }))
+    }
+    const request = { method, url, signal, header: () => undefined, body: { ...NO_BODY, read } }
+    return this.#explaining(() => callRoute(request, rights, parts) as Promise<Result>)
+  }
+
+  toJson(topic: string, part: RecordPart, records: readonly TaggedRecord[]) {
+    const { analyzer, signal } = this.#options
+    const tagged = records.flatMap((record, index) => {
+      const tag = findSchemaTag(record, part)
+      return tag ? [{ ...tag, index, bytes: record[part]! }] : []
+    })
+    const groups = Map.groupBy(tagged, ({ id }) => id)
+    return this.#explaining(async () => {
+      const decoded = records.map((): DecodedPayload | undefined => undefined)
+      for (const [id, source] of await this.#findSources([...groups.keys()], `${topic}-${part}`)) {
+        const payloads = groups.get(id)!
+        const results =
+          'fault' in source ? source : await analyzer.runFor(signal, decodePayloads, { source, payloads })
+        for (const [at, { index }] of payloads.entries())
+          decoded[index] = { id, ...('fault' in results ? { fault: results.fault } : results[at]!) }
+      }
+      return decoded
+    })
+  }
+
+  fromJson(subject: string, text: string, message?: string): Promise<Buffer> {
+    const { parts, analyzer, rights, signal } = this.#options
+    return this.#explaining(async () => {
+      const found = await parts.store.read(view => {
+        const name = resolveAlias(view.state, qualify(subject))
+        rights.require('DESCRIBE', name)
+        const schema = findVersion(view.state, name, LATEST, false)?.schema
+        if (!schema) throw subjectNotFound(name)
+        if (schema.definition.ruleSet)
+          throw new RegistryError(Code.NOT_PERMITTED, `${name} has rules, which only a serializer runs`)
+        return { id: schema.id, source: this.#sourceOf(view, schema) }
+      })
+      const result = await analyzer.runFor(signal, encodePayload, { ...found, json: text, message })
+      if ('bytes' in result) return result.bytes
+      throw new RegistryError(Code.BAD_REQUEST, `the JSON does not fit ${subject}: ${result.fault}`)
+    })
+  }
+
+  /** Asks the leader at most once, and not at all for the ids that the subject itself is known to have. */
+  async #findSources(ids: readonly SchemaId[], subject: string) {
+    const { store } = this.#options.parts
+    const look = (view: View) =>
+      ids.map((id): [SchemaId, KeyedSource | { fault: string }] => {
+        const schema = findByTag(view.state, id, subject)?.schema
+        if (!schema) return [id, { fault: `has the schema ${id}, which is not registered` }]
+        try {
+          return [id, this.#sourceOf(view, schema)]
+        } catch (error) {
+          if (!(error instanceof RegistryError)) throw error
+          return [id, { fault: `has the schema ${id}, which cannot be used: ${error.message}` }]
+        }
+      })
+    const areKnown = ids.every(id => store.peek(state => findByTag(state, id, subject))?.subject === subject)
+    return areKnown ? look(store.view) : store.read(look)
+  }
+
+  /** Returns a schema for a thread, if the caller may see it and all to which it refers. */
+  #sourceOf(view: View, schema: StoredSchema): KeyedSource {
+    const { rights, analyzer } = this.#options
+    if (!schema.versions.some(({ subject }) => rights.maySee(subject)))
+      throw rights.refusal('DESCRIBE on the topic of a subject that has this schema')
+    const resolved = resolveStored(view, schema)
+    for (const { version } of resolved.dependencies) rights.require('DESCRIBE', version.subject)
+    return analyzer.sourceOf(resolved)
+  }
+
+  async #explaining<Result>(run: () => Promise<Result>): Promise<Result> {
+    try {
+      return await run()
+    } catch (thrown) {
+      const error = registryErrorOf(thrown)
+      this.#options.onError(error)
+      const [name = 'BAD_REQUEST'] = Object.entries(Code).find(([, code]) => code === error.code) ?? []
+      throw new HttpError(json(error.status, { error: name, message: error.message }))
+    }
+  }
+}

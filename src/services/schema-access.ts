@@ -1,0 +1,36 @@
+/**
+ * Defines how a service uses the schema registry for one of its callers; see `ServiceHost.schemas`.
+ *
+ * Invariants:
+ * - Each call has the caller's rights and the registry's limits, as if it had come to the registry's port.
+ * - Only a change creates the topic `_schemas`.
+ * - No schema and no payload is parsed on the event loop.
+ */
+import type { SchemaType } from '../schemas/format.ts'
+import type { RecordPart, TaggedRecord } from '../schemas/wire-format.ts'
+
+/** A payload as JSON, or the end of a sentence that says why not: "does not fit its schema 7: …". */
+export type DecodedPayload = { readonly id: number | string } & (
+  | { readonly type: SchemaType; readonly json: string }
+  | { readonly fault: string }
+)
+
+/** Its methods reject with an `HttpError` that has `{"error":"SUBJECT_NOT_FOUND","message":"…"}`. */
+export interface SchemaAccess {
+  /** Calls the REST API without a socket. Do not change the result, which the registry may share. */
+  request<Result>(method: string, url: string, body?: object): Promise<Result>
+  /**
+   * Decodes the keys or the values of records of a topic. One that names no schema yields undefined. A thread
+   * gets a copy of the payloads, so they should have at most about a mebibyte together.
+   */
+  toJson(
+    topic: string,
+    part: RecordPart,
+    records: readonly TaggedRecord[],
+  ): Promise<(DecodedPayload | undefined)[]>
+  /**
+   * Encodes JSON by the latest schema of a subject, and puts its id in front. In Protobuf,
+   * `message` names the message. The default is the first one.
+   */
+  fromJson(subject: string, json: string, message?: string): Promise<Buffer>
+}
