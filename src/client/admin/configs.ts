@@ -52,32 +52,52 @@ export interface ConfigValue {
   readonly isDefault: boolean
   readonly isReadOnly: boolean
   readonly isSensitive: boolean
+  /** What the setting does. Only `documentConfigs` asks for it. */
+  readonly documentation?: string
 }
 
 /** Returns all settings of a resource, or only the named ones. `nodeId` chooses the broker that answers. */
 export async function describeConfigs(
   client: KafkaClient,
-  { type, name }: ConfigResource,
+  resource: ConfigResource,
   names: readonly string[] | null = null,
   nodeId?: number,
 ): Promise<ConfigValue[]> {
-  const connection = await (nodeId === undefined
-    ? connectionFor(client, { type, name })
-    : client.toBroker(nodeId))
+  const connection = await (nodeId === undefined ? connectionFor(client, resource) : client.toBroker(nodeId))
+  return readConfigs(connection, resource, names, false)
+}
+
+/** Returns all settings of a resource with their documentation, as one broker knows them. */
+export async function documentConfigs(
+  client: KafkaClient,
+  resource: ConfigResource,
+  nodeId: number,
+): Promise<ConfigValue[]> {
+  return readConfigs(await client.toBroker(nodeId), resource, null, true)
+}
+
+async function readConfigs(
+  connection: BrokerConnection,
+  { type, name }: ConfigResource,
+  names: readonly string[] | null,
+  includeDocumentation: boolean,
+): Promise<ConfigValue[]> {
   const answer = await connection.request(DescribeConfigs, {
     resources: [{ resourceType: ResourceType[type], resourceName: name, configurationKeys: names }],
+    includeDocumentation,
   })
   const result = answer.results[0]
   if (!result)
     throw new KafkaError('UNKNOWN_SERVER_ERROR', `the response lacks the settings of ${type} ${name}`)
   requireSuccess(result.errorCode, result.errorMessage)
-  return result.configs.map(({ name, value, configSource, readOnly, isSensitive }) => ({
+  return result.configs.map(({ name, value, configSource, readOnly, isSensitive, documentation }) => ({
     name,
     value,
     source: sources[configSource] ?? 'unknown',
     isDefault: configSource === DEFAULT_SOURCE,
     isReadOnly: readOnly,
     isSensitive,
+    ...(documentation ? { documentation } : {}),
   }))
 }
 

@@ -4,6 +4,9 @@ import * as v from 'valibot'
 /** A whole number that is not negative. */
 export const natural = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 
+/** A text that Kafka's protocol can carry. */
+export const kafkaString = v.pipe(v.string(), v.maxBytes(32_767))
+
 /** The fields that the input of every long list has. */
 export const LISTING = {
   filter: v.optional(v.pipe(v.string(), v.description('Only rows whose name has this text.')), ''),

@@ -1,9 +1,11 @@
 /** The list of all routes under `/api/v1`. The page imports its type. */
+import { configRoutes } from './admin/configs.ts'
 import { liveRoutes } from './live.ts'
 import { openApiRoutes } from './openapi.ts'
 import { sessionRoutes } from './sessions.ts'
 
 export const ROUTES = {
+  ...configRoutes,
   ...liveRoutes,
   ...openApiRoutes,
   ...sessionRoutes,
