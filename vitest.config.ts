@@ -12,6 +12,9 @@ const having = (pattern: RegExp) => files.filter(path => pattern.test(readFileSy
 /** Files of which all tests have the tag `system`. */
 const system = having(/^ \* @module-tag system$/m)
 
+/** Files that need Chromium. */
+const browser = files.filter(path => path.startsWith('test/browser/'))
+
 /**
  * Files that need a process of their own, because they measure the process or check when a module is loaded.
  */
@@ -29,8 +32,9 @@ const isolated = [
  * tests.
  */
 const tiers: Record<string, string[]> = {
-  unit: files.filter(path => !system.includes(path)),
-  system: having(/@module-tag|\btags\b/),
+  unit: files.filter(path => !system.includes(path) && !browser.includes(path)),
+  system: having(/@module-tag|\btags\b/).filter(path => !browser.includes(path)),
+  browser,
 }
 const chosen = tiers[process.env.TEST_TIER ?? ''] ?? files
 
@@ -54,8 +58,8 @@ export default defineConfig({
     pool: 'forks',
     // With a large young generation, the processes spend less time on garbage collection.
     execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
-    // Some tests mostly wait, so there are more processes than cores.
-    maxWorkers: Math.ceil(availableParallelism() * 1.5),
+    // Some tests mostly wait, so there are more processes than cores. A browser has processes of its own.
+    maxWorkers: Math.ceil(availableParallelism() * (chosen === browser ? 0.75 : 1.5)),
     projects: [
       { extends: true, test: { name: 'isolated', include: chosen.filter(path => isolated.includes(path)) } },
       {

@@ -1,9 +1,10 @@
 /**
- * Runs one of the two tiers of tests. Arguments are passed to vitest, as in `npm test -- src/broker`.
+ * Runs one of the three tiers of tests. Arguments are passed to vitest, as in `npm test -- src/broker`.
  *
  * - `npm test` checks formatting, lint and types, and runs all tests without the tag `system`.
  * - `npm run test:system` runs the tests with this tag: those that start programs, or take more than a
  *   second.
+ * - `npm run test:browser` runs those in `test/browser`, which need Chromium.
  *
  * The last line of the output is `N passed, N failed`. Each run of Biome or the compiler counts as a test.
  */
@@ -13,6 +14,7 @@ import { printSlowestFiles, runNode, runVitest } from '../test/support/vitest-ru
 
 const [tier, ...filters] = process.argv.slice(2)
 const isSystem = tier === 'system'
+const isQuick = tier === 'unit'
 const beganMs = performance.now()
 
 const checks = {
@@ -21,17 +23,17 @@ const checks = {
   'types of the page': ['node_modules/typescript/bin/tsc', '--project', 'ui'],
 }
 const checked = await Promise.all(
-  Object.entries(isSystem ? {} : checks).map(async ([name, args]) => ({ name, isGood: await runNode(args) })),
+  Object.entries(isQuick ? checks : {}).map(async ([name, args]) => ({ name, isGood: await runNode(args) })),
 )
 const tests = await runVitest([`--tags-filter=${isSystem ? 'system' : '!system'}`, ...filters], {
   env: { TEST_TIER: tier },
 })
 
 printSlowestFiles(tests.files)
-if (!isSystem && byEffort({ quick: true, ci: false, long: false })) printSlowTests()
+if (isQuick && byEffort({ quick: true, ci: false, long: false })) printSlowTests()
 if (filters.length === 0) printSkippedTests()
 if (tests.passed === 0 && filters.length > 0)
-  console.log(`The tests may be in the other tier. This runs both: npm run unit -- ${filters.join(' ')}`)
+  console.log(`The tests may be in another tier. This runs all: npm run unit -- ${filters.join(' ')}`)
 const broken = checked.filter(({ isGood }) => !isGood)
 for (const { name } of broken) console.log(`FAILED ${name}: its messages are at the top`)
 console.log(`\nin ${Math.round((performance.now() - beganMs) / 1_000)} s, with the seeds of commit ${commit}`)
