@@ -55,7 +55,9 @@ export class Site {
 
   /** Starts three brokers. `cluster.node(1)` is what `open` and `client` need. */
   async cluster(options: WithUsers<ClusterOptions> = {}): Promise<EmbeddedCluster> {
-    const cluster = this.own(await (await builtPackage()).createCluster({ console: true, ...secured(options) }))
+    const cluster = this.own(
+      await (await builtPackage()).createCluster({ console: true, ...secured(options) }),
+    )
     const nodes = cluster.brokers.map((_, index) => cluster.node(index + 1))
     if (options.users) await this.#grant(nodes, options.users)
     return cluster
@@ -110,7 +112,7 @@ function secured<Options extends WithUsers<Pick<BrokerOptions, 'config'>>>({ use
 }
 
 export const test = base
-  // biome-ignore lint/correctness/noEmptyPattern: vitest reads the pattern to find the fixtures that one needs
+  // biome-ignore lint/correctness/noEmptyPattern: vitest demands a pattern
   .extend('browser', { scope: 'worker' }, async ({}, { onCleanup }) => {
     // Tests of other sites and of DNS rebinding need names with a dot.
     const browser = await launchChromium(['--host-resolver-rules=MAP *.example 127.0.0.1'])
