@@ -59,10 +59,14 @@ export async function bundleConsole(folder) {
   }
 }
 
-/** Joins the general styles and, after them, those of the pages. */
+/** Joins the general styles and, after them, those of the parts and the pages. */
 function styles() {
-  const ofPages = readdirSync(join(ui, 'pages'), { recursive: true }).filter(name => name.endsWith('.css'))
-  const names = ['theme.css', 'style.css', ...ofPages.sort().map(name => join('pages', name))]
+  const inFolder = folder =>
+    readdirSync(join(ui, folder), { recursive: true })
+      .filter(name => name.endsWith('.css'))
+      .sort()
+      .map(name => join(folder, name))
+  const names = ['theme.css', 'style.css', ...inFolder('parts'), ...inFolder('pages')]
   const all = [read('../node_modules/uplot/dist/uPlot.min.css'), ...names.map(read)].join('\n')
   return all.replace(/\/\*[\s\S]*?\*\//g, '').replace(/\s*\n\s*/g, ' ')
 }
