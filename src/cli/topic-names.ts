@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { suggestion } from '../base/close-names.ts'
-import type { PartitionView, TopicView } from '../client/cluster-view.ts'
+import { type PartitionView, partitionsOf, type TopicView } from '../client/cluster-view.ts'
 import { topicErrorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { InputError, UsageError } from './failure.ts'
@@ -81,10 +81,6 @@ export async function requirePartitions(
     if (missing !== undefined) throw new InputError(`topic ${name} has no partition ${missing}`)
   }
   return partitionsOf(topics).filter(({ partition }) => numbers?.includes(partition) ?? true)
-}
-
-export function partitionsOf(topics: readonly TopicView[]): (PartitionView & { readonly topic: string })[] {
-  return topics.flatMap(({ name: topic, partitions }) => partitions.map(one => ({ topic, ...one })))
 }
 
 /**

@@ -95,3 +95,7 @@ function viewOf(topic: TopicResponse, name: string): TopicView {
     partitions: partitions.sort((a, b) => a.partition - b.partition),
   }
 }
+
+export function partitionsOf(topics: readonly TopicView[]): (PartitionView & { readonly topic: string })[] {
+  return topics.flatMap(({ name: topic, partitions }) => partitions.map(one => ({ topic, ...one })))
+}

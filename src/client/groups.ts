@@ -1,4 +1,4 @@
-/** Lists, describes and deletes groups. */
+/** Lists, describes and deletes groups of any type, and finds their partitions. */
 import { KafkaError } from '../protocol/errors.ts'
 import { ConsumerGroupDescribe } from '../protocol/messages/consumer-group-describe.ts'
 import { DeleteGroups } from '../protocol/messages/delete-groups.ts'
@@ -6,11 +6,14 @@ import { DescribeGroups } from '../protocol/messages/describe-groups.ts'
 import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { ShareGroupDescribe } from '../protocol/messages/share-group-describe.ts'
 import { StreamsGroupDescribe } from '../protocol/messages/streams-group-describe.ts'
+import { partitionsOf } from './cluster-view.ts'
 import { CONSUMER_PROTOCOL, decodeAssignment } from './consumer-protocol.ts'
 import { errorOf, requireSuccess } from './error-response.ts'
+import { fetchCommitted, type PartitionOffset } from './group-offsets.ts'
 import type { KafkaClient } from './kafka-client.ts'
+import { fetchShareOffsets } from './share/share-offsets.ts'
 import { inputsOf, partitionsRead, type Tasks, tasksOf } from './streams-tasks.ts'
-import { inOrder, type TopicPartition } from './topic-partition.ts'
+import { inOrder, keyOf, type TopicPartition } from './topic-partition.ts'
 
 const CLASSIC_MEMBER = 0
 
@@ -141,9 +144,9 @@ async function describeConsumer(client: KafkaClient, group: string) {
       instanceId: member.instanceId,
       clientId: member.clientId,
       host: plainHost(member.clientHost),
-      assigned: partitionsOf(member.assignment),
+      assigned: assignedIn(member.assignment),
       epoch: member.memberEpoch,
-      target: partitionsOf(member.targetAssignment),
+      target: assignedIn(member.targetAssignment),
       subscription: { topics: member.subscribedTopicNames, regex: member.subscribedTopicRegex || null },
       isClassic: member.memberType === CLASSIC_MEMBER,
     })),
@@ -164,14 +167,14 @@ async function describeShare(client: KafkaClient, group: string) {
       instanceId: null,
       clientId: member.clientId,
       host: plainHost(member.clientHost),
-      assigned: partitionsOf(member.assignment),
+      assigned: assignedIn(member.assignment),
       epoch: member.memberEpoch,
       subscription: { topics: member.subscribedTopicNames, regex: null },
     })),
   }
 }
 
-function partitionsOf(assignment: {
+function assignedIn(assignment: {
   readonly topicPartitions: readonly { readonly topicName: string; readonly partitions: readonly number[] }[]
 }): TopicPartition[] {
   return inOrder(
@@ -224,4 +227,26 @@ export async function deleteGroup(client: KafkaClient, group: string): Promise<K
     if (error instanceof KafkaError) return error
     throw error
   }
+}
+
+/** Returns the committed offsets of a group, or the start offsets and lags of a share group. */
+export async function offsetsOfGroup(
+  client: KafkaClient,
+  { group, type }: Pick<DescribedGroup, 'group' | 'type'>,
+): Promise<(PartitionOffset & { readonly lag?: number })[]> {
+  if (type !== 'share') return fetchCommitted(client, group)
+  return (await fetchShareOffsets(client, group)).filter(({ offset }) => offset >= 0)
+}
+
+/**
+ * Returns these partitions and all others of their topics, in order. A group that reads a topic has to read
+ * all of it, also the partitions in which it has not committed an offset yet.
+ */
+export async function wholeTopics(
+  client: KafkaClient,
+  some: readonly TopicPartition[],
+): Promise<TopicPartition[]> {
+  const topics = await client.refresh([...new Set(some.map(({ topic }) => topic))])
+  const all = [...some, ...partitionsOf(topics)].map(({ topic, partition }) => ({ topic, partition }))
+  return inOrder(new Map(all.map(one => [keyOf(one), one])).values())
 }

@@ -67,3 +67,70 @@ export async function requireOffsets(
     return outcome
   })
 }
+
+/**
+ * A position in a partition. `shift` is a number of offsets that is added to the start or the end. It is
+ * negative for positions before the end.
+ */
+export type OffsetPlace =
+  | { readonly at: 'start' | 'end'; readonly shift: number }
+  | { readonly at: 'offset'; readonly offset: number }
+  | { readonly at: 'time'; readonly timeMs: number }
+
+/** The range of offsets in a partition: the start offset, and the offset after the last record. */
+export interface Bounds extends TopicPartition {
+  readonly start: number
+  readonly end: number
+}
+
+/**
+ * Returns the offset range of each partition. If a partition cannot be read, `onUnreadable` is called, and
+ * the partition is skipped. Without `onUnreadable`, the error is thrown.
+ */
+export async function readBounds(
+  client: KafkaClient,
+  partitions: readonly TopicPartition[],
+  isolation?: Isolation,
+  onUnreadable: (partition: TopicPartition, error: KafkaError) => void = refuse,
+): Promise<Bounds[]> {
+  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp: Place.START }))
+  const starts = (await findOffsets(client, questions)).flatMap((start, at) => {
+    const { topic, partition } = partitions[at]!
+    if (!(start instanceof KafkaError)) return [{ topic, partition, start }]
+    onUnreadable({ topic, partition }, start)
+    return []
+  })
+  const ends = await requireOffsets(client, starts, Place.END, isolation)
+  return starts.map((one, at) => ({ ...one, end: ends[at]! }))
+}
+
+function refuse(_partition: TopicPartition, error: KafkaError): never {
+  throw error
+}
+
+/**
+ * Resolves a position (start, end, offset or timestamp) to an offset in each partition. A timestamp after the
+ * last record resolves to the end.
+ */
+export async function offsetsAt(
+  client: KafkaClient,
+  bounds: readonly Bounds[],
+  place: OffsetPlace,
+): Promise<number[]> {
+  switch (place.at) {
+    case 'start':
+      return bounds.map(({ start, end }) => Math.min(start + place.shift, end))
+    case 'end':
+      return bounds.map(({ start, end }) => Math.max(end + place.shift, start))
+    case 'offset':
+      return bounds.map(() => place.offset)
+    case 'time': {
+      const questions = bounds.map(({ topic, partition }) => ({ topic, partition, timestamp: place.timeMs }))
+      const outcomes = await findOffsets(client, questions)
+      return outcomes.map((outcome, at) => {
+        if (outcome instanceof KafkaError) throw outcome
+        return outcome < 0 ? bounds[at]!.end : outcome
+      })
+    }
+  }
+}

@@ -14,17 +14,9 @@
  *
  * The end of a range is exclusive. kcat's `beginning` is accepted as well.
  */
+import type { OffsetPlace } from '../../client/offsets.ts'
 import { UsageError } from '../failure.ts'
 import { parseTime, TIME_EXAMPLES } from './time-text.ts'
-
-/**
- * A position in a partition. `shift` is a number of offsets that is added to the start or the end. It is
- * negative for positions before the end.
- */
-export type OffsetPlace =
-  | { readonly at: 'start' | 'end'; readonly shift: number }
-  | { readonly at: 'offset'; readonly offset: number }
-  | { readonly at: 'time'; readonly timeMs: number }
 
 /** A range of records. If `until` is missing, the range has no end. */
 export interface OffsetRange {

@@ -8,6 +8,7 @@ import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
 import { topicContents } from '../../../client/admin/log-dirs.ts'
 import { findMoving } from '../../../client/admin/reassignments.ts'
 import type { TopicView } from '../../../client/cluster-view.ts'
+import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import type { Broker, PlacedPartition } from '../../../cluster/balance/layout.ts'
@@ -26,7 +27,7 @@ import { printResult } from '../../output/results.ts'
 import { namesText, partitionName, partitionsText, tableLines } from '../../output/table.ts'
 import { collect } from '../../repeated.ts'
 import type { Terminal } from '../../terminal.ts'
-import { partitionsOf, requireTopics } from '../../topic-names.ts'
+import { requireTopics } from '../../topic-names.ts'
 
 export interface PlanOptions extends ClusterOptions {
   dry?: boolean

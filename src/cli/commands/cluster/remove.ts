@@ -9,6 +9,7 @@
 import type { Command } from 'commander'
 import { pause } from '../../../base/clock.ts'
 import { describeQuorum, unregisterNode } from '../../../client/cluster-nodes.ts'
+import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isTemporary } from '../../../client/retry.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
@@ -29,7 +30,6 @@ import { printOutcomes } from '../../output/outcomes.ts'
 import { Progress } from '../../output/progress.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import { partitionsOf } from '../../topic-names.ts'
 import { findTopics, followPlan, noteBlocked, type PlanOptions, readPlaces } from './balance.ts'
 
 interface DrainOptions extends PlanOptions {

@@ -1,10 +1,10 @@
 /** Reads dead letters (KIP-1191), and finds the records for which they were written. */
 import type { PartitionOffset } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { type Bounds, readBounds } from '../../../client/offsets.ts'
 import { Reader } from '../../../client/reader.ts'
 import { keyOf } from '../../../client/topic-partition.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
-import { type Bounds, readBounds } from '../../records/offset-places.ts'
 import { requirePartitions } from '../../topic-names.ts'
 
 const PREFIX = '__dlq.errors.'

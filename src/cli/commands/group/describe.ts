@@ -1,15 +1,16 @@
 /** `loggerhead group describe`: shows the members, offsets and lag of groups. */
-import type { DescribedGroup } from '../../../client/groups.ts'
+
+import { partitionsOf } from '../../../client/cluster-view.ts'
+import { type DescribedGroup, offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../../client/offsets.ts'
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
-import { offsetsOfGroup, requireGroup, wholeTopics } from '../../group-names.ts'
+import { requireGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionName, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import { partitionsOf } from '../../topic-names.ts'
 import { awaitedMembers, memberLines } from './members.ts'
 
 interface PartitionLag extends TopicPartition {

@@ -1,6 +1,7 @@
 /** Implements `loggerhead topic add-partitions`, `loggerhead topic delete` and `loggerhead topic trim`. */
 
 import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { offsetsAt, readBounds } from '../../../client/offsets.ts'
 import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type DeleteOptions, isConfirmed, mayDeleteNames } from '../../confirm.ts'
@@ -11,7 +12,6 @@ import { printOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
-import { offsetsAt, readBounds } from '../../records/offset-places.ts'
 import { parseOffsetRange } from '../../records/offset-range.ts'
 import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions, requireTopics } from '../../topic-names.ts'
