@@ -33,6 +33,7 @@ interface Verb {
 const verbs: Record<string, Verb> = {
   start: { group: 'broker', load: () => import('./commands/start.ts') },
   run: { group: 'broker', load: () => import('./commands/run.ts') },
+  demo: { group: 'broker', load: () => import('./commands/demo.ts') },
   status: { group: 'broker', load: () => import('./commands/status.ts') },
   stop: { group: 'broker', load: () => import('./commands/stop.ts') },
   etcd: { group: 'broker', load: () => import('./commands/etcd.ts') },
@@ -64,6 +65,7 @@ Examples:
   loggerhead start                                  run a broker on localhost:9092 with its data in ./data
   loggerhead start --dev --port 0 --data /tmp/lab   for tests: any free port, writes not synced to disk
   loggerhead start --config server.properties --set log.retention.hours=24
+  loggerhead demo                                   try out the console: three brokers with example traffic
   loggerhead run -- npm test                        run a command with a broker of its own
   loggerhead topic create greetings --partitions 3
   echo hello | loggerhead produce greetings
@@ -82,7 +84,8 @@ Help for one command: loggerhead help start`
 
 /** Runs one command line. Sets the exit code of the process and never throws. */
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
-  if (!terminal) whenReaderGoes(process.stdout, args[0] === 'start' || args[0] === 'etcd' ? 'go on' : 'end')
+  if (!terminal)
+    whenReaderGoes(process.stdout, ['start', 'demo', 'etcd'].includes(args[0]!) ? 'go on' : 'end')
   const shown = terminal ?? processTerminal()
   const program = newProgram(shown)
   let words = args

@@ -50,6 +50,11 @@ export interface ProducerOptions {
   /** The maximum number of unacknowledged bytes. When this number is reached, `send` waits. */
   bufferBytes?: number
   /**
+   * The transaction to which all records belong. The caller begins and ends it. The broker must add the
+   * partitions itself, and give each transaction a new epoch (KIP-890).
+   */
+  transaction?: ProducerIdentity & { readonly transactionalId: string }
+  /**
    * A callback that is called for each acknowledged batch. The batches of one partition are acknowledged in
    * order.
    */
@@ -198,6 +203,7 @@ export class Producer {
       compression,
       ...(compressionLevel === undefined ? {} : { compressionLevel }),
       ...(identity && { ...identity, baseSequence: queue.nextSequence }),
+      isTransactional: this.#options.transaction !== undefined,
     })
     queue.nextSequence = (queue.nextSequence + records.length) % 0x8000_0000
     return { queue, records, bytes }
@@ -208,6 +214,7 @@ export class Producer {
    * `all`, or if the broker does not support producer ids.
    */
   async #identify(): Promise<ProducerIdentity | undefined> {
+    if (this.#options.transaction) return this.#options.transaction
     if (this.#acks !== -1 || !(await this.#client.toAny()).supports(InitProducerId)) return undefined
     return this.#client.retry(async () => {
       const answer = await this.#client.ask(InitProducerId, {
@@ -258,6 +265,7 @@ export class Producer {
     if (leader < 0) throw new KafkaError('LEADER_NOT_AVAILABLE', `${topic}-${partition} has no leader`)
     const connection = await this.#client.toLeader(leader)
     const request = {
+      transactionalId: this.#options.transaction?.transactionalId ?? null,
       acks: this.#acks,
       timeoutMs: this.#client.timeoutMs,
       topicData: [

@@ -8,13 +8,16 @@
 
 import { prettyLine } from '../../base/json-logger.ts'
 import { LockWatch } from '../../base/lock-watch.ts'
+import type { Logger } from '../../base/logger.ts'
 import { startOwnCommand } from '../../base/node/child-program.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
+import { consoleUrlOf } from '../../services/endpoints.ts'
 import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
+import { explain } from '../failure.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
 import { keepCertificates, localCertificatesOf, logTrust, tlsSettings } from '../local-tls.ts'
@@ -50,7 +53,23 @@ interface ClusterOptions extends ConfigOptions, LogOptions {
   detached?: string
 }
 
-export async function startCluster(options: ClusterOptions, terminal: Terminal): Promise<void> {
+/** A cluster that has become ready. */
+export interface RunningCluster {
+  readonly world: World
+  readonly logger: Logger
+  readonly consoleUrl: string | undefined
+  /** Aborted before the nodes are stopped. */
+  readonly signal: AbortSignal
+  /** Returns the addresses of the nodes that run now. */
+  places(): readonly NodePlaces[]
+}
+
+/** `onReady` may use the cluster. If it rejects, the cluster stops, and the command fails with its error. */
+export async function startCluster(
+  options: ClusterOptions,
+  terminal: Terminal,
+  onReady?: (cluster: RunningCluster) => Promise<void>,
+): Promise<void> {
   const { workers } = options
   const nodes = workers === undefined ? parseNodes(options.nodes!) : parseWorkers(workers)
   const lifecycle = new Lifecycle({ nodes, log: options.detached })
@@ -76,19 +95,19 @@ export async function startCluster(options: ClusterOptions, terminal: Terminal):
   const restarts = new NodeClock({ keepsAlive: true })
   const nodeIds = numbersOf(nodes).map(number => lineup.firstId + number - 1)
   const supervisor = new Supervisor({ nodeIds, startNode, clock: restarts, logger })
-  // A second signal ends this process at once, and the nodes with it.
-  process.once('exit', () => supervisor.kill())
-  void supervisor.ready.then(ofNodes => {
+  // A second signal ends this process at once. The nodes end first, so that their folder can be removed.
+  process.prependOnceListener('exit', () => supervisor.kill())
+  const stopping = new AbortController()
+  void supervisor.ready.then(async ofNodes => {
     held.release()
     const places = { ...placesOf(ofNodes, config), ...(port && { http: port.addresses }) }
-    const certificates = options.tls ? localCertificatesOf(config) : undefined
-    const text = readyText(places, config, terminal.command, certificates)
-    return lifecycle.ready({ ...places, text }, logger, () => {
-      logger.info({ event: 'ready', ...(!log.isPretty && readyFields(places)) }, text)
-      if (options.tls) logTrust(places.listeners[0]!, config, log)
-    })
+    await announce(places, { options, config, log, lifecycle }, terminal)
+    const consoleUrl = places.http[0] && consoleUrlOf(places.http[0], config)
+    const running = { world, logger, consoleUrl, signal: stopping.signal, places: () => supervisor.places }
+    await onReady?.(running).catch(error => lost.resolve(explain(error)))
   })
   const refusal = await Promise.race([interrupted, supervisor.refused, lost.promise])
+  stopping.abort()
   await supervisor.stop()
   await port?.close()
   watch.stop()
@@ -99,6 +118,19 @@ export async function startCluster(options: ClusterOptions, terminal: Terminal):
   if (refusal.lines.length > 0) held.drop()
   for (const line of refusal.lines) terminal.note(line.replace(/^loggerhead: /, ''))
   terminal.exit(refusal.exitCode)
+}
+
+function announce(
+  places: ReadyPlaces,
+  start: { options: ClusterOptions; config: Config; log: StartLog; lifecycle: Lifecycle },
+  { command }: Terminal,
+): Promise<void> {
+  const { options, config, log, lifecycle } = start
+  const text = readyText(places, config, command, options.tls ? localCertificatesOf(config) : undefined)
+  return lifecycle.ready({ ...places, text }, log.logger, () => {
+    log.logger.info({ event: 'ready', ...(!log.isPretty && readyFields(places)) }, text)
+    if (options.tls) logTrust(places.listeners[0]!, config, log)
+  })
 }
 
 /** Checks the settings, the folder and the ports, and returns a function that starts a node. */

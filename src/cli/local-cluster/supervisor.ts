@@ -77,6 +77,12 @@ export class Supervisor {
     this.#runs = options.nodeIds.map(nodeId => this.#keepRunning(nodeId))
   }
 
+  /** The addresses of the nodes that run now. */
+  get places(): NodePlaces[] {
+    const running = this.#options.nodeIds.filter(nodeId => this.#processes.has(nodeId))
+    return running.flatMap(nodeId => this.#places.get(nodeId) ?? [])
+  }
+
   /** Stops all nodes gracefully. Resolves when their processes have ended. */
   async stop(): Promise<void> {
     this.#isStopping = true

@@ -1,0 +1,24 @@
+/** `loggerhead demo`: runs three brokers with the traffic of a small shop, for trying out the console. */
+import type { Command } from 'commander'
+import { collectSetting } from '../config-options.ts'
+import type { DemoOptions } from '../demo/demo.ts'
+import type { Terminal } from '../terminal.ts'
+
+const examples = `
+The brokers use the usual ports, or the next free ones. Ctrl-C stops them, and removes their data.
+
+Examples:
+  loggerhead demo
+  loggerhead demo --port 19092 --http-port 19644`
+
+export function register(program: Command, terminal: Terminal): void {
+  program
+    .command('demo')
+    .description('run three brokers with example traffic, to try out the console')
+    .addHelpText('after', examples)
+    .option('-p, --port <port>', "the first broker's port for clients; the others count up")
+    .option('--http-port <port>', "the port of the first broker's console; the others count up")
+    .option('-s, --set <name=value>', 'set one setting; may be repeated', collectSetting, [])
+    .option('--log-level <level>', 'trace, debug, info, warn, error or silent', 'error')
+    .action(async (options: DemoOptions) => (await import('../demo/demo.ts')).runDemo(options, terminal))
+}

@@ -1,0 +1,81 @@
+/**
+ * Runs the programs of the demo's shop. Visitors kill brokers and inject errors, so a program that fails
+ * starts again with new clients, as it would under a process manager.
+ *
+ * Invariant: when the cluster stops, no program keeps a connection or a timer that holds the process.
+ */
+import { pause } from '../../base/clock.ts'
+import { formatAddress } from '../../base/network.ts'
+import type { Random } from '../../base/random.ts'
+import { KafkaClient } from '../../client/kafka-client.ts'
+import type { RunningCluster } from '../local-cluster/start-cluster.ts'
+
+/** One run of a program. */
+export interface Actor {
+  readonly client: KafkaClient
+  readonly random: Random
+  /** Returns the URLs of a service, such as `kv`, on the brokers that run. */
+  urlsOf(service: string): string[]
+  /** Waits. Rejects if the run has ended, which ends the caller's loop. */
+  sleep(ms: number): Promise<void>
+  /** Registers what to do when the run ends. */
+  defer(close: () => unknown): void
+}
+
+export const TIMEOUT_MS = 5_000
+const RESTART_MS = 1_000
+
+export class Actors {
+  readonly #cluster: RunningCluster
+  readonly #runs = new Set<() => void>()
+
+  constructor(cluster: RunningCluster) {
+    this.#cluster = cluster
+    cluster.signal.addEventListener('abort', () => {
+      for (const end of this.#runs) end()
+    })
+  }
+
+  /** Runs a program in the background, and again whenever it ends. Its name is its client id. */
+  start(name: string, program: (actor: Actor) => Promise<void>): void {
+    const { signal, world, logger } = this.#cluster
+    const keepRunning = async () => {
+      while (!signal.aborted) {
+        await this.run(name, program).catch(error =>
+          logger.debug({ event: 'demo-restart', client: name }, `${name} starts again: ${error}`),
+        )
+        await pause(world.clock, RESTART_MS, 'demo')
+      }
+    }
+    void keepRunning()
+  }
+
+  /** Runs a program once, and closes its clients. */
+  async run<Result>(name: string, program: (actor: Actor) => Promise<Result>): Promise<Result> {
+    const { signal, world } = this.#cluster
+    signal.throwIfAborted()
+    const places = this.#cluster.places()
+    const bootstrap = places.map(({ listeners }) => listeners[0]!)
+    const client = new KafkaClient({ bootstrap, world, clientId: name, timeoutMs: TIMEOUT_MS })
+    const deferred: (() => unknown)[] = [() => client.close()]
+    const end = () => {
+      this.#runs.delete(end)
+      void Promise.allSettled(deferred.splice(0).map(async close => close()))
+    }
+    this.#runs.add(end)
+    return program({
+      client,
+      random: world.random,
+      urlsOf: service =>
+        places.flatMap(({ ports }) => ports[service]?.[0] ?? []).map(one => `http://${formatAddress(one)}`),
+      sleep: async ms => {
+        await pause(world.clock, ms, 'demo')
+        if (!this.#runs.has(end)) throw new Error(`${name} has ended`)
+      },
+      defer: close => {
+        deferred.push(close)
+        if (!this.#runs.has(end)) end()
+      },
+    }).finally(end)
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Runs `loggerhead start --nodes 3 --dev` in a temporary folder, and a small shop in the same process.
+ * The shop is made of ordinary clients, so the console shows nothing that it would not show of a real one.
+ */
+import { formatAddress, type Network } from '../../base/network.ts'
+import { nodeWorld } from '../../base/node/node-world.ts'
+import { temporaryFolder } from '../../base/node/terminal/temporary-folder.ts'
+import { type ConfigOptions, withSettings } from '../config-options.ts'
+import { areFree } from '../local-cluster/free-ports.ts'
+import { type RunningCluster, startCluster } from '../local-cluster/start-cluster.ts'
+import type { Terminal } from '../terminal.ts'
+import { Actors } from './actors.ts'
+import { startConsumers } from './consumers.ts'
+import { startKeys } from './keys.ts'
+import { startProducers } from './producers.ts'
+import { registerSchemas } from './schemas.ts'
+import { setUpShop } from './setup.ts'
+
+export type DemoOptions = Pick<ConfigOptions, 'port' | 'httpPort' | 'set' | 'logLevel'>
+
+const NODES = 3
+const SETTINGS = {
+  // A visitor stays for minutes, and should see retention and compaction at work.
+  'log.retention.check.interval.ms': 5_000,
+  'log.cleaner.backoff.ms': 5_000,
+  'log.segment.delete.delay.ms': 1_000,
+  // The usual 50 partitions of each would hide the shop's own.
+  'offsets.topic.num.partitions': 3,
+  'transaction.state.log.num.partitions': 3,
+  'share.coordinator.state.topic.num.partitions': 3,
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': 'true',
+}
+
+export async function runDemo(options: DemoOptions, terminal: Terminal): Promise<void> {
+  const { network } = nodeWorld()
+  const settings = {
+    ...SETTINGS,
+    'loggerhead.kv.listeners': `http://localhost:${await freePortsFrom(2379, network)}`,
+    'loggerhead.schemas.listeners': `http://localhost:${await freePortsFrom(8081, network)}`,
+  }
+  const { set } = withSettings({ config: [], set: [] }, settings, 'loggerhead demo')
+  const cluster = {
+    port: await freePortsFrom(9092, network),
+    httpPort: await freePortsFrom(9644, network),
+    ...options,
+    set: [...set, ...options.set],
+    config: [],
+    data: temporaryFolder('loggerhead-demo-'),
+    nodes: String(NODES),
+    dev: true,
+    pretty: true,
+  }
+  terminal.note('starting three brokers')
+  await startCluster(cluster, terminal, running => runShop(running, terminal))
+}
+
+/** Returns the first of three free ports. They are not left to the system, so that a restart keeps them. */
+async function freePortsFrom(usual: number, network: Network): Promise<string> {
+  for (let first = usual; first < usual + 200; first += 10) {
+    const ports = Array.from({ length: NODES }, (_, index) => first + index)
+    if (await areFree(network, ports)) return String(first)
+  }
+  return '0'
+}
+
+async function runShop(cluster: RunningCluster, terminal: Terminal): Promise<void> {
+  const actors = new Actors(cluster)
+  await actors.run('shop-setup', setUpShop)
+  const encoders = await actors.run('shop-setup', registerSchemas)
+  startProducers(actors, encoders)
+  startConsumers(actors)
+  startKeys(actors)
+  await terminal.write(welcome(cluster, terminal.command))
+}
+
+function welcome(cluster: RunningCluster, command: string): string {
+  const brokers = cluster.places().map(({ listeners }) => formatAddress(listeners[0]!))
+  return `
+Three brokers run, and a small shop sends them orders, payments and clicks.
+
+  Console:  ${cluster.consoleUrl ?? 'off'}
+  Brokers:  ${brokers.join(',')}
+
+Kill a leader on the page Raft, and watch the election. Or read along:
+
+  ${command} consume orders --brokers ${brokers[0]}
+
+Ctrl-C stops the brokers, and removes their data.
+`
+}
