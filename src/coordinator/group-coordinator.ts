@@ -63,6 +63,7 @@ import {
   serveOffsetDelete,
 } from './groups/offset-removal.ts'
 import { openGroupPartition } from './groups/open-partition.ts'
+import { RebalanceHistory } from './groups/rebalances/history.ts'
 import type { ShareClient, ShareHeartbeat } from './groups/share/share-group.ts'
 import { requireValidShareHeartbeat, serveShareHeartbeat } from './groups/share/share-requests.ts'
 import type { ShareStateCalls } from './groups/share/share-states.ts'
@@ -115,6 +116,7 @@ export interface GroupCoordinatorOptions {
 export class GroupCoordinator {
   readonly memory: GroupMemory
   readonly describe: GroupDescriber
+  readonly rebalances: RebalanceHistory
   readonly #partitions: () => number
   readonly #clock: Clock
   readonly #time: RetentionClock
@@ -140,6 +142,12 @@ export class GroupCoordinator {
     this.#settings = settings
     this.#logger = logger
     this.memory = new GroupMemory(settings)
+    this.rebalances = new RebalanceHistory(clock, options.topics)
+    const parts = {
+      shareCalls: options.shareCalls,
+      rebalances: this.rebalances,
+      countGroups: () => this.size,
+    }
     const regexTime = new DutyCycle(REGEX_SHARE)
     const world = { clock, topics: options.topics, settings, memory: this.memory, regexTime }
     this.#runtime = new CoordinatorRuntime({
@@ -147,7 +155,7 @@ export class GroupCoordinator {
       clock,
       logger,
       openStore: GroupStore.open,
-      open: context => openGroupPartition(context, world, { ...options, countGroups: () => this.size }),
+      open: context => openGroupPartition(context, world, parts),
     })
     this.#scheduleExpiry()
   }

@@ -33,6 +33,7 @@ import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
 import type { StoredRecord } from './heartbeat/record-format.ts'
+import type { RebalanceHistory } from './rebalances/history.ts'
 import { groupRecord } from './record-codec.ts'
 import { groupTypeOf, restoreGroups } from './restore.ts'
 import { ShareGroup } from './share/share-group.ts'
@@ -44,6 +45,7 @@ export interface GroupPartitionOptions {
   readonly writer: RecordWriter
   readonly world: GroupWorld
   readonly shareCalls: ShareStateCalls
+  readonly rebalances: RebalanceHistory
   /** Returns the number of groups in all partitions that this broker coordinates. */
   countGroups(): number
 }
@@ -56,6 +58,7 @@ export class GroupPartition implements PartitionCoordinator {
   readonly shares: ShareStates
   readonly #writer: RecordWriter
   readonly #context: PartitionContext
+  readonly #rebalances: RebalanceHistory
   readonly #countGroups: () => number
   readonly #groups = new Map<string, GroupEntry>()
   /** The records of groups whose type the cluster's feature level does not allow yet, by group id. */
@@ -71,6 +74,7 @@ export class GroupPartition implements PartitionCoordinator {
     this.shares = new ShareStates(this, options.shareCalls, options.context)
     this.#writer = options.writer
     this.#context = options.context
+    this.#rebalances = options.rebalances
     this.#countGroups = options.countGroups
   }
 
@@ -157,9 +161,10 @@ export class GroupPartition implements PartitionCoordinator {
       if (!(error instanceof KafkaError)) this.#context.fail(error)
       throw error
     }
-    const { records, notes } = group.takeOutput()
+    const { records, notes, events } = group.takeOutput()
     const entry = this.install(group, records)
     for (const note of notes) this.#context.logger.info({ group: group.id }, note)
+    this.#rebalances.note(group, events)
     const record = group instanceof ConsumerGroup && downgrade(group, this.world)
     if (record) {
       this.#context.logger.info({ group: group.id }, 'only classic members are left, so the group is classic')
@@ -176,6 +181,7 @@ export class GroupPartition implements PartitionCoordinator {
     const entry = this.#groups.get(group.id) ?? this.#add(group)
     const old = entry.group
     entry.group = group
+    if (old !== group) this.#rebalances.interrupt(group.id)
     if (old !== group && old instanceof ClassicGroup) this.send(old.abandon())
     this.#save(entry, old === group ? records : [...old.tombstones(), ...records])
     this.#track(entry)
@@ -258,6 +264,7 @@ export class GroupPartition implements PartitionCoordinator {
     if (entry.group instanceof ClassicGroup) entry.group.abandon()
     this.#forget(entry)
     this.#groups.delete(entry.group.id)
+    this.#rebalances.forget(entry.group.id)
   }
 
   /**
@@ -308,7 +315,8 @@ export class GroupPartition implements PartitionCoordinator {
   }
 
   /** Appends the record of a classic group, and sends its responses when that is durable. */
-  carryOut(entry: GroupEntry, { record, answers, notes }: GroupOutput): void {
+  carryOut(entry: GroupEntry, { record, answers, notes, events }: GroupOutput): void {
+    if (entry.group instanceof ClassicGroup) this.#rebalances.note(entry.group, events)
     for (const note of notes) this.#context.logger.info({ group: entry.group.id }, note)
     if (record !== null) this.#save(entry, [groupRecord(entry.group.id, record)])
     this.#track(entry)
@@ -343,6 +351,7 @@ export class GroupPartition implements PartitionCoordinator {
 
   #forget(entry: GroupEntry): void {
     this.#context.deadlines.forget(entry)
+    this.#rebalances.interrupt(entry.group.id)
     this.world.memory.usedBytes -= entry.bytes
     entry.bytes = 0
   }

@@ -13,7 +13,7 @@ import type { GroupWorld } from './heartbeat/heartbeat-group.ts'
 export async function openGroupPartition(
   context: PartitionContext,
   shared: Omit<GroupWorld, 'appendMs'>,
-  { countGroups, shareCalls }: Pick<GroupPartitionOptions, 'countGroups' | 'shareCalls'>,
+  parts: Pick<GroupPartitionOptions, 'countGroups' | 'shareCalls' | 'rebalances'>,
 ): Promise<GroupPartition> {
   const { log, engine, clock, partitionIndex } = context
   const given = shared.settings
@@ -41,7 +41,7 @@ export async function openGroupPartition(
       fail: context.fail,
     })
     const world = { ...shared, settings, appendMs: () => writer.appendMs }
-    partition = new GroupPartition({ context, store, writer, world, countGroups, shareCalls })
+    partition = new GroupPartition({ ...parts, context, store, writer, world })
     await log.jumpIfDue?.(async () => {}) // `generationMin` needs no record
     await partition.load()
     return partition

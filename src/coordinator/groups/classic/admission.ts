@@ -1,6 +1,7 @@
 /** Decides whether a JoinGroup request is accepted, without changing the group. */
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { JoinInput } from './group-input.ts'
+import type { JoinInput, SyncInput } from './group-input.ts'
+import type { Generation } from './group-responses.ts'
 import type { GroupState } from './group-state.ts'
 import type { Membership } from './membership.ts'
 
@@ -34,4 +35,9 @@ function hasRoom(input: JoinInput, { state, members, sizeMax }: JoinedGroup): bo
 function supportsProtocols(input: JoinInput, { state, protocolType, members }: JoinedGroup): boolean {
   if (state === 'Empty') return input.protocolType !== '' && input.protocols.length > 0
   return input.protocolType === protocolType && members.supportsAny(input.protocols)
+}
+
+/** Returns whether a SyncGroup request names another protocol than its generation has. Old ones name none. */
+export function namesOtherProtocol(input: SyncInput, { type, protocol }: Generation): boolean {
+  return (input.protocolType ?? type) !== type || (input.protocolName ?? protocol) !== protocol
 }

@@ -26,16 +26,12 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { Commit, Group, MemberClaim, Now } from '../group.ts'
 import { footprintOf, GROUP_BYTES } from '../group-memory.ts'
-import {
-  type GroupSettings,
-  NEW_MEMBER_JOIN_TIMEOUT_MS,
-  PENDING_MEMBERS_PER_MEMBER,
-  REJOIN_WAIT_MS_MIN,
-} from '../group-settings.ts'
+import { type GroupSettings, NEW_MEMBER_JOIN_TIMEOUT_MS, REJOIN_WAIT_MS_MIN } from '../group-settings.ts'
+import type { Participant, Step } from '../rebalances/event.ts'
 import { groupRecord } from '../record-codec.ts'
-import { admit } from './admission.ts'
-import type { JoinInput, Leaver, SyncInput } from './group-input.ts'
-import { type GroupMember, metadataOf, newMember, offersSame } from './group-member.ts'
+import { admit, namesOtherProtocol } from './admission.ts'
+import { describeLeavers, type JoinInput, type Leaver, type SyncInput } from './group-input.ts'
+import { type GroupMember, metadataOf, newMember, offersSame, participantOf } from './group-member.ts'
 import {
   describeGroup,
   fromMemberRecord,
@@ -45,6 +41,8 @@ import {
 } from './group-record.ts'
 import {
   acceptedJoin,
+  acceptedSync,
+  type Generation,
   type GroupOutput,
   type JoinResponse,
   refusedJoin,
@@ -53,7 +51,7 @@ import {
 import type { GroupState } from './group-state.ts'
 import { InitialRebalanceDelay } from './initial-rebalance-delay.ts'
 import { Membership } from './membership.ts'
-import { subscribedTopics } from './subscription.ts'
+import { rejoinKindOf, subscribedTopics } from './subscription.ts'
 
 /** One classic group. `group-state` has a diagram of its states. */
 export class ClassicGroup implements Group {
@@ -165,13 +163,9 @@ export class ClassicGroup implements Group {
   leave(leavers: readonly Leaver[], now: Now): GroupOutput & { errorCodes: number[] } {
     let errorCodes: number[] = []
     const output = this.#step(now, () => {
-      errorCodes = leavers.map(leaver => this.#removeLeaver(leaver.memberId, leaver.groupInstanceId))
+      errorCodes = leavers.map(leaver => this.#removeLeaver(leaver))
       const gone = leavers.filter((_, i) => errorCodes[i] === ErrorCode.NONE)
-      if (gone.length === 0) return
-      const reasons = gone.map(({ memberId, groupInstanceId, reason }) => {
-        return `${memberId || groupInstanceId} left (${reason ?? 'no reason given'})`
-      })
-      if (this.#state !== 'Empty') this.#rebalanceOrCompleteJoin(reasons.join(', '))
+      if (gone.length > 0 && this.#state !== 'Empty') this.#rebalanceOrCompleteJoin(describeLeavers(gone))
     })
     return { ...output, errorCodes }
   }
@@ -233,6 +227,11 @@ export class ClassicGroup implements Group {
     return describeGroup(this.#state, this.#protocolType, this.#protocolName, this.#members.all())
   }
 
+  /** Returns the members that have yet to rejoin, or else the leader, which has yet to assign. */
+  awaitedMembers(): Participant[] {
+    return this.#members.awaited(this.#state === 'PreparingRebalance').map(participantOf)
+  }
+
   records(): KeyedRecord[] {
     return [groupRecord(this.id, this.toRecord())]
   }
@@ -258,9 +257,13 @@ export class ClassicGroup implements Group {
     return this.#membership
   }
 
+  get #present(): Generation {
+    return { id: this.#generation, type: this.#protocolType, protocol: this.#protocolName }
+  }
+
   #step(now: Now, run: () => void): GroupOutput {
     assert(this.#state !== 'Dead', 'a deleted group is not used')
-    const output: GroupOutput = { record: null, answers: [], notes: [] }
+    const output: GroupOutput = { record: null, answers: [], notes: [], events: [] }
     this.#now = now
     this.#output = output
     run()
@@ -318,13 +321,9 @@ export class ClassicGroup implements Group {
       this.#addMember(input, input.newMemberId)
       return
     }
-    const { pending } = this.#members
-    if (pending.size >= PENDING_MEMBERS_PER_MEMBER * this.#settings.groupMaxSize) {
-      pending.delete(pending.keys().next().value!)
-      this.#settings.onLimit('group.max.size')
-    }
     const deadline = this.#now.mono + input.sessionTimeoutMs
-    pending.set(input.newMemberId, deadline)
+    if (this.#members.addPending(input.newMemberId, deadline, this.#settings.groupMaxSize))
+      this.#settings.onLimit('group.max.size')
     this.#wake(deadline)
     this.#initialDelay?.idWasGiven(this.#now.mono)
     this.#followInitialDelay()
@@ -334,6 +333,7 @@ export class ClassicGroup implements Group {
   #addMember(input: JoinInput, id: string): void {
     if (this.#members.size === 0) this.#protocolType = input.protocolType
     const member = newMember(id, input)
+    this.#report('joined', member, { reason: input.reason })
     this.#members.add(member)
     this.#extendSession(member, NEW_MEMBER_JOIN_TIMEOUT_MS)
     this.#initialDelay?.memberCame(this.#now.mono)
@@ -351,6 +351,8 @@ export class ClassicGroup implements Group {
       this.#answerJoin(input.requestId, this.#generationFor(member))
       return
     }
+    if (this.#state !== 'PreparingRebalance')
+      this.#report(rejoinKindOf(member, input, this.#protocolName), member, { reason: input.reason })
     this.#update(member, input)
     this.#rebalanceOrCompleteJoin(`${member.id} rejoins (${input.reason ?? 'no reason given'})`)
   }
@@ -379,6 +381,7 @@ export class ClassicGroup implements Group {
     } else {
       // At this moment, the leader may be assigning partitions to the old member id. In a new rebalance,
       // the leader learns the new id.
+      this.#report('replaced', member, { reason: input.reason })
       this.#prepareRebalance(reason)
     }
   }
@@ -391,6 +394,7 @@ export class ClassicGroup implements Group {
       this.#answerJoin(member.joinRequest, refusedJoin(ErrorCode.REBALANCE_IN_PROGRESS, member.id))
     }
     this.#members.park(member, input.requestId)
+    this.#output.events.push({ type: 'arrived', member: participantOf(member) })
   }
 
   #sync(input: SyncInput): void {
@@ -399,14 +403,9 @@ export class ClassicGroup implements Group {
     const refuse = (code: number) =>
       this.#output.answers.push({ type: 'sync', requestId: input.requestId, response: refusedSync(code) })
     if (error !== ErrorCode.NONE) refuse(error)
-    else if (
-      (input.protocolType !== null && input.protocolType !== this.#protocolType) ||
-      (input.protocolName !== null && input.protocolName !== this.#protocolName)
-    ) {
-      refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-    } else if (this.#state === 'PreparingRebalance') {
-      refuse(ErrorCode.REBALANCE_IN_PROGRESS)
-    } else {
+    else if (namesOtherProtocol(input, this.#present)) refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    else if (this.#state === 'PreparingRebalance') refuse(ErrorCode.REBALANCE_IN_PROGRESS)
+    else {
       this.#answerSync(member!, ErrorCode.REBALANCE_IN_PROGRESS)
       member!.syncRequest = input.requestId
       this.#expectNoSync(input.memberId)
@@ -421,10 +420,10 @@ export class ClassicGroup implements Group {
    */
   #assign(assignments: SyncInput['assignments']): void {
     this.#members.assign(assignments)
-    let bytes = 0
-    for (const member of this.#members.all()) bytes += recordBytesMax(member, this.#protocolName)
+    const bytes = this.#members.all().reduce((sum, one) => sum + recordBytesMax(one, this.#protocolName), 0)
     if (bytes > this.#settings.batchBytesMax) {
       this.#endSync(ErrorCode.UNKNOWN_SERVER_ERROR)
+      this.#report('assignment-too-large')
       this.#prepareRebalance(`an assignment of ${bytes} bytes is too large to be stored`)
       return
     }
@@ -439,18 +438,22 @@ export class ClassicGroup implements Group {
     return generationId === this.#generation ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
   }
 
-  #removeLeaver(memberId: string, groupInstanceId: string | null): number {
-    if (this.#members.pending.delete(memberId)) return ErrorCode.NONE
+  #removeLeaver({ memberId, groupInstanceId, reason }: Leaver): number {
+    if (this.#members.pending.delete(memberId)) {
+      if (this.#state !== 'Empty') this.#report('left', undefined, { reason })
+      return ErrorCode.NONE
+    }
     const id = memberId === '' ? (this.#members.findStatic(groupInstanceId)?.id ?? '') : memberId
     const error = this.#members.check(id, groupInstanceId)
-    if (error === ErrorCode.NONE) this.#removeMember(this.#members.find(id)!)
+    if (error === ErrorCode.NONE) this.#removeMember(this.#members.find(id)!, 'left', { reason })
     return error
   }
 
   /**
    * Removes a member. Its waiting requests are answered with an error that tells the client to join again.
    */
-  #removeMember(member: GroupMember): void {
+  #removeMember(member: GroupMember, kind: Step['kind'], details?: Partial<Step>): void {
+    this.#report(kind, member, details)
     this.#refuseWaiting(member, ErrorCode.UNKNOWN_MEMBER_ID, '')
     this.#members.remove(member.id)
   }
@@ -474,7 +477,7 @@ export class ClassicGroup implements Group {
     // A waiting request counts as a heartbeat, so the member is kept. This is not true for a new member,
     // because its client may have disconnected.
     if (!member.isNew && (member.joinRequest !== null || member.syncRequest !== null)) return
-    this.#removeMember(member)
+    this.#removeMember(member, 'session-expired', { timeoutMs: member.sessionTimeoutMs })
     const reason = `${member.id} exceeded its session timeout`
     if (this.#state !== 'PreparingRebalance') this.#prepareRebalance(reason)
     else if (this.#members.haveAllJoined) this.#completeJoin()
@@ -527,7 +530,7 @@ export class ClassicGroup implements Group {
     for (const member of [...this.#members.all()]) {
       if (member.joinRequest !== null || member.groupInstanceId !== null) continue
       this.#note(`${member.id} did not rejoin in time`)
-      this.#removeMember(member)
+      this.#removeMember(member, 'rebalance-timeout')
     }
     if (this.#members.size > 0 && !this.#members.electLeader()) {
       this.#note('no member has rejoined; waiting for another rebalance timeout')
@@ -574,7 +577,7 @@ export class ClassicGroup implements Group {
   #expireSync(): void {
     this.#syncDeadline = Number.POSITIVE_INFINITY
     const missing = [...this.#members.pendingSync]
-    for (const id of missing) this.#removeMember(this.#members.find(id)!)
+    for (const id of missing) this.#removeMember(this.#members.find(id)!, 'sync-timeout')
     this.#prepareRebalance(`no SyncGroup from ${missing.join(', ')}`)
   }
 
@@ -585,8 +588,7 @@ export class ClassicGroup implements Group {
   }
 
   #generationFor(member: GroupMember): JoinResponse {
-    const generation = { id: this.#generation, type: this.#protocolType, protocol: this.#protocolName }
-    return acceptedJoin(member, this.#members, generation)
+    return acceptedJoin(member, this.#members, this.#present)
   }
 
   #answerJoin(requestId: number, response: JoinResponse): void {
@@ -599,15 +601,8 @@ export class ClassicGroup implements Group {
    */
   #answerSync(member: GroupMember, errorCode: number): void {
     if (member.syncRequest === null) return
-    const response =
-      errorCode === ErrorCode.NONE
-        ? {
-            errorCode,
-            protocolType: this.#protocolType,
-            protocolName: this.#protocolName,
-            assignment: member.assignment,
-          }
-        : refusedSync(errorCode)
+    const isAccepted = errorCode === ErrorCode.NONE
+    const response = isAccepted ? acceptedSync(member, this.#present) : refusedSync(errorCode)
     this.#output.answers.push({ type: 'sync', requestId: member.syncRequest, response })
     member.syncRequest = null
     this.#extendSession(member)
@@ -632,7 +627,18 @@ export class ClassicGroup implements Group {
     this.#stateTimestamp = this.#now.wall
     if (state === 'PreparingRebalance') this.#rebalancingSince ??= this.#now.mono
     if (state === 'Stable') this.#settings.onRebalanced('classic', this.#now.mono - this.#rebalancingSince!)
-    if (state === 'Stable' || state === 'Empty') this.#rebalancingSince = undefined
+    if (state !== 'Stable' && state !== 'Empty') return
+    this.#rebalancingSince = undefined
+    this.#output.events.push({ type: 'ended', members: Array.from(this.#members.all(), participantOf) })
+  }
+
+  /** Reports a change before it is made, because a rebalance begins with the members as they were. */
+  #report(kind: Step['kind'], member?: GroupMember, details?: Partial<Step>): void {
+    const { events } = this.#output
+    if (this.#rebalancingSince === undefined)
+      events.push({ type: 'began', members: Array.from(this.#members.all(), participantOf) })
+    this.#rebalancingSince ??= this.#now.mono
+    events.push({ type: 'step', kind, member: member && participantOf(member), ...details })
   }
 
   #learnTopics(): void {
@@ -648,4 +654,4 @@ export class ClassicGroup implements Group {
 }
 
 /** Initial output of every group. All groups share this object, and none changes it. */
-const NO_OUTPUT: GroupOutput = { record: null, answers: [], notes: [] }
+const NO_OUTPUT: GroupOutput = { record: null, answers: [], notes: [], events: [] }

@@ -79,9 +79,7 @@ export async function serveLeave(partition: GroupPartition, groupId: string, lea
       memberId,
       instanceId: groupInstanceId,
     }))
-    return await partition.step(group, () =>
-      group.remove(senders, `left (${leavers[0]?.reason ?? 'no reason given'})`),
-    )
+    return await partition.step(group, () => group.remove(senders, leavers[0]?.reason ?? null))
   }
   if (!(group instanceof ClassicGroup)) return leavers.map(() => ErrorCode.UNKNOWN_MEMBER_ID)
   const output = group.leave(leavers, partition.now())

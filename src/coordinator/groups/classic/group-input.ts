@@ -39,3 +39,10 @@ export interface Leaver {
   groupInstanceId: string | null
   reason: string | null
 }
+
+/** Returns the text for the log. */
+export function describeLeavers(leavers: readonly Leaver[]): string {
+  const textOf = ({ memberId, groupInstanceId, reason }: Leaver) =>
+    `${memberId || groupInstanceId} left (${reason ?? 'no reason given'})`
+  return leavers.map(textOf).join(', ')
+}

@@ -1,5 +1,6 @@
 /** One member of a classic group. */
 import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
+import type { Participant } from '../rebalances/event.ts'
 import type { JoinInput, MemberProtocol } from './group-input.ts'
 
 /** A member's subscription and assignment, and its waiting requests. */
@@ -61,7 +62,12 @@ export function bytesOf({
   return bytes
 }
 
-export function metadataOf(member: GroupMember, protocolName: string | null): Buffer {
+export function participantOf(member: GroupMember): Participant {
+  const { id: memberId, groupInstanceId: instanceId, clientId, clientHost, assignment } = member
+  return { memberId, instanceId, clientId, clientHost, assignment }
+}
+
+export function metadataOf(member: Pick<GroupMember, 'protocols'>, protocolName: string | null): Buffer {
   return member.protocols.find(({ name }) => name === protocolName)?.metadata ?? NO_BYTES
 }
 

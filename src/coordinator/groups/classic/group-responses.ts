@@ -4,6 +4,7 @@
  * Responses use the field names of Kafka's schemas, and are the same for all versions of an API.
  */
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { RebalanceEvent } from '../rebalances/event.ts'
 import { type GroupMember, metadataOf, NO_BYTES } from './group-member.ts'
 import type { GroupRecord } from './group-record.ts'
 import type { Membership } from './membership.ts'
@@ -37,14 +38,17 @@ export interface GroupOutput {
   answers: GroupResponse[]
   /** Messages for the broker's logger. */
   notes: string[]
+  events: RebalanceEvent[]
+}
+
+export interface Generation {
+  readonly id: number
+  readonly type: string | null
+  readonly protocol: string | null
 }
 
 /** Returns the response for a member of a new generation. Only the leader receives the list of members. */
-export function acceptedJoin(
-  member: GroupMember,
-  members: Membership,
-  generation: { id: number; type: string | null; protocol: string | null },
-): JoinResponse {
+export function acceptedJoin(member: GroupMember, members: Membership, generation: Generation): JoinResponse {
   const others = members.leader === member.id ? Array.from(members.all()) : []
   return {
     errorCode: ErrorCode.NONE,
@@ -73,6 +77,10 @@ export function refusedJoin(errorCode: number, memberId: string): JoinResponse {
     memberId,
     members: [],
   }
+}
+
+export function acceptedSync({ assignment }: GroupMember, { type, protocol }: Generation): SyncResponse {
+  return { errorCode: ErrorCode.NONE, protocolType: type, protocolName: protocol, assignment }
 }
 
 export function refusedSync(errorCode: number): SyncResponse {

@@ -8,6 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { PENDING_MEMBERS_PER_MEMBER } from '../group-settings.ts'
 import type { MemberProtocol, SyncInput } from './group-input.ts'
 import { bytesOf, type GroupMember, NO_BYTES } from './group-member.ts'
 
@@ -99,7 +100,20 @@ export class Membership {
     return this.#members.has(memberId) ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
   }
 
-  all(): IterableIterator<GroupMember> {
+  /** Returns the members that have not rejoined, or after the join phase the leader. */
+  awaited(isJoining: boolean): GroupMember[] {
+    return [...this.all().filter(one => (isJoining ? one.joinRequest === null : one.id === this.#leader))]
+  }
+
+  /** Notes an id that was assigned. Returns true if the oldest unused one had to make room for it. */
+  addPending(id: string, deadline: number, sizeMax: number): boolean {
+    const isFull = this.pending.size >= PENDING_MEMBERS_PER_MEMBER * sizeMax
+    if (isFull) this.pending.delete(this.pending.keys().next().value!)
+    this.pending.set(id, deadline)
+    return isFull
+  }
+
+  all(): IteratorObject<GroupMember> {
     return this.#members.values()
   }
 

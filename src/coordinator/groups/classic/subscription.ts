@@ -1,3 +1,7 @@
+/** Reads the topics from the metadata with which consumers join. */
+import type { JoinInput } from './group-input.ts'
+import { type GroupMember, metadataOf } from './group-member.ts'
+
 /**
  * Returns the topics that the members of a group of type `consumer` subscribe to, or null if the metadata of
  * a member cannot be read. Also returns null, without the work, if all metadata has more than `bytesMax`.
@@ -13,6 +17,15 @@ export function subscribedTopics(
   const topics = new Set<string>()
   for (const bytes of metadata) if (!addTopics(bytes, topics)) return null
   return topics
+}
+
+/** Returns why a member rejoins. Its bytes alone cannot tell, because they also name what it owns. */
+export function rejoinKindOf(member: GroupMember, input: JoinInput, protocolName: string | null) {
+  const [old, offered] = [member, input].map(one =>
+    subscribedTopics([metadataOf(one, protocolName)], 64 << 10),
+  )
+  const isOther = old && offered && (old.size !== offered.size || !old.isSubsetOf(offered))
+  return isOther ? 'subscription-changed' : 'rejoined'
 }
 
 function addTopics(bytes: Buffer, topics: Set<string>): boolean {

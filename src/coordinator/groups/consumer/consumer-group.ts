@@ -247,13 +247,13 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
         this.#storedRegexes.add(source)
         this.write(this.#regexRecord(source))
         this.#watch.reset()
-        this.invalidate('a regular expression matches other topics')
+        this.invalidate('topics-changed', 'a regular expression matches other topics')
       }
       if (regex.isScanning) this.wake(this.world.regexTime.readyAt)
     }
     if (!this.#watch.hasChanged(this.#subscriptions)) return
     const hash = hashOf(this.world.topics, this.#subscriptions.topicsOf())
-    if (hash !== this.#topicsHash) this.invalidate('the subscribed topics have changed')
+    if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
     this.#topicsHash = hash
   }
 
@@ -274,10 +274,11 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     regex?.removeMember(before!.instanceId ?? memberId)
     const added = after && this.#subscriptions.add(after)
     const removed = before && this.#subscriptions.remove(before)
+    const member = this.members.find(memberId)
     if (before?.rackId !== after?.rackId || before?.serverAssignor !== after?.serverAssignor)
-      this.invalidate(`${memberId} has another rack or assignor`)
+      this.invalidate('metadata-changed', `${memberId} has another rack or assignor`, member)
     if (added === removed) return
-    this.invalidate(`${memberId} has another subscription`)
+    this.invalidate('subscription-changed', `${memberId} has another subscription`, member)
     if (added?.members === 1 || removed?.members === 0) this.#watch.reset()
     const source = removed?.regex
     if (source && !this.#subscriptions.regexes.has(source) && this.#storedRegexes.delete(source))

@@ -33,6 +33,7 @@ import type {
 } from '../group.ts'
 import { footprintOf, GROUP_BYTES, type GroupMemory, MEMORY_RETRY_MS } from '../group-memory.ts'
 import type { GroupSettings, HeartbeatSettings } from '../group-settings.ts'
+import type { Participant, RebalanceEvent, Step } from '../rebalances/event.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
 import { areSame, assignedAt, countItems, type Items, NO_ITEMS, type Target } from './assignment.ts'
 import {
@@ -42,6 +43,7 @@ import {
   type Member,
   type MemberMetadata,
   Members,
+  participantOf,
   requireEpoch,
   type Sender,
   STATIC_LEAVE_EPOCH,
@@ -114,6 +116,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   #reason: string | undefined
   #records: KeyedRecord[] = []
   #notes: string[] = []
+  #events: RebalanceEvent[] = []
 
   constructor(id: string, world: GroupWorld, format: RecordFormat<M>) {
     this.id = id
@@ -170,12 +173,20 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     return this.members.all().every(member => this.#isReconciled(member)) ? 'Stable' : 'Reconciling'
   }
 
-  /** Returns the records and the messages for the logger that the steps since the last call have made. */
-  takeOutput(): { records: KeyedRecord[]; notes: string[] } {
-    const output = { records: this.#records, notes: this.#notes }
+  /** Returns the records, the messages for the logger and the events of the steps since the last call. */
+  takeOutput(): { records: KeyedRecord[]; notes: string[]; events: RebalanceEvent[] } {
+    const output = { records: this.#records, notes: this.#notes, events: this.#events }
     this.#records = []
     this.#notes = []
+    this.#events = []
     return output
+  }
+
+  /** Returns the members that have yet to reach their target, without those that only wait for others. */
+  awaitedMembers(): Participant[] {
+    const isAwaited = (member: Member<M>) =>
+      !this.#isReconciled(member) && member.current.state !== 'unreleased'
+    return [...this.members.all().filter(isAwaited).map(participantOf)]
   }
 
   /** Handles all expired deadlines. Must be called at `wakeAt` or later. */
@@ -183,8 +194,11 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     const now = this.world.clock.mono()
     this.wakeAt = NEVER
     for (const member of [...this.members.all()]) {
-      if (member.sessionDeadline <= now) this.#remove(member, 'exceeded its session timeout')
-      else if (member.rebalanceDeadline <= now) this.#remove(member, 'exceeded its rebalance timeout')
+      if (member.sessionDeadline <= now) {
+        const timeoutMs = this.sessionTimeoutMsOf(member)
+        this.#remove(member, 'exceeded its session timeout', { kind: 'session-expired', timeoutMs })
+      } else if (member.rebalanceDeadline <= now)
+        this.#remove(member, 'exceeded its rebalance timeout', { kind: 'rebalance-timeout' })
       else this.wake(Math.min(member.sessionDeadline, member.rebalanceDeadline))
     }
     const isAssigning = this.#assigning !== undefined
@@ -193,12 +207,12 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Removes members for LeaveGroup, and returns an error code for each. An instance id alone suffices. */
-  remove(leavers: readonly Sender[], why: string): number[] {
+  remove(leavers: readonly Sender[], reason: string | null): number[] {
     const errorCodes = leavers.map(({ memberId, instanceId }) => {
       const member = instanceId === null ? this.members.find(memberId) : this.members.findStatic(instanceId)
       if (!member) return ErrorCode.UNKNOWN_MEMBER_ID
       if (memberId !== '' && memberId !== member.id) return ErrorCode.FENCED_INSTANCE_ID
-      this.#remove(member, why)
+      this.#remove(member, `left (${reason ?? 'no reason given'})`, { kind: 'left', reason })
       return ErrorCode.NONE
     })
     this.advance()
@@ -208,7 +222,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   /** Handles a heartbeat with a negative epoch. */
   leave(sender: Sender, memberEpoch: number): void {
     const member = this.members.require(sender)
-    if (memberEpoch === LEAVE_EPOCH) this.#remove(member, 'left')
+    if (memberEpoch === LEAVE_EPOCH) this.#remove(member, 'left', { kind: 'left' })
     else {
       // The member that takes over starts at epoch 0, and must be able to commit for these items.
       const assigned = assignedAt(member.current.assigned, JOIN_EPOCH)
@@ -309,7 +323,9 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Makes the group epoch grow at the end of this step. */
-  protected invalidate(reason: string): void {
+  protected invalidate(kind: Step['kind'], reason: string, member?: Member<M>): void {
+    // Further changes in one step follow from the first, as a new subscription does from a join.
+    if (this.#reason === undefined) this.#report({ kind, member: member && participantOf(member) })
     this.#reason ??= reason
   }
 
@@ -339,7 +355,8 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       this.extendSession(member)
       this.#awaitRevocation(member)
     }
-    this.#reason = undefined
+    this.#reason = this.#rebalancingSince = undefined
+    this.#events = []
     if (this.size === 0) this.#targetEpoch = this.#epoch // Kafka before 4.3 left an older one (KAFKA-20442)
   }
 
@@ -389,7 +406,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     if (isSameMember) this.members.update(member, { metadata })
     else {
       if (known) this.#handOver(known, member)
-      else this.invalidate(`${memberId} joins`)
+      else this.invalidate('joined', `${memberId} joins`, member)
       this.members.add(member)
     }
     const record = recordOf(this.#format.member.type, [this.id, memberId], value)
@@ -417,9 +434,10 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     if (next === current) return false
     // The epoch of the request stays valid, so that a member may miss several responses in a row.
     this.#setCurrent(member, memberEpoch > 0 ? { ...next, previousEpoch: memberEpoch } : next)
+    if (current.state !== 'unreleased') this.#events.push({ type: 'arrived', member: participantOf(member) })
     if (this.#rebalancingSince !== undefined && this.state === 'Stable') {
       this.world.settings.onRebalanced(this.type, this.world.clock.mono() - this.#rebalancingSince)
-      this.#rebalancingSince = undefined
+      this.#endRebalance()
       this.#notes.push(`epoch ${this.#epoch} is stable, members: ${this.size}`)
     }
     return !areSame(current.assigned, next.assigned)
@@ -434,7 +452,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       this.write(this.#groupRecord())
       this.#notes.push(`epoch ${this.#epoch}: ${this.#reason}`)
       this.#reason = undefined
-      this.#rebalancingSince = this.size === 0 ? undefined : (this.#rebalancingSince ?? now)
+      if (this.size === 0) this.#endRebalance()
     }
     if (this.size === 0) this.#assigning = undefined
     if (this.#targetEpoch === this.#epoch || this.#assigning) return
@@ -466,7 +484,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   /** Lets a new member take the place of a static one. The other members notice nothing. */
   #handOver(old: Member<M>, successor: Member<M>): void {
     const namesake = this.members.find(successor.id)
-    if (namesake) this.#remove(namesake, 'joined with another instance id')
+    if (namesake) this.#remove(namesake, 'joined with another instance id', { kind: 'replaced' })
     this.#drop(old)
     const assigned = assignedAt(old.current.assigned, JOIN_EPOCH)
     successor.current = { ...old.current, epoch: JOIN_EPOCH, previousEpoch: JOIN_EPOCH, assigned }
@@ -475,9 +493,24 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     this.#notes.push(`static member ${old.metadata.instanceId} joins as ${successor.id}`)
   }
 
-  #remove(member: Member<M>, why: string): void {
+  /** Reports a change before it is made, because a rebalance begins with the members as they were. */
+  #report(step: Step): void {
+    if (this.size === 0 && !step.member) return
+    if (this.#rebalancingSince === undefined)
+      this.#events.push({ type: 'began', members: Array.from(this.members.all(), participantOf) })
+    this.#rebalancingSince ??= this.world.clock.mono()
+    this.#events.push({ type: 'step', ...step })
+  }
+
+  #endRebalance(): void {
+    this.#rebalancingSince = undefined
+    this.#events.push({ type: 'ended', members: Array.from(this.members.all(), participantOf) })
+  }
+
+  #remove(member: Member<M>, why: string, step: Step): void {
+    this.#report({ ...step, member: participantOf(member) })
     this.#drop(member)
-    this.invalidate(`${member.id} ${why}`)
+    this.#reason ??= `${member.id} ${why}`
     this.onMetadata(member.id, member.metadata, undefined)
   }
 

@@ -4,6 +4,7 @@
  */
 import { KafkaError } from '../../../protocol/errors.ts'
 import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
+import type { Participant } from '../rebalances/event.ts'
 import { countItems, type Items, isSubset, type Target, unionOf } from './assignment.ts'
 import type { CurrentAssignment } from './reconcile.ts'
 
@@ -43,6 +44,11 @@ export interface Sender {
 /** Estimates the memory of a member without its items. */
 export function bytesOf(id: string, metadata: MemberMetadata): number {
   return MEMBER_BYTES + footprintOf(id) + footprintOf(metadata)
+}
+
+export function participantOf({ id: memberId, metadata, current }: Member): Participant {
+  const { instanceId, clientId, clientHost } = metadata
+  return { memberId, instanceId, clientId, clientHost, assignment: current.assigned }
 }
 
 export class Members<M extends MemberMetadata> {

@@ -155,7 +155,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     if (done.length > 0) {
       this.#writeTopics()
       this.#watch.reset()
-      if (this.size > 0) this.invalidate('partitions are initialized')
+      if (this.size > 0) this.invalidate('partitions-initialized', 'partitions are initialized')
     }
     this.advance()
   }
@@ -165,7 +165,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     this.requireEmpty()
     if (!this.#initialize(names))
       throw new KafkaError('GROUP_MAX_SIZE_REACHED', `The broker is full: ${this.world.memory.shortage}.`)
-    this.invalidate('its offsets are altered')
+    this.invalidate('partitions-initialized', 'its offsets are altered')
     this.advance()
     return this.generation
   }
@@ -214,7 +214,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     if (this.#checkAt <= clock.mono()) this.#findSilent()
     if (!this.#watch.hasChanged(this.#readers) && clock.mono() < this.#lookAt) return
     const hash = hashOf(topics, this.#readers.keys())
-    if (hash !== this.#topicsHash) this.invalidate('the subscribed topics have changed')
+    if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
     this.#topicsHash = hash
     if (this.#topics.forgetDeleted(topics)) this.#writeTopics()
     const hasRoom = this.#initialize([...this.#readers.keys()])
@@ -242,7 +242,11 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   protected onMetadata(memberId: string, before?: ShareMetadata, after?: ShareMetadata): void {
     const [old, names] = [before?.subscribedTopicNames ?? [], after?.subscribedTopicNames ?? []]
     if (old.length === names.length && old.every((name, i) => name === names[i])) return
-    this.invalidate(`${memberId} has another subscription`)
+    this.invalidate(
+      'subscription-changed',
+      `${memberId} has another subscription`,
+      this.members.find(memberId),
+    )
     for (const name of names) if (count(this.#readers, name, 1) === 1) this.#watch.reset()
     for (const name of old) {
       if (count(this.#readers, name, -1) > 0) continue
@@ -290,7 +294,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     const lastHeard = now - MISSED_HEARTBEATS * Math.max(CHECK_MS, heartbeatIntervalMs, this.world.appendMs())
     const silent = this.members.all().filter(member => member.sessionDeadline - sessionTimeoutMs < lastHeard)
     const ids = new Set(silent.map(({ id }) => id))
-    if (ids.symmetricDifference(this.#silent).size > 0) this.invalidate(`${ids.size} members are silent`)
+    if (ids.symmetricDifference(this.#silent).size > 0)
+      this.invalidate('silence-changed', `${ids.size} members are silent`)
     this.#silent = ids
     this.#checkAt = now + CHECK_MS
   }

@@ -208,7 +208,10 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   protected refresh(): void {
     const { hash } = this.#topology
     if (hash !== this.#topicsHash) {
-      this.invalidate(this.#topology.plan.problem?.statusDetail ?? 'the topics of the topology have changed')
+      this.invalidate(
+        'topics-changed',
+        this.#topology.plan.problem?.statusDetail ?? 'the topics of the topology have changed',
+      )
       this.#forgetEndpoints()
     }
     this.#topicsHash = hash
@@ -216,7 +219,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     const configs = [{ key: 'num.standby.replicas', value: String(standbyReplicas) }]
     if (rackAwareTags.length > 0)
       configs.push({ key: 'rack.aware.assignment.tags', value: rackAwareTags.join() })
-    if (!isDeepStrictEqual(configs, this.#assignmentConfigs)) this.invalidate('the settings have changed')
+    if (!isDeepStrictEqual(configs, this.#assignmentConfigs))
+      this.invalidate('settings-changed', 'the settings have changed')
     this.#assignmentConfigs = configs
   }
 
@@ -245,7 +249,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   protected onMetadata(memberId: string, before?: StreamsMetadata, after?: StreamsMetadata): void {
     const matters = (one?: StreamsMetadata) =>
       one && [one.processId, one.rackId, one.clientTags, one.topologyEpoch]
-    if (!isDeepStrictEqual(matters(before), matters(after))) this.invalidate(`${memberId} has other metadata`)
+    if (!isDeepStrictEqual(matters(before), matters(after)))
+      this.invalidate('metadata-changed', `${memberId} has other metadata`, this.members.find(memberId))
     if (before?.userEndpoint || after?.userEndpoint) this.#forgetEndpoints()
     if (!after) this.reports.delete(memberId)
     if (this.size === 0) this.#shutdownBy = undefined
