@@ -58,6 +58,7 @@ import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
 import { startHousekeeping } from './housekeeping.ts'
+import { AppendTraces } from './insight/append-traces.ts'
 import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
@@ -439,6 +440,7 @@ function contextOf(
     topicEncoder: new TopicEncoder(cluster, name => owners.internalTopics.isInternal(name), turnBudget),
     turnBudget,
     ackDeadlines: new AckDeadlines(clock),
+    traces: new AppendTraces(clock),
     telemetry: openTelemetry(start, cluster),
     clock,
     random,

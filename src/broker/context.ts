@@ -20,6 +20,7 @@ import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { ResponseMemory } from './connections/response-memory.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { FetchSessions, SessionPartition } from './fetching/fetch-sessions.ts'
+import type { AppendTraces } from './insight/append-traces.ts'
 import type { InternalTopics } from './internal-topics/internal-topics.ts'
 import type { StateMachines } from './internal-topics/state-machines.ts'
 import type { KeyCounter } from './key-counter.ts'
@@ -83,6 +84,7 @@ export interface BrokerContext {
   readonly limitHits: LimitHits
   /** Limits the time for which producers wait until their records are committed. */
   readonly ackDeadlines: AckDeadlines
+  readonly traces: AppendTraces
   readonly responses: ResponseMemory
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
   interceptor: Interceptor | undefined

@@ -2,10 +2,9 @@
 
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
-import { isAllowed, isGranted } from '../broker/requests/access.ts'
+import { askingOf, isAllowed, isGranted } from '../broker/requests/access.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
-import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
@@ -24,10 +23,6 @@ export function serviceHostOf(
   port: Port | undefined,
 ): ServiceHost<never> {
   const { context } = broker
-  const askingOf = ({ user, host: clientHost }: Principal) => ({
-    broker: context,
-    session: { user, clientHost, isInternal: false },
-  })
   return {
     ...shared,
     metrics: broker.registry,
@@ -39,8 +34,9 @@ export function serviceHostOf(
       return needsLogin(context)
     },
     authorize: (principal, operation, { type, name }) =>
-      isGranted(askingOf(principal), operation, type, name),
-    allows: (principal, operation, { type, name }) => isAllowed(askingOf(principal), operation, type, name),
+      isGranted(askingOf(context, principal), operation, type, name),
+    allows: (principal, operation, { type, name }) =>
+      isAllowed(askingOf(context, principal), operation, type, name),
     client: principal => broker.clientFor(principal, { clientId: name }),
     machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
       context.machines.of(topic.name, partition) as Promise<Machine>,

@@ -20,4 +20,14 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     menu: { section: 'Data', title: 'Overview', icon: 'overview' },
     load: () => import('./overview.tsx'),
   },
+  rebalances: {
+    menu: { section: 'Insight', title: 'Rebalances', icon: 'rebalances' },
+    identity: ['group'],
+    load: () => import('./rebalances/index.tsx'),
+  },
+  record: {
+    under: 'records',
+    identity: ['topic', 'partition', 'offset'],
+    load: () => import('./record/index.tsx'),
+  },
 }

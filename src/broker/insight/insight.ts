@@ -1,6 +1,6 @@
 /**
- * Lets the console ask any broker for one of its `views`. It is the only file of its folder that a start
- * loads.
+ * Lets the console ask any broker for one of its `views`. Of its folder, a start loads only this file
+ * and `append-traces`.
  *
  * Invariants:
  * - A question never rejects, and needs neither a controller nor a majority. A broker without a value has

@@ -4,9 +4,17 @@
  * Brokers of different versions ask each other. So a released view may gain optional fields, and any other
  * change needs a new name.
  */
+import { rebalancedGroups, rebalances } from './rebalances.ts'
+import { recordCopy, replicaNodes } from './record-copy.ts'
+import { partitionReaders } from './record-readers.ts'
 import type { View } from './view.ts'
 
 export const VIEWS = {
   /** Shows that the broker answers. */
   ping: () => null,
+  rebalances,
+  rebalancedGroups,
+  recordCopy,
+  replicaNodes,
+  partitionReaders,
 } satisfies Record<string, View>

@@ -6,12 +6,18 @@
 
 import { KafkaError } from '../../protocol/errors.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
+import type { Principal } from '../../security/authorizer.ts'
 import type { BrokerContext, RequestContext, Session } from '../context.ts'
 
 /** The part of a request's context that tells who wants something. */
 export interface Asking {
   readonly broker: Pick<BrokerContext, 'authorizer' | 'cluster' | 'internalTopics'>
   readonly session: Pick<Session, 'user' | 'clientHost' | 'isInternal'>
+}
+
+/** Returns the caller of a service, who has no connection to a Kafka listener. */
+export function askingOf(broker: Asking['broker'], { user, host: clientHost }: Principal): Asking {
+  return { broker, session: { user, clientHost, isInternal: false } }
 }
 
 /** All operations, as a field of bits. The code of an operation is the position of its bit. */

@@ -272,7 +272,7 @@ export class Followers {
     const endOf = (id: ReplicaId) =>
       id === this.#group.id ? this.#log.durableEnd : (this.#group.followers.get(id)?.matchEnd ?? -1)
     const holders = () => this.#group.voters.members.filter(id => endOf(id) >= endOffset).length
-    await this.#until(() => holders() >= count)
+    await this.until(() => holders() >= count)
   }
 
   /** Notes that a follower has answered. */
@@ -283,7 +283,7 @@ export class Followers {
 
   /** Resolves when all replicas that can be reached durably have the records below an offset. */
   async whenHeldByAll(endOffset: number): Promise<void> {
-    await this.#until(() => this.#lacking(endOffset).length === 0)
+    await this.until(() => this.#lacking(endOffset).length === 0)
   }
 
   /**
@@ -304,10 +304,11 @@ export class Followers {
   /** Resolves when a majority has durably deleted what is below an offset. */
   async whenDeletedBelow(offset: number): Promise<void> {
     this.tellCommitted()
-    await this.#until(() => this.#group.majorityStart >= offset)
+    await this.until(() => this.#group.majorityStart >= offset)
   }
 
-  async #until(isDone: () => boolean): Promise<void> {
+  /** Resolves when `isDone` returns true. It is called now, and after each event of the replica. */
+  async until(isDone: () => boolean): Promise<void> {
     if (isDone()) return
     // Only a leader hears of its followers. It may have resigned since the caller has checked that it leads.
     if (!this.#group.isLeader) throw leaderChanged()

@@ -3,10 +3,14 @@ import { configRoutes } from './admin/configs.ts'
 import { liveRoutes } from './live.ts'
 import { openApiRoutes } from './openapi.ts'
 import { sessionRoutes } from './sessions.ts'
+import { rebalanceRoutes } from './why/rebalances.ts'
+import { recordWayRoutes } from './why/record.ts'
 
 export const ROUTES = {
   ...configRoutes,
   ...liveRoutes,
   ...openApiRoutes,
+  ...rebalanceRoutes,
+  ...recordWayRoutes,
   ...sessionRoutes,
 }

@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest'
+import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsumerMember } from '../../../../test/support/heartbeat-member.ts'
+import { GroupMember } from '../../../client/group-member.ts'
+
+const settings = { 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1 }
+
+test('any broker tells the rebalances that two coordinators have seen, and names a silent one', () =>
+  ConsoleScene.play(
+    async scene => {
+      const { cluster } = scene
+      await scene.createTopic('orders', 2)
+      const member = new ConsumerMember(cluster.client, 'billing', 'a', ['orders'])
+      await member.heartbeat()
+      const first = await cluster.client.findCoordinator('billing')
+      await cluster.brokers.get(first)!.context.cluster.transferLeadership()
+      await cluster.pause(200)
+      await member.leave()
+      expect(await cluster.client.findCoordinator('billing')).not.toBe(first)
+      const caller = scene.on((first % 3) + 1)
+      const causes = async () => {
+        const { rebalances, silent } = await caller.call('GET /group/rebalances', { group: 'billing' })
+        return [...rebalances.map(({ steps }) => steps[0]!.kind), ...silent.map(({ nodeId }) => nodeId)]
+      }
+      expect(await causes()).toEqual(['left', 'joined'])
+      expect((await caller.call('GET /rebalances', {})).groups).toMatchObject([
+        { group: 'billing', count: 2, cause: { kind: 'left' }, moved: 2 },
+      ])
+      cluster.hosts.get(first)!.cutPower()
+      expect(await causes()).toEqual(['left', first])
+    },
+    { brokers: 3, settings },
+  ))
+
+test('a user sees the groups that it may describe, and the topics that Kafka would show', () =>
+  ConsoleScene.play(
+    async scene => {
+      const { client } = scene.cluster
+      const topics = ['orders', 'salaries']
+      for (const topic of topics) await scene.createTopic(topic)
+      const classic = new GroupMember(client, { group: 'shop-old', topics })
+      await classic.join()
+      await classic.leave()
+      for (const group of ['shop-new', 'payroll'])
+        await new ConsumerMember(client, group, 'a', topics).heartbeat()
+      const ann = scene.as('ann')
+      const groupsOf = async (filter: string) =>
+        (await ann.call('GET /rebalances', { filter })).groups.map(({ group }) => group)
+      const flowOf = async (group: string) =>
+        (await ann.call('GET /group/rebalances', { group })).rebalances[0]!.partitions!.flows[0]
+      expect([await groupsOf(''), await groupsOf('OLD')]).toEqual([['shop-new', 'shop-old'], ['shop-old']])
+      expect(await flowOf('shop-new')).toMatchObject({ count: 2, samples: [{ topic: 'orders' }] })
+      expect(await flowOf('shop-old')).toMatchObject({
+        samples: [{ topic: 'orders' }, { topic: 'salaries' }],
+      })
+      await expect(flowOf('payroll')).rejects.toMatchObject({ status: 403 })
+    },
+    { settings, users: { ann: ['DESCRIBE GROUP shop*', 'DESCRIBE TOPIC orders'] } },
+  ))

@@ -1,0 +1,108 @@
+/**
+ * The routes that tell the way of one record. Its batch needs READ on the topic, as a fetch does. The log
+ * directories need DESCRIBE on the cluster, as in DescribeLogDirs. Groups and transactional ids are shown to
+ * those who may describe them.
+ */
+import * as v from 'valibot'
+import { listTransactions } from '../../../client/admin/transactions.ts'
+import { Operation } from '../../../security/acl.ts'
+import { kafkaString, natural } from '../listing.ts'
+import { onCluster, onTopic, refusal, route } from '../route.ts'
+
+const READERS_MAX = 50
+/** A broker looks at each of its groups, and there may be thousands. */
+const READERS_TIMEOUT_MS = 3_000
+
+export const recordWayRoutes = {
+  'GET /record/way': route({
+    summary: 'Tells the batch and the transaction of a record, and where each replica keeps it.',
+    input: v.strictObject({ topic: kafkaString, partition: natural, offset: natural }),
+    right: ({ topic }) => [onTopic(topic, Operation.READ)],
+    async serve(address, { host, principal }) {
+      const { topic, partition } = address
+      const own = await host.insight.ask(host.membership.nodeId, 'replicaNodes', address)
+      if (own.silence || own.value === null)
+        throw refusal(
+          404,
+          'UNKNOWN_TOPIC_OR_PARTITION',
+          `there is no topic ${topic} with a partition ${partition}`,
+        )
+      const answers = await Promise.all(
+        own.value.map(nodeId => host.insight.ask(nodeId, 'recordCopy', address)),
+      )
+      const copies = answers.flatMap(one =>
+        one.silence || !one.value ? [] : [{ nodeId: one.nodeId, ...one.value }],
+      )
+      if (copies.length === 0)
+        throw refusal(
+          503,
+          'REPLICA_NOT_AVAILABLE',
+          `no broker with a replica of ${topic}-${partition} answers`,
+        )
+      // Without a leader, the replica that knows of most commits is the best witness.
+      const [best] = copies.toSorted((a, b) => b.committedEnd - a.committedEnd || +b.isLeader - +a.isLeader)
+      const { batch, transaction, startOffset, endOffset, committedEnd, stableEnd } = best!
+      // After a change of the leader, a replica may have another record at this offset for a moment.
+      const holders = copies.filter(copy => batch && copy.batch?.leaderEpoch === batch.leaderEpoch)
+      const showsPaths = host.allows(principal, onCluster().operation, onCluster().resource)
+      const replicas = answers.map(answer => {
+        const { nodeId } = answer
+        const file = holders.find(copy => copy.nodeId === nodeId)?.file
+        return {
+          nodeId,
+          isLeader: copies.some(copy => copy.nodeId === nodeId && copy.isLeader),
+          // The message of a failed disk may have a path.
+          silence:
+            answer.silence &&
+            (answer.silence === 'failed' && !showsPaths ? 'Its log cannot be read.' : answer.message),
+          file: file && { ...file, directory: showsPaths ? file.directory : undefined },
+        }
+      })
+      const { offset } = address
+      const absence = offset < startOffset ? 'deleted' : offset >= endOffset ? 'unwritten' : 'compacted'
+      if (!batch) return { absence: absence as 'deleted' | 'unwritten' | 'compacted' }
+      const traced = holders.find(({ trace }) => trace)
+      return {
+        batch,
+        transaction,
+        isCommitted: offset < committedEnd,
+        /** The first offset of an open transaction, if that hides the record from `read_committed`. */
+        heldBackAt: offset >= stableEnd && stableEnd < committedEnd ? stableEnd : undefined,
+        replicas,
+        trace: traced && { leader: traced.nodeId, ...traced.trace! },
+      }
+    },
+  }),
+
+  'GET /record/readers': route({
+    summary: 'Lists the groups that read a partition, with their offsets.',
+    input: v.strictObject({ topic: kafkaString, partition: natural }),
+    right: ({ topic }) => [onTopic(topic)],
+    async serve(input, { host, principal }) {
+      const answers = await host.insight.askAll(
+        'partitionReaders',
+        { ...input, principal },
+        READERS_TIMEOUT_MS,
+      )
+      const values = answers.flatMap(answer => (answer.silence ? [] : [answer.value]))
+      // While a group moves, two brokers may have it.
+      const byGroup = new Map(values.flatMap(({ readers }) => readers).map(one => [one.group, one]))
+      const readers = [...byGroup.values()].sort((a, b) => (a.group < b.group ? -1 : 1))
+      return {
+        readers: readers.slice(0, READERS_MAX),
+        hasMore: readers.length > READERS_MAX || values.some(({ hasMore }) => hasMore),
+        silent: answers.flatMap(answer => (answer.silence ? [answer] : [])),
+      }
+    },
+  }),
+
+  'GET /record/producer': route({
+    summary: 'Returns the transactional id that has a producer id now.',
+    input: v.strictObject({ producerId: natural }),
+    right: 'delegated',
+    async serve({ producerId }, call) {
+      const [found] = await listTransactions(await call.client(), { producerIds: [producerId] })
+      return { transactionalId: found?.transactionalId }
+    },
+  }),
+}

@@ -1,0 +1,159 @@
+/** Tells why groups have rebalanced: the last cause for each group, or the whole story of one. */
+import type { Output } from '../../data/api.ts'
+import { useLive } from '../../data/hooks.ts'
+import { href, useView } from '../../data/view.ts'
+import { formatCount, formatDuration, formatTime } from '../../parts/format.ts'
+import { Card, Code, Empty, Loaded, Notice, Page, Stats } from '../../parts/layout.tsx'
+import { type Column, Filter, Table, useListing } from '../../parts/table.tsx'
+import { Duration, Timeline } from './timeline.tsx'
+import { type Rebalance, Sentence, wordsOf } from './words.tsx'
+
+type Listing = Output<'GET /rebalances'>
+
+export default function Rebalances() {
+  const { group } = useView().parameters
+  return group === undefined ? <AllGroups /> : <OneGroup group={group} />
+}
+
+const COLUMNS: Column<Listing['groups'][number]>[] = [
+  {
+    title: 'Group',
+    cell: ({ group }) => (
+      <a class="clip" href={href('rebalances', { group })}>
+        {group}
+      </a>
+    ),
+  },
+  { title: 'Last', cell: ({ beganAt }) => formatTime(beganAt) },
+  {
+    title: 'Why',
+    kind: 'wide',
+    cell: ({ cause }) => (
+      <>
+        <span class={`why-dot ${wordsOf(cause).tone}`} /> <Sentence step={cause} />
+      </>
+    ),
+  },
+  { title: 'Took', kind: 'number', cell: row => <Duration {...row} /> },
+  { title: 'Moved', kind: 'number', cell: ({ moved }) => formatCount(moved) },
+  { title: 'Rebalances', kind: 'number', cell: ({ count }) => formatCount(count) },
+]
+
+function AllGroups() {
+  const { filter } = useListing()
+  const query = useLive('GET /rebalances', { filter })
+  return (
+    <Page
+      title="Rebalances"
+      about="Why did a group hand out its partitions again, and how long did that take?"
+      actions={<Filter label="Filter groups" />}
+    >
+      <Loaded query={query}>
+        {listing => (
+          <Remembered {...listing}>
+            <Card>
+              <Table
+                label="Groups"
+                rows={listing.groups}
+                columns={COLUMNS}
+                keyOf={({ group }) => group}
+                empty={
+                  <Empty
+                    icon="rebalances"
+                    title={filter ? 'No such group has rebalanced' : 'No group has rebalanced yet'}
+                  >
+                    A group rebalances when a consumer joins or leaves. Run this in two terminals, and stop
+                    one:
+                    <Code>loggerhead consume orders --group billing</Code>
+                  </Empty>
+                }
+              />
+            </Card>
+            {listing.hasMore && (
+              <p class="muted">More groups have rebalanced before these. The filter finds them.</p>
+            )}
+          </Remembered>
+        )}
+      </Loaded>
+    </Page>
+  )
+}
+
+function OneGroup({ group }: { group: string }) {
+  const query = useLive('GET /group/rebalances', { group }, 1_000)
+  return (
+    <Page
+      title={group}
+      about="Why did the group rebalance?"
+      parent={{ title: 'Rebalances', href: href('rebalances') }}
+      actions={
+        <a class="button" href={href('group', { name: group })}>
+          Members and lag
+        </a>
+      }
+    >
+      <Loaded query={query}>
+        {({ rebalances, ...memory }) => (
+          <Remembered {...memory}>
+            {rebalances.length > 0 && <Summary rebalances={rebalances} />}
+            <Card>
+              {rebalances.length > 0 ? (
+                <Timeline rebalances={rebalances} />
+              ) : (
+                <Empty icon="rebalances" title="This group has not rebalanced">
+                  When a consumer joins or leaves, its story appears here at once.
+                </Empty>
+              )}
+            </Card>
+          </Remembered>
+        )}
+      </Loaded>
+    </Page>
+  )
+}
+
+function Summary({ rebalances }: { rebalances: readonly Rebalance[] }) {
+  const durations = rebalances.map(({ durationMs }) => durationMs).sort((a, b) => a - b)
+  const failures = rebalances.filter(({ steps }) => steps.some(step => wordsOf(step).tone === 'bad')).length
+  return (
+    <Stats
+      items={[
+        {
+          label: 'Rebalances',
+          value: rebalances.length,
+          note: `since ${formatTime(rebalances.at(-1)!.beganAt)}`,
+        },
+        {
+          label: 'With a failure',
+          value: failures,
+          tone: failures > 0 ? 'bad' : undefined,
+          note: 'such as a timeout',
+        },
+        { label: 'Median duration', value: formatDuration(durations[durations.length >> 1]) },
+        { label: 'Longest', value: formatDuration(durations.at(-1)) },
+      ]}
+    />
+  )
+}
+
+/** Says what the history may lack. */
+function Remembered({
+  since,
+  silent,
+  children,
+}: Pick<Listing, 'since' | 'silent'> & { children: preact.ComponentChildren }) {
+  return (
+    <>
+      {silent.length > 0 && (
+        <Notice tone="warn">
+          {silent.map(({ message }) => message).join(' ')} Some rebalances may be missing.
+        </Notice>
+      )}
+      {children}
+      <p class="muted">
+        The brokers keep up to 50 rebalances of each group in memory. They all remember since{' '}
+        {formatTime(since)}.
+      </p>
+    </>
+  )
+}

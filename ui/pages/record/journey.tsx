@@ -1,0 +1,178 @@
+/** Draws a record's way in four stages: who sent it, who stores it, whether it counts, and who has read it. */
+import type { ComponentChildren } from 'preact'
+import type { Output } from '../../data/api.ts'
+import { useLive, useQuery } from '../../data/hooks.ts'
+import { href } from '../../data/view.ts'
+import { formatCount, formatTime, plural } from '../../parts/format.ts'
+import { Icon } from '../../parts/icon.tsx'
+import { Loaded, type Tone } from '../../parts/layout.tsx'
+
+export type Way = Extract<Output<'GET /record/way'>, { batch: object }>
+export type Address = { topic: string; partition: number; offset: number }
+type Props = { way: Way; address: Address }
+
+export function Journey({ way, address }: Props) {
+  const { replicas, isCommitted, transaction, batch } = way
+  const { topic, partition, offset } = address
+  const readers = useLive('GET /record/readers', { topic, partition }, 3_000)
+  return (
+    <ol class="way-journey">
+      <Stage title="Sent" isReached>
+        {batch.isControl ? (
+          <Stop title="Coordinator">It wrote this marker to end a transaction.</Stop>
+        ) : (
+          <Sender way={way} />
+        )}
+      </Stage>
+      <Stage title="Stored" isReached>
+        {replicas
+          .toSorted((a, b) => +b.isLeader - +a.isLeader)
+          .map(({ nodeId, isLeader, silence, file }) => (
+            <Stop key={nodeId} title={`Broker ${nodeId}`} tone={file ? 'good' : 'warn'}>
+              {silence ??
+                `${isLeader ? 'The leader' : 'This follower'} ${file ? 'has' : 'lacks'} the record.`}
+            </Stop>
+          ))}
+      </Stage>
+      <Stage title="Committed" isReached={isCommitted}>
+        <Stop
+          title={isCommitted ? 'Below the high watermark' : 'Above the high watermark'}
+          tone={isCommitted ? 'good' : 'warn'}
+        >
+          {isCommitted
+            ? replicas.length > 1
+              ? 'A majority of the replicas has it.'
+              : 'Its only replica has it.'
+            : 'Consumers get it when a leader knows that a majority has it.'}
+        </Stop>
+        {transaction && <Outcome {...{ way, address }} />}
+        {way.heldBackAt !== undefined && transaction?.outcome !== 'open' && (
+          <Stop title="Behind an open transaction" tone="warn">
+            With read_committed, consumers wait at <OffsetLink {...address} offset={way.heldBackAt} />.
+          </Stop>
+        )}
+      </Stage>
+      <Stage title="Read" isReached={readers.data?.readers.some(one => (one.offset ?? 0) > offset) === true}>
+        <Loaded query={readers}>{data => <Readers {...data} offset={offset} />}</Loaded>
+      </Stage>
+    </ol>
+  )
+}
+
+function Sender({ way: { batch, transaction } }: { way: Way }) {
+  const { producer, timestampType, timestamp } = batch
+  const named = useQuery(
+    'GET /record/producer',
+    transaction && producer && { producerId: producer.producerId },
+  )
+  return (
+    <Stop
+      title={
+        named.data?.transactionalId ??
+        (producer ? `Producer ${producer.producerId}` : 'A producer without an id')
+      }
+    >
+      {producer
+        ? `This is its record ${formatCount(producer.sequence)} for this partition, in epoch ${producer.producerEpoch}.`
+        : 'It is not idempotent, so a retry can store a record twice.'}
+      {timestampType === 'CreateTime' &&
+        timestamp >= 0 &&
+        ` Its clock said ${formatTime(timestamp, { withMs: true })} for the batch.`}
+    </Stop>
+  )
+}
+
+const OUTCOMES = {
+  open: ['Transaction open', 'warn', 'With read_committed, consumers wait here until it ends.'],
+  committed: ['Transaction committed', 'good', 'All consumers get its records.'],
+  aborted: ['Transaction aborted', 'bad', 'With read_committed, consumers skip its records.'],
+} as const
+
+function Outcome({ way: { transaction }, address }: Props) {
+  const { outcome, markerOffset } = transaction!
+  const [title, tone, text] = OUTCOMES[outcome]
+  return (
+    <Stop title={title} tone={tone}>
+      {text}
+      {markerOffset !== undefined && (
+        <>
+          {' '}
+          Its marker is at <OffsetLink {...address} offset={markerOffset} />.
+        </>
+      )}
+    </Stop>
+  )
+}
+
+function Readers({ readers, hasMore, silent, offset }: Output<'GET /record/readers'> & { offset: number }) {
+  const progressOf = (next: number | null) => {
+    if (next === null) return 'It has committed no offset here.'
+    if (next > offset) return `It has passed the record, and is at ${formatCount(next)}.`
+    return next === offset
+      ? 'This record is its next.'
+      : `It is ${plural(offset - next, 'offset')} before the record.`
+  }
+  return (
+    <>
+      {readers.map(({ group, offset: next, members }) => {
+        const hasPassed = (next ?? 0) > offset
+        return (
+          <Stop
+            key={group}
+            title={<a href={href('group', { name: group })}>{group}</a>}
+            tone={hasPassed ? 'good' : 'plain'}
+          >
+            {progressOf(next)}
+            {!hasPassed && members === 0 && ' It has no members.'}
+          </Stop>
+        )
+      })}
+      {readers.length === 0 && <Stop title="No group">No group that you may see reads this partition.</Stop>}
+      {hasMore && <p class="muted">More groups may read this partition.</p>}
+      {silent.map(({ nodeId, message }) => (
+        <p key={nodeId} class="muted">
+          {message} Its groups may be missing.
+        </p>
+      ))}
+    </>
+  )
+}
+
+function OffsetLink(address: Address) {
+  return <a href={href('record', address)}>offset {formatCount(address.offset)}</a>
+}
+
+function Stage({
+  title,
+  isReached,
+  children,
+}: {
+  title: string
+  isReached: boolean
+  children: ComponentChildren
+}) {
+  return (
+    <li class={isReached ? 'way-reached' : undefined} aria-label={title}>
+      <h2>{title}</h2>
+      {children}
+    </li>
+  )
+}
+
+function Stop({
+  title,
+  tone = 'plain',
+  children,
+}: {
+  title: ComponentChildren
+  tone?: Tone
+  children: ComponentChildren
+}) {
+  return (
+    <div class={`way-stop ${tone}`}>
+      <h3>{title}</h3>
+      {tone !== 'plain' && <Icon name={tone === 'good' ? 'check' : tone === 'bad' ? 'close' : 'warning'} />}
+      <p class="muted">{children}</p>
+    </div>
+  )
+}
