@@ -32,7 +32,6 @@ import {
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { TRACED_CLIENT_ID } from '../insight/append-traces.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
@@ -207,8 +206,7 @@ class Append {
     broker.space.wrote(partition.log.root, bytes)
     partition.traffic.messagesIn += count
     partition.traffic.bytesIn += bytes
-    if (session.listenerName === SERVICE_LISTENER && clientId === TRACED_CLIENT_ID)
-      broker.traces.begin(partition, answer)
+    if (session.listenerName === SERVICE_LISTENER) broker.traces.begin(clientId, partition, answer)
     if (acks !== 0)
       return partition.replica.isReplicated ? broker.ackDeadlines.limit(answer.done, timeoutMs) : answer.done
     answer.done.catch(() => {}) // the client does not wait for the disk, so this error is ignored

@@ -10,7 +10,7 @@ import type { AppendResponse, Partition } from '../../cluster/partitions/partiti
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 
 /** The client id of the console's requests. */
-export const TRACED_CLIENT_ID = 'console'
+const TRACED_CLIENT_ID = 'console'
 
 /** Times are in milliseconds after the append. A missing one was not reached while the trace ran. */
 interface Trace {
@@ -43,8 +43,9 @@ export class AppendTraces {
       .find(one => one.topicId === topicId && isAtPlace(one) && one.leaderEpoch === epoch)
   }
 
-  /** Follows a batch that was appended just now. */
-  begin(partition: Partition, { baseOffset, done }: AppendResponse): void {
+  /** Follows a batch that a service has appended just now, if the service is the console. */
+  begin(clientId: string | null, partition: Partition, { baseOffset, done }: AppendResponse): void {
+    if (clientId !== TRACED_CLIENT_ID) return
     const { topicId, index, leaderEpoch, log, replica } = partition
     // The producer may have sent a batch again that the log has had for some time.
     if (log.durableEnd > baseOffset || this.find(topicId, index, baseOffset, leaderEpoch)) return
