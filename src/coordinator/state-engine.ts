@@ -56,6 +56,11 @@ export class StateEngine {
     this.#options = options
   }
 
+  /** The engine, to look at it. Undefined while it is not open. */
+  get opened(): KeyValueEngine | undefined {
+    return this.#engine
+  }
+
   /** Statistics of the engine. Undefined while the engine is not open. */
   get stats(): EngineStats | undefined {
     return this.#engine?.stats()

@@ -8,6 +8,8 @@
  *
  * An engine knows nothing of Kafka.
  */
+import type { EngineShape } from './engine-shape.ts'
+
 export interface KeyValueEngine {
   /**
    * Returns a copy of the key's value, or undefined if the engine does not have the key. Returns a promise
@@ -42,6 +44,8 @@ export interface KeyValueEngine {
   /** Returns a view of the current entries. The engine keeps these entries until the snapshot is released. */
   snapshot(): Snapshot
   stats(): EngineStats
+  /** Describes the tree, without reading the disk. An engine without files has no such method. */
+  shape?(): EngineShape
   /**
    * Ends background work and closes the files. Does not guarantee that all batches are durable. If they must
    * be, the caller has to call `sync` first.

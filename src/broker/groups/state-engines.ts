@@ -24,7 +24,7 @@ import {
   REGIONS_ENGINE_FOLDER,
 } from '../../storage/directory/engine-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { EngineStats } from '../../storage/engine.ts'
+import type { EngineStats, KeyValueEngine } from '../../storage/engine.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { diskOf } from '../log-directories.ts'
 import type { Config } from '../settings/load.ts'
@@ -130,6 +130,11 @@ export class StateEngines {
       home?.engine.durablyApplied({ kind, partitionIndex: log.partition, incarnation: home.incarnation }) ??
         0,
     )
+  }
+
+  /** The engines that are open. */
+  get open(): KeyValueEngine[] {
+    return [...this.#engines.values()].flatMap(({ opened }) => opened ?? [])
   }
 
   /** Returns the statistics of every open engine, with the path of its log directory. */

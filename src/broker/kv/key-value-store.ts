@@ -8,6 +8,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreStats } from '../../kv/server/store-stats.ts'
+import type { KeyValueEngine } from '../../storage/engine.ts'
 import { kvRegionsTopic, kvTopic } from '../internal-topics/broker-topics.ts'
 import type { KvNode } from './kv-node.ts'
 import type { RunningStore } from './running-store.ts'
@@ -53,6 +54,12 @@ export class KeyValueStore {
   /** The state of the store in numbers. Undefined until it is open. */
   get stats(): StoreStats | undefined {
     return this.#running?.stats
+  }
+
+  /** Returns the open engines of the first region and of the others. This opens nothing. */
+  async engines(): Promise<Record<'root' | 'regions', KeyValueEngine[]>> {
+    const root = this.#running?.replica?.store.region.machine.engine
+    return { root: root ? [root] : [], regions: (await this.#running?.regionReplicas?.engines()) ?? [] }
   }
 
   /** Returns the store for a program in this process. Opens it, and creates its topic, if necessary. */

@@ -69,6 +69,12 @@ export class RegionReplicas {
     for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.lead(partition)
   }
 
+  /** Returns the engines that are open. It does not wait for those that are being opened. */
+  async engines(): Promise<KeyValueEngine[]> {
+    const present = Array.from(this.#engines.values(), opening => Promise.race([opening, undefined]))
+    return (await Promise.all(present)).filter(engine => engine !== undefined)
+  }
+
   /** Opens a replica, unless it is open. */
   open(partition: Partition): void {
     const { index } = partition

@@ -17,6 +17,7 @@ import type {
   ScanOptions,
   Snapshot,
 } from '../engine.ts'
+import type { BtreeShape } from '../engine-shape.ts'
 import type { BatchLog } from '../wal/batch-log.ts'
 import { ApplyQueue, type TreeChange, type View } from './apply-queue.ts'
 import { BatchApplier } from './batch-applier.ts'
@@ -24,6 +25,7 @@ import type { MetaPage } from './meta-page.ts'
 import type { PageFile } from './page-file.ts'
 import { PageMover } from './page-mover.ts'
 import { PageMiss, type PageRef } from './page-pool.ts'
+import { shapeOf } from './shape.ts'
 import type { Tree } from './tree.ts'
 import { TreeScan } from './tree-scan.ts'
 import { TreeWriter } from './tree-writer.ts'
@@ -191,6 +193,10 @@ export class BtreeEngine implements KeyValueEngine {
       cacheEvictions: pool.counters.evictions,
       writeBacks: this.#writer.writeBacks,
     }
+  }
+
+  shape(): BtreeShape {
+    return shapeOf(this.#tree)
   }
 
   async close(): Promise<void> {

@@ -153,6 +153,11 @@ export class Cleaner {
     }
   }
 
+  /** Returns what a round would do with a log now, or undefined if it would pass it over. */
+  planFor(log: PartitionLog): Promise<CleaningPlan | undefined> {
+    return this.#planFor(log, this.#options.time.read())
+  }
+
   async #planFor(log: PartitionLog, now: number): Promise<CleaningPlan | undefined> {
     const { settings, active } = log
     const isOpen = !log.damage && !log.isClosed && !log.isPinned && !log.isTruncating

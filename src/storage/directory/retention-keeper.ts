@@ -17,7 +17,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import { removeLeftovers, segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { findExpired } from '../log/retention.ts'
+import { findExpired, timeToExpiry } from '../log/retention.ts'
 import type { Segment } from '../log/segment.ts'
 import type { LogDirectory } from './log-directory.ts'
 
@@ -30,6 +30,15 @@ export interface RetentionOptions {
   intervalMs: number
 }
 
+/** The next steps of retention in one log. */
+export interface RetentionForecast {
+  /** The log start after the next round, if nothing changes until then. */
+  readonly nextStartOffset: number
+  /** Time until the oldest segment that this round keeps is too old. Null if that never happens. */
+  readonly expiresInMs: number | null
+  readonly nextRoundInMs: number
+}
+
 const SLICE_MS = 2
 
 export class RetentionKeeper {
@@ -38,6 +47,8 @@ export class RetentionKeeper {
   readonly #removals = new Set<{ timer: Timer; paths: readonly string[] }>()
   readonly #swept = new WeakSet<PartitionLog>()
   #timer: Timer | undefined
+  /** When the next round begins, on the monotonic clock. */
+  #nextRoundAt = 0
   #running: Promise<void> | undefined
   #isClosed = false
   /** Number of removed segments, their size in bytes, and number of removed producers. */
@@ -64,6 +75,21 @@ export class RetentionKeeper {
     return this.#running
   }
 
+  /** Tells what the next round will do with a log. Changes nothing. */
+  async forecast(log: PartitionLog): Promise<RetentionForecast> {
+    const { clock, time } = this.#options
+    const nextRoundInMs = Math.max(0, Math.round(this.#nextRoundAt - clock.mono()))
+    const firstSeen = (segment: Segment) => this.#firstSeen.get(segment) ?? clock.wall()
+    time.read()
+    const ageAtRound = (timestampMs: number) => time.ageOf(timestampMs) + nextRoundInMs
+    const { startOffset } = await findExpired(log, ageAtRound, firstSeen)
+    const oldest = log.segments.findLast(({ baseOffset }) => baseOffset <= startOffset)
+    const isKept = oldest !== undefined && startOffset < log.endOffset && log.settings.isDeleted
+    const leftMs = isKept ? await timeToExpiry(oldest, log.settings, time.ageOf, firstSeen) : Infinity
+    const expiresInMs = leftMs < Number.MAX_SAFE_INTEGER ? Math.round(leftMs) : null
+    return { nextStartOffset: startOffset, expiresInMs, nextRoundInMs }
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -74,6 +100,7 @@ export class RetentionKeeper {
 
   #schedule(delayMs: number): void {
     const { clock, intervalMs } = this.#options
+    this.#nextRoundAt = clock.mono() + delayMs
     this.#timer = clock.after(
       delayMs,
       () => {

@@ -38,7 +38,7 @@ export async function findExpired(log: PartitionLog, ageOf: AgeOf, firstSeen: Fi
     if (isActive && (segment.sizeBytes === 0 || log.committedEnd < log.endOffset)) break
     const isSurplus = surplus >= segment.sizeBytes
     const isEmpty = segment.sizeBytes === 0 // compaction removed all records of the segment
-    if (!isEmpty && !isSurplus && !(await isTooOld(segment, settings, ageOf, firstSeen))) break
+    if (!isEmpty && !isSurplus && (await timeToExpiry(segment, settings, ageOf, firstSeen)) >= 0) break
     if (segment.isDeleted) return { startOffset: log.startOffset, needsRoll: false } // the log began again
     surplus -= segment.sizeBytes
     const endOffset = segments[i + 1]?.baseOffset ?? log.endOffset
@@ -58,13 +58,14 @@ function surplusBytes({ sizeBytes }: PartitionLog, { retentionBytes }: LogSettin
   return isBounded ? sizeBytes - retentionBytes : Number.NEGATIVE_INFINITY
 }
 
-async function isTooOld(
+/** Returns the time until a segment is too old. It is negative afterwards, and infinite without a limit. */
+export async function timeToExpiry(
   segment: Segment,
   { retentionMs }: LogSettings,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
-): Promise<boolean> {
-  if (retentionMs < 0 || retentionMs === Number.POSITIVE_INFINITY) return false
+): Promise<number> {
+  if (retentionMs < 0 || retentionMs === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
   const { timestamp } = await segment.largestTimestamp()
-  return ageOf(timestamp >= 0 ? timestamp : firstSeen(segment)) > retentionMs
+  return retentionMs - ageOf(timestamp >= 0 ? timestamp : firstSeen(segment))
 }

@@ -2,6 +2,7 @@
  * Runs compactions. `compaction-picker.ts` and `value-garbage.ts` choose the tables, and `merge.ts` merges
  * them. Then one edit of the manifest replaces the old tables with the new ones.
  */
+import type { LsmShape } from '../engine-shape.ts'
 import { type Compaction, type LevelLimits, type LevelTable, pickCompaction } from './compaction-picker.ts'
 import type { TableWork } from './flush.ts'
 import { mergeTables, type TableMerge } from './merge.ts'
@@ -28,11 +29,15 @@ export interface PickedCompaction extends Compaction<PickedTable> {
   emptied: ReadonlySet<number>
 }
 
+/** Maximum number of tables that the description of a level lists. */
+const DESCRIBED_TABLES = 200
+
 export class Compactor {
   readonly #work: TableWork
   readonly #limits: LevelLimits
   /** For each level, the key at which its last compaction ended. The next compaction begins there. */
   readonly #turns: (Buffer | undefined)[] = new Array(LEVELS).fill(undefined)
+  #running: PickedCompaction | undefined
 
   constructor(work: TableWork, limits: LevelLimits) {
     this.#work = work
@@ -60,13 +65,41 @@ export class Compactor {
   async run(compaction: PickedCompaction): Promise<void> {
     const { levels } = this.#work
     const { level, target, inputs, overlapped, isMove } = compaction
-    if (isMove) await levels.move(inputs[0]!.table, target)
-    else {
-      const merged = await this.#merge(compaction)
-      const replaced = [...inputs, ...overlapped].map(({ table }) => table)
-      await levels.replace(replaced, merged, target)
+    this.#running = compaction
+    try {
+      if (isMove) await levels.move(inputs[0]!.table, target)
+      else {
+        const merged = await this.#merge(compaction)
+        const replaced = [...inputs, ...overlapped].map(({ table }) => table)
+        await levels.replace(replaced, merged, target)
+      }
+    } finally {
+      this.#running = undefined
     }
     if (target !== level) this.#turns[level] = lastEnd(inputs)
+  }
+
+  /** Describes how near each level is to its limit, and which tables the running compaction reads. */
+  describeLevels(): Pick<LsmShape, 'levels' | 'compaction'> {
+    const { level0Tables, levelBytes, ratio } = this.#limits
+    const running = this.#running
+    const merging = new Set(running && [...running.inputs, ...running.overlapped].map(({ table }) => table))
+    const all = this.#work.levels.version.levels
+    const deepest = Math.max(
+      1,
+      running?.target ?? 0,
+      all.findLastIndex(({ length }) => length > 0),
+    )
+    const levels = all.slice(0, deepest + 1).map((tables, level) => ({
+      tableCount: tables.length,
+      bytes: tables.reduce((sum, { description }) => sum + description.bytes, 0),
+      limit: level === 0 ? level0Tables : levelBytes * ratio ** (level - 1),
+      tables: tables.slice(0, DESCRIBED_TABLES).map(table => {
+        const { number, bytes } = table.description
+        return { number, bytes, entries: table.entries, isMerging: merging.has(table) }
+      }),
+    }))
+    return { levels, compaction: running ? { level: running.level, target: running.target } : null }
   }
 
   #merge({ inputs, overlapped, isBottom, emptied }: PickedCompaction): Promise<TableDescription[]> {

@@ -19,6 +19,7 @@ import {
   type ScanOptions,
   type Snapshot,
 } from '../engine.ts'
+import type { LsmShape } from '../engine-shape.ts'
 import type { BatchLog } from '../wal/batch-log.ts'
 import { WalFailedError } from '../wal/wal.ts'
 import type { Arena } from './arena.ts'
@@ -168,6 +169,15 @@ export class LsmEngine implements KeyValueEngine {
       cacheMisses: cache.counters.misses,
       cacheEvictions: cache.counters.evictions,
       writeBacks: 0,
+    }
+  }
+
+  shape(): LsmShape {
+    return {
+      kind: 'lsm',
+      memtableBytes: this.#memtables.all.map(({ bytes }) => bytes),
+      memtableBytesMax: this.#settings.memtableBytes,
+      ...this.#maintenance.describeLevels(),
     }
   }
 

@@ -55,6 +55,10 @@ export class Maintenance {
     return this.#failure
   }
 
+  describeLevels(): ReturnType<Compactor['describeLevels']> {
+    return this.#compactor.describeLevels()
+  }
+
   /** Starts the flushes and compactions that are due, unless they are already running. */
   start(): void {
     if (!this.#mayWork) return
