@@ -103,6 +103,11 @@ export class RaftNode {
     return this.#leadership !== null
   }
 
+  /** True while this replica asks for votes or pre-votes. */
+  get isCandidate(): boolean {
+    return this.#election !== null
+  }
+
   /** True while this replica leads and knows everything that is committed, so that it may answer clients. */
   get isServing(): boolean {
     return this.#leadership?.isServing ?? false

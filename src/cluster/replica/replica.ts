@@ -205,6 +205,10 @@ export class Replica {
     return this.#group.isLeader
   }
 
+  get isCandidate(): boolean {
+    return this.#group.isCandidate
+  }
+
   /** End up to which all replicas durably have the log, as far as this one knows. */
   get heldByAllEnd(): number {
     return this.#group.heldByAllEnd

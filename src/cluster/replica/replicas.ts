@@ -31,6 +31,7 @@ import type { Message } from '../raft/message.ts'
 import type { ReplicaId } from '../raft/voters.ts'
 import { Campaigns } from './campaigns.ts'
 import { CatchUpWindow } from './catch-up-window.ts'
+import { ElectionHistory } from './election-history.ts'
 import { hasGap } from './follower-append.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { GroupFrames } from './group-frames.ts'
@@ -89,6 +90,7 @@ export class Replicas implements ReplicaNetwork {
   readonly readLeases: ReadLeases
   readonly transfers: LeadershipTransfers
   readonly campaigns: Campaigns
+  readonly history: ElectionHistory
   readonly followerReads: FollowerReads
   readonly catchUp = new CatchUpWindow()
   readonly #options: ReplicasOptions
@@ -132,6 +134,7 @@ export class Replicas implements ReplicaNetwork {
       isPromised: replica => this.#mustNotVote(replica),
       roundTripMs: () => this.roundTripMs,
     })
+    this.history = new ElectionHistory(options.clock)
     const find = (key: string) => this.#replicas.get(key)
     this.transfers = new LeadershipTransfers({ ...options, find })
     this.followerReads = new FollowerReads({ ...options, leaders: this.leaders, find })
@@ -153,6 +156,7 @@ export class Replicas implements ReplicaNetwork {
     this.#replicas.set(key, replica)
     replica.isSuspended = false
     this.partners.note(replica)
+    this.history.begin(replica, replica.term < 0 ? 'created' : 'started')
     this.campaigns.awaitLeader(replica)
     const early = this.#early.get(key)
     this.#early.delete(key)
@@ -363,6 +367,7 @@ export class Replicas implements ReplicaNetwork {
   /** Notes if a broker no longer leads a replica's group, although it can be reached. */
   #findResigned(replica: Replica, nodeId: number): void {
     if (replica.leaderId !== nodeId || this.leaders.find(replica.identity)?.nodeId === nodeId) return
+    this.history.begin(replica, 'resigned', nodeId)
     replica.loseLeader()
     this.campaigns.awaitLeader(replica)
   }
@@ -380,6 +385,7 @@ export class Replicas implements ReplicaNetwork {
     if (replica.term > term && replica.leaderId === -1 && replica.votedFor !== -1)
       this.campaigns.awaitElection(replica)
     if (replica.leaderId === leaderId) return
+    this.history.follow(replica, message, leaderId, term)
     this.partners.note(replica)
     if (replica.leaderId === -1) this.campaigns.awaitLeader(replica)
     else this.campaigns.forget(replica)
@@ -424,8 +430,12 @@ export class Replicas implements ReplicaNetwork {
     for (const replica of this.#replicas.values()) {
       if (replica.isLeader) {
         if (this.campaigns.hasMajority(replica)) replica.followers?.findInSync(this.lagLimit)
-        else replica.resign()
+        else {
+          this.history.begin(replica, 'isolated', this.#options.nodeId)
+          replica.resign()
+        }
       } else if (replica.leaderId === nodeId) {
+        this.history.begin(replica, 'lost', nodeId)
         replica.loseLeader()
         this.campaigns.awaitLeader(replica)
       }
@@ -434,6 +444,7 @@ export class Replicas implements ReplicaNetwork {
   }
 
   changed(replica: Replica): void {
+    this.history.changed(replica, this.#options.nodeId)
     this.#noteChange(replica)
     if (replica.isLeader) {
       replica.followers?.wake(this.#options.clock.mono())
