@@ -268,7 +268,12 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     readiness,
     registry: metrics,
     logins: open.logins,
-    insight: new Insight({ context, server: open.server, engines: cluster.engines }),
+    insight: new Insight({
+      context,
+      server: open.server,
+      engines: cluster.engines,
+      housekeeping: cluster.housekeeping,
+    }),
     metrics: () => metrics.text(),
     health: () => healthOf({ server: open.server, readiness, ...context }),
     clientFor: (principal, options) => open.serviceClients.create(principal, options),

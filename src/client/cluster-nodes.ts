@@ -99,7 +99,7 @@ export interface QuorumView {
   }[]
 }
 
-const METADATA_TOPIC = '__cluster_metadata'
+export const METADATA_TOPIC = '__cluster_metadata'
 
 /** Returns undefined if the cluster does not say it, because it has no controller or is too old. */
 export async function readQuorum(client: KafkaClient): Promise<QuorumView | undefined> {

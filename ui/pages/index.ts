@@ -25,6 +25,14 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     identity: ['group'],
     load: () => import('./rebalances/index.tsx'),
   },
+  raft: {
+    menu: { section: 'Insight', title: 'Raft', icon: 'raft' },
+    load: () => import('./raft/raft.tsx'),
+  },
+  storage: {
+    menu: { section: 'Insight', title: 'Storage', icon: 'storage' },
+    load: () => import('./storage/storage.tsx'),
+  },
   record: {
     under: 'records',
     identity: ['topic', 'partition', 'offset'],

@@ -7,6 +7,8 @@
 import { rebalancedGroups, rebalances } from './rebalances.ts'
 import { recordCopy, replicaNodes } from './record-copy.ts'
 import { partitionReaders } from './record-readers.ts'
+import { partition, partitions, raft, replicas } from './replicas.ts'
+import { engines, segments } from './storage.ts'
 import type { View } from './view.ts'
 
 export const VIEWS = {
@@ -17,4 +19,10 @@ export const VIEWS = {
   recordCopy,
   replicaNodes,
   partitionReaders,
+  partition,
+  partitions,
+  replicas,
+  raft,
+  segments,
+  engines,
 } satisfies Record<string, View>

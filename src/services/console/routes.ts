@@ -2,6 +2,8 @@
 import { configRoutes } from './admin/configs.ts'
 import { liveRoutes } from './live.ts'
 import { openApiRoutes } from './openapi.ts'
+import { raftRoutes } from './replicas/raft.ts'
+import { storageRoutes } from './replicas/storage.ts'
 import { sessionRoutes } from './sessions.ts'
 import { rebalanceRoutes } from './why/rebalances.ts'
 import { recordWayRoutes } from './why/record.ts'
@@ -12,5 +14,7 @@ export const ROUTES = {
   ...openApiRoutes,
   ...rebalanceRoutes,
   ...recordWayRoutes,
+  ...raftRoutes,
   ...sessionRoutes,
+  ...storageRoutes,
 }

@@ -1,0 +1,146 @@
+/**
+ * The views of Raft: which partitions there are, and the state of this broker's replicas. The metadata log
+ * counts as a partition. They read only what is in memory.
+ */
+import type { Cluster } from '../../cluster/cluster.ts'
+import { groupKey } from '../../cluster/links/peer-frame.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { METADATA_TOPIC } from '../../cluster/metadata/metadata-log.ts'
+import type { Replica } from '../../cluster/replica/replica.ts'
+import { nodeOf } from '../../cluster/replica/replica-id.ts'
+import { Operation } from '../../security/acl.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import { isAllowedOnCluster, isAllowedOnTopic } from '../requests/access.ts'
+import type { Parts } from './view.ts'
+
+export interface PartitionName {
+  readonly topic: string
+  readonly partition: number
+}
+
+/** A partition, as any broker knows it from the metadata and from the claims of the leaders. */
+export interface PartitionSummary extends PartitionName {
+  /** −1 if none is known. */
+  readonly leaderId: number
+  readonly voters: readonly number[]
+  /** The replicas that receive the log, but do not vote. */
+  readonly learners: readonly number[]
+  readonly inSync: readonly number[]
+}
+
+const TERMS_MAX = 8
+const ELECTIONS_MAX = 20
+
+/** Returns a partition, or null if there is no such partition. */
+export function partition({ context: { cluster } }: Parts, name: PartitionName): PartitionSummary | null {
+  if (name.topic === METADATA_TOPIC) return name.partition === 0 ? summarizeMetadata(cluster) : null
+  const topic = cluster.metadata.findTopic(name.topic)
+  return topic?.partitions[name.partition] ? summarize(cluster, topic, name.partition) : null
+}
+
+/**
+ * Returns one page of the partitions that a user may describe. Those without a leader come first, then those
+ * with voters out of sync. Among equals, the topics of clients come before the broker's own.
+ */
+export async function partitions(
+  { context }: Parts,
+  { principal, filter, skip, limit }: { principal: Principal; filter: string; skip: number; limit: number },
+) {
+  const { cluster, turnBudget } = context
+  const session = { user: principal.user, clientHost: principal.host, isInternal: false }
+  const asking = { broker: context, session }
+  const isWanted = (name: string) => name.toLowerCase().includes(filter.toLowerCase())
+  const counts = { total: 0, leaderless: 0, underReplicated: 0 }
+  const ranks: PartitionSummary[][] = [[], [], [], [], [], []]
+  const add = (summary: PartitionSummary) => {
+    const health = summary.leaderId === -1 ? 0 : summary.inSync.length < summary.voters.length ? 1 : 2
+    counts.total++
+    if (health < 2) counts[health === 0 ? 'leaderless' : 'underReplicated']++
+    const rank = ranks[2 * health + Number(summary.topic.startsWith('__'))]!
+    if (rank.length < skip + limit) rank.push(summary)
+  }
+  if (isWanted(METADATA_TOPIC) && isAllowedOnCluster(asking, Operation.DESCRIBE))
+    add(summarizeMetadata(cluster))
+  for (const name of [...cluster.metadata.topicNamesFrom('')]) {
+    const topic = cluster.metadata.findTopic(name)
+    const isShown = topic && isWanted(name) && isAllowedOnTopic(asking, Operation.DESCRIBE, name)
+    for (let index = 0; isShown && index < topic.partitions.length; index++) {
+      add(summarize(cluster, topic, index))
+      if (index % 256 === 255) await turnBudget.pause()
+    }
+    await turnBudget.pause()
+  }
+  return { ...counts, rows: ranks.flat().slice(skip, skip + limit) }
+}
+
+/** Returns the state of this broker's replica of each partition, or null where it has none. */
+export function replicas({ context: { cluster } }: Parts, names: readonly PartitionName[]) {
+  return names.map(name => {
+    const replica = findReplica(cluster, name)
+    return replica ? stateOf(cluster, replica) : null
+  })
+}
+
+/** Returns this broker's replica of a partition with its recent elections, or null if it has none. */
+export function raft({ context: { cluster } }: Parts, name: PartitionName) {
+  const replica = findReplica(cluster, name)
+  if (!replica) return null
+  const history = cluster.quorum?.replicas.history
+  const key = groupKey(replica.identity)
+  const elections = history?.past.newestFirst().filter(({ group }) => group === key) ?? []
+  return {
+    ...stateOf(cluster, replica),
+    vacancy: history?.vacancyOf(replica) ?? null,
+    /** Where the newest terms begin in the log. */
+    terms: replica.log.epochs.entries.slice(-TERMS_MAX),
+    elections: elections.slice(0, ELECTIONS_MAX).map(({ group: _, ...election }) => election),
+    /** Null for a broker that runs alone, and holds no elections. */
+    electionsSince: elections[ELECTIONS_MAX]?.at ?? history?.past.since ?? null,
+  }
+}
+
+export function findReplica(cluster: Cluster, { topic, partition }: PartitionName): Replica | undefined {
+  if (topic === METADATA_TOPIC) return cluster.metadataLog.replica
+  return cluster.partitions.find(topic, partition)?.replica
+}
+
+function stateOf({ nodeId, hasOthers }: Cluster, replica: Replica) {
+  const { log, term, isLeader, isCandidate } = replica
+  return {
+    role: isLeader ? ('leader' as const) : isCandidate ? ('candidate' as const) : ('follower' as const),
+    term,
+    leaderId: isLeader ? nodeId : replica.leaderId,
+    // A broker that runs alone keeps its name as a voter when its `node.id` changes.
+    votedFor: hasOthers ? replica.votedFor : nodeId,
+    startOffset: log.startOffset,
+    appendedEnd: log.endOffset,
+    syncedEnd: log.durableEnd,
+    committedEnd: log.committedEnd,
+    sizeBytes: log.sizeBytes,
+    segmentCount: log.segments.length,
+    isUsable: log.isUsable,
+  }
+}
+
+function summarize(cluster: Cluster, topic: TopicImage, partition: number): PartitionSummary {
+  const image = topic.partitions[partition]!
+  const { leaderId, inSync } = cluster.leadershipForClients(topic, partition)
+  const name = { topic: topic.name, partition }
+  if (!cluster.hasOthers) return { ...name, ...alone(cluster), leaderId }
+  const voters = image.voters.map(({ nodeId }) => nodeId)
+  const others = new Set([...nodesOf(image), ...image.observers.map(({ nodeId }) => nodeId)])
+  return { ...name, leaderId, inSync, voters, learners: [...others].filter(id => !voters.includes(id)) }
+}
+
+function summarizeMetadata(cluster: Cluster): PartitionSummary {
+  const name = { topic: METADATA_TOPIC, partition: 0 }
+  if (!cluster.quorum) return { ...name, ...alone(cluster) }
+  const { identity, voters } = cluster.metadataLog.replica
+  const claim = cluster.quorum.replicas.leaders.find(identity)
+  const members = { voters: voters.members.map(nodeOf), learners: voters.learners.map(nodeOf) }
+  return { ...name, ...members, leaderId: claim?.nodeId ?? -1, inSync: claim?.inSync ?? [] }
+}
+
+function alone({ nodeId }: Cluster) {
+  return { leaderId: nodeId, voters: [nodeId], learners: [], inSync: [nodeId] }
+}

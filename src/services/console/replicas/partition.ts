@@ -1,0 +1,34 @@
+/** Names a partition in the input of a route, and finds it. The metadata log counts as one. */
+import * as v from 'valibot'
+import type { ViewInput, ViewName, ViewOutput } from '../../../broker/insight/insight.ts'
+import type { PartitionName } from '../../../broker/insight/replicas.ts'
+import { METADATA_TOPIC } from '../../../client/cluster-nodes.ts'
+import { natural } from '../listing.ts'
+import { type Host, onCluster, onTopic, type RequiredRight, refusal } from '../route.ts'
+
+export const PARTITION = {
+  topic: v.pipe(v.string(), v.description(`A topic, or ${METADATA_TOPIC} for the metadata log.`)),
+  partition: natural,
+}
+
+/** Returns the right for an operation on a topic. The metadata log belongs to the cluster. */
+export function onLog(topic: string, operation?: number): RequiredRight {
+  return topic === METADATA_TOPIC ? onCluster(operation) : onTopic(topic, operation)
+}
+
+export async function requirePartition(host: Host, { topic, partition }: PartitionName) {
+  const summary = await askOwn(host, 'partition', { topic, partition })
+  if (summary) return summary
+  throw refusal(404, 'UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic} with a partition ${partition}`)
+}
+
+/** Returns a view of the broker that serves the console. */
+export async function askOwn<Name extends ViewName>(
+  { insight, membership }: Host,
+  view: Name,
+  input: ViewInput<Name>,
+): Promise<ViewOutput<Name>> {
+  const answer = await insight.ask(membership.nodeId, view, input)
+  if ('value' in answer) return answer.value
+  throw refusal(503, 'UNAVAILABLE', answer.message)
+}

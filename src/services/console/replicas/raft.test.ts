@@ -1,0 +1,97 @@
+import { expect, test } from 'vitest'
+import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+
+const ORDERS = { topic: 'orders', partition: 0 }
+const METADATA = { topic: '__cluster_metadata', partition: 0 }
+
+const playOnThree = (story: (scene: ConsoleScene) => Promise<void>) =>
+  ConsoleScene.play(
+    async scene => {
+      await scene.createTopic('orders', 2)
+      await scene.produce('orders', ['a', 'b', 'c'])
+      await scene.cluster.pause(500)
+      await story(scene)
+    },
+    { brokers: 3 },
+  )
+
+test('each replica reports its role, its vote and its log', () =>
+  playOnThree(async scene => {
+    const log = { term: 0, leaderId: 1, appendedEnd: 3, syncedEnd: 3, committedEnd: 3, vacancy: null }
+    expect(await scene.on(2).call('GET /raft', ORDERS)).toMatchObject({
+      voters: [1, 2, 3],
+      replicas: [
+        { nodeId: 1, value: { role: 'leader', votedFor: 1, ...log } },
+        { nodeId: 2, value: { role: 'follower', ...log } },
+        { nodeId: 3, value: { role: 'follower', ...log } },
+      ],
+      elections: [{ term: 0, leaderId: 1, cause: 'created' }],
+    })
+    const { replicas } = await scene.call('GET /raft', METADATA)
+    const roles = replicas.map(answer => answer.silence ?? answer.value!.role)
+    expect(roles.sort()).toEqual(['follower', 'follower', 'leader'])
+  }))
+
+test('elections name their causes, outlive their winners, and a broker that returns adds none', () =>
+  playOnThree(async scene => {
+    const { cluster } = scene
+    const elections = async () => (await scene.on(3).call('GET /raft', ORDERS)).elections
+    cluster.hosts.get(1)!.kill()
+    await cluster.pause(2_000)
+    const lost = { term: 1, leaderId: 2, cause: 'lost', formerLeaderId: 1 }
+    await cluster.start(1)
+    await cluster.pause(1_000)
+    expect(await elections()).toMatchObject([lost, { term: 0 }])
+    expect((await elections())[0]!.durationMs).toSatisfy(ms => ms > 0 && ms < 500)
+    await cluster.brokers.get(2)!.close()
+    expect(await elections()).toMatchObject([{ term: 2, cause: 'transfer', formerLeaderId: 2 }, lost, {}])
+  }))
+
+test('without a majority, the last broker shows its own log, and why it no longer leads', () =>
+  playOnThree(async scene => {
+    const { cluster } = scene
+    for (const nodeId of [2, 3]) cluster.hosts.get(nodeId)!.kill()
+    await cluster.pause(3_000)
+    expect((await scene.call('GET /raft', ORDERS)).replicas).toMatchObject([
+      { value: { leaderId: -1, committedEnd: 3, vacancy: { cause: 'isolated' } } },
+      { silence: 'down' },
+      { silence: 'down' },
+    ])
+    expect(await scene.call('GET /replicas', {})).toMatchObject({ total: 3, leaderless: 3 })
+    await cluster.start(2)
+    await cluster.pause(2_000)
+    const [election] = (await scene.call('GET /raft', ORDERS)).elections
+    expect(election).toMatchObject({ cause: 'isolated', formerLeaderId: 1 })
+    expect(election!.durationMs).toBeGreaterThan(2_000)
+  }))
+
+test('the list has troubled partitions first, and can be filtered and paged', () =>
+  playOnThree(async scene => {
+    await scene.cluster.createTopic('zebras', [[3]])
+    await scene.cluster.createTopic('apples', [[1]])
+    scene.cluster.hosts.get(3)!.kill()
+    await scene.cluster.pause(5_000)
+    const names = async (input: object) =>
+      (await scene.call('GET /replicas', input)).rows.map(({ topic, partition }) => `${topic}-${partition}`)
+    expect(await names({})).toEqual(['zebras-0', 'orders-0', 'orders-1', '__cluster_metadata-0', 'apples-0'])
+    expect(await names({ skip: 2, limit: 2 })).toEqual(['orders-1', '__cluster_metadata-0'])
+    expect(await scene.call('GET /replicas', { filter: 'ORD', limit: 1 })).toMatchObject({
+      total: 2,
+      underReplicated: 2,
+      rows: [{ replicas: [{ value: { committedEnd: 3 } }, { nodeId: 2 }, { nodeId: 3, silence: 'down' }] }],
+    })
+  }))
+
+test('a user sees only the topics that it may describe, and the metadata log only with the cluster', () =>
+  ConsoleScene.play(
+    async scene => {
+      for (const name of ['orders', 'salaries']) await scene.createTopic(name)
+      const ann = scene.as('ann')
+      expect(await ann.call('GET /replicas', {})).toMatchObject({ total: 1, rows: [ORDERS] })
+      expect(await ann.call('GET /raft', ORDERS)).toMatchObject({ voters: [1] })
+      for (const name of [METADATA, { topic: 'salaries', partition: 0 }, { topic: 'none', partition: 0 }])
+        await expect(ann.call('GET /raft', name)).rejects.toMatchObject({ status: 403 })
+      await expect(ann.call('GET /raft', { ...ORDERS, partition: 1 })).rejects.toMatchObject({ status: 404 })
+    },
+    { users: { ann: ['READ TOPIC orders'] } },
+  ))

@@ -1,0 +1,98 @@
+import { expect, test } from 'vitest'
+import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { Producer } from '../../../client/producer.ts'
+import { CreateTopics } from '../../../protocol/messages/create-topics.ts'
+
+const ORDERS = { topic: 'orders', partition: 0 }
+const MINUTE = 60_000
+
+/** Creates `orders`, with a segment for each age. All its records have the same key. */
+async function fill({ cluster }: ConsoleScene, config: Record<string, string>, agesMs: readonly number[]) {
+  const configs = Object.entries({ 'segment.ms': '1', ...config }).map(([name, value]) => ({ name, value }))
+  const topic = { name: 'orders', numPartitions: 1, replicationFactor: 1, assignments: [], configs }
+  await cluster.ask(1, CreateTopics, { topics: [topic], timeoutMs: 5_000 })
+  await cluster.client.requireTopic('orders')
+  const producer = new Producer(cluster.client)
+  const now = cluster.client.clock.wall()
+  for (const ageMs of agesMs) {
+    const record = { key: Buffer.from('k'), value: Buffer.from('v'), headers: [], timestamp: now - ageMs }
+    await producer.send('orders', record)
+    await producer.flush()
+  }
+}
+
+async function logOf(scene: ConsoleScene) {
+  const { log } = await scene.call('GET /segments', ORDERS)
+  if (log.silence) throw new Error(log.message)
+  return log.value!
+}
+
+test('retention takes what was forecast, at the time that was forecast', () =>
+  ConsoleScene.play(async scene => {
+    // The second record is not too old yet, but it will be at the next check.
+    await fill(scene, { 'retention.ms': `${60 * MINUTE}` }, [
+      90 * MINUTE,
+      60 * MINUTE - 10_000,
+      20 * MINUTE,
+      0,
+    ])
+    const { segments, retention } = await logOf(scene)
+    expect(segments.map(({ baseOffset, endOffset }) => `${baseOffset}-${endOffset}`).join()).toBe(
+      '0-1,1-2,2-3,3-4',
+    )
+    expect(retention).toMatchObject({ nextStartOffset: 2, ms: 60 * MINUTE, bytes: null })
+    expect(retention!.expiresInMs! / MINUTE).toBeCloseTo(40, 1)
+    await scene.cluster.pause(retention!.nextRoundInMs - 500)
+    expect((await logOf(scene)).startOffset).toBe(0)
+    await scene.cluster.pause(1_000)
+    expect((await logOf(scene)).segments.map(({ baseOffset }) => baseOffset)).toEqual([2, 3])
+  }))
+
+test('a compacted log shows what waits for the cleaner, and then how far it is cleaned', () =>
+  ConsoleScene.play(async scene => {
+    await fill(scene, { 'cleanup.policy': 'compact' }, [200, 100, 0])
+    expect(await logOf(scene)).toMatchObject({ retention: null, compaction: { dirtyRatio: 1, isDue: true } })
+    await scene.cluster.pause(20_000)
+    expect((await logOf(scene)).compaction).toMatchObject({ cleanedTo: 2, dirtyBytes: 0, isDue: false })
+  }))
+
+test('the segments in the middle of a long log are shown as one', () =>
+  ConsoleScene.play(async scene => {
+    await fill(
+      scene,
+      { 'retention.ms': '-1' },
+      Array.from({ length: 205 }, (_, index) => 10 * (205 - index)),
+    )
+    const { segments, sizeBytes, retention } = await logOf(scene)
+    expect([segments.length, segments[100]]).toMatchObject([
+      201,
+      { baseOffset: 100, endOffset: 105, count: 5 },
+    ])
+    expect(segments.reduce((sum, { bytes }) => sum + bytes, 0)).toBe(sizeBytes)
+    expect(retention).toMatchObject({ nextStartOffset: 0, expiresInMs: null, ms: null })
+  }))
+
+test('looking at the engines opens none, and any broker shows those of another', () =>
+  ConsoleScene.play(
+    async scene => {
+      const engines = async () => (await scene.call('GET /engines', { broker: 2 })).engines
+      expect(await engines()).toEqual({ nodeId: 2, value: [] })
+      expect(await engines()).toEqual({ nodeId: 2, value: [] })
+      await scene.cluster.brokers.get(2)!.context.store.open()
+      expect(await engines()).toMatchObject({ value: [{ holds: 'keys', shape: { kind: 'lsm' } }] })
+      scene.cluster.hosts.get(2)!.kill()
+      expect(await engines()).toMatchObject({ silence: 'down' })
+    },
+    { brokers: 3 },
+  ))
+
+test('segments need the right to see the settings of their topic, and engines that for the cluster', () =>
+  ConsoleScene.play(
+    async scene => {
+      await scene.createTopic('orders')
+      await expect(scene.as('ann').call('GET /segments', ORDERS)).rejects.toMatchObject({ status: 403 })
+      expect(await scene.as('bob').call('GET /segments', ORDERS)).toMatchObject({ brokers: [1] })
+      await expect(scene.as('bob').call('GET /engines', {})).rejects.toMatchObject({ status: 403 })
+    },
+    { users: { ann: ['READ TOPIC orders'], bob: ['READ TOPIC orders', 'DESCRIBE_CONFIGS TOPIC orders'] } },
+  ))

@@ -1,0 +1,36 @@
+/** The routes of the page "Storage". Each shows one broker, because replicas differ in their files. */
+import * as v from 'valibot'
+import { Operation } from '../../../security/acl.ts'
+import { natural } from '../listing.ts'
+import { onCluster, route } from '../route.ts'
+import { onLog, PARTITION, requirePartition } from './partition.ts'
+
+export const storageRoutes = {
+  'GET /segments': route({
+    summary: 'Lists the segments of a replica, and tells what retention and compaction do next.',
+    input: v.strictObject({
+      ...PARTITION,
+      broker: v.optional(v.pipe(natural, v.description('By default, the leader.'))),
+    }),
+    // The answer has the settings for retention.
+    right: ({ topic }) => [onLog(topic), onLog(topic, Operation.DESCRIBE_CONFIGS)],
+    async serve({ broker, ...name }, { host }) {
+      const { leaderId, voters, learners } = await requirePartition(host, name)
+      const brokers = [...voters, ...learners].sort((a, b) => a - b)
+      const { nodeId: own } = host.membership
+      const nodeId =
+        [broker, leaderId, own].find(id => id !== undefined && brokers.includes(id)) ?? brokers[0]!
+      return { ...name, brokers, leaderId, log: await host.insight.ask(nodeId, 'segments', name) }
+    },
+  }),
+
+  'GET /engines': route({
+    summary: 'Describes the open storage engines of a broker.',
+    input: v.strictObject({ broker: v.optional(v.pipe(natural, v.description('By default, this one.'))) }),
+    right: () => [onCluster()],
+    async serve({ broker }, { host: { insight, membership } }) {
+      const brokers = membership.members().map(({ nodeId }) => nodeId)
+      return { brokers, engines: await insight.ask(broker ?? membership.nodeId, 'engines', undefined) }
+    },
+  }),
+}

@@ -1,0 +1,32 @@
+import { expect } from 'vitest'
+import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
+
+const HOUR = 3_600_000
+
+test('an operator reads what retention takes next, and how full an engine is', async ({ site }) => {
+  const broker = await site.broker({
+    topics: ['apples', { name: 'orders', config: { 'retention.ms': 24 * HOUR, 'segment.ms': 1_000 } }],
+    config: { 'loggerhead.offsets.engine': 'btree', 'loggerhead.retention.initial.delay.ms': 300_000 },
+  })
+  for (const hours of [30, 26, 2, 0])
+    await broker.produce('orders', [{ value: 'x'.repeat(1_000), timestamp: Date.now() - hours * HOUR }])
+  const page = await site.open(broker, 'storage')
+  await page.getByText('This log has no records yet').waitFor()
+  await page.getByRole('link', { name: 'orders-0' }).press('Enter')
+  const retention = page.getByRole('region', { name: 'Retention' })
+  await retention.getByText('takes 2 segments with 2.09 KiB.').waitFor()
+  expect(await retention.textContent()).toContain('The log then begins at offset 2.')
+  await page.getByText('All segments').press('Enter')
+  const rows = page.getByRole('table', { name: 'Segments' }).getByRole('row')
+  expect(await rows.filter({ hasText: 'retention takes it next' }).count()).toBe(2)
+  expect(broker.topic('orders')!.partitions[0]).toMatchObject({ startOffset: 0, endOffset: 4 })
+  await expectAccessible(page)
+  await expectFitsPhone(page)
+
+  await page.getByRole('link', { name: 'Engines' }).click()
+  await page.getByText('No engine is open').waitFor()
+  await broker.kv.put('colour', 'green')
+  await page.getByRole('list', { name: 'Levels' }).getByText('1 page').waitFor()
+  await expectAccessible(page)
+  await expectFitsPhone(page)
+})

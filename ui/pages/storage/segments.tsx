@@ -1,0 +1,155 @@
+/** Draws the segments of a log to scale, and says what retention and compaction do with them next. */
+import type { Output } from '../../data/api.ts'
+import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../../parts/format.ts'
+import { Empty } from '../../parts/layout.tsx'
+import { Table } from '../../parts/table.tsx'
+
+type Log = NonNullable<Extract<Output<'GET /segments'>['log'], { value: unknown }>['value']>
+type Segment = Log['segments'][number]
+
+const STATES = {
+  deleted: 'before the log start',
+  expired: 'retention takes it next',
+  cleaned: 'compacted',
+  sealed: 'sealed',
+  active: 'active',
+}
+
+function stateOf(segment: Segment, log: Log, isLeader: boolean): keyof typeof STATES {
+  const { endOffset, bytes } = segment
+  const isActive = segment === log.segments.at(-1)
+  if (isActive && bytes === 0) return 'active'
+  if (endOffset <= log.startOffset) return 'deleted'
+  if (isLeader && endOffset <= (log.retention?.nextStartOffset ?? 0)) return 'expired'
+  if (isActive) return 'active'
+  return endOffset <= (log.compaction?.cleanedTo ?? 0) ? 'cleaned' : 'sealed'
+}
+
+export function Segments({ log, isLeader }: { log: Log; isLeader: boolean }) {
+  const segments = log.segments.map(segment => ({ ...segment, state: stateOf(segment, log, isLeader) }))
+  if (log.endOffset === 0)
+    return (
+      <Empty icon="storage" title="This log has no records yet">
+        The first record creates its first segment, which can grow to {formatBytes(log.segmentBytes)}.
+      </Empty>
+    )
+  const expired = segments.filter(({ state }) => state === 'expired')
+  const present = Object.entries(STATES).filter(([name]) => segments.some(({ state }) => state === name))
+  const summary = `${plural(sumOf(segments, 'count'), 'segment')} with ${formatBytes(log.sizeBytes)}`
+  return (
+    <>
+      <figure class="storage-log">
+        <div class="storage-strip" role="img" aria-label={summary}>
+          {segments.map(({ baseOffset, bytes, count, state }) => (
+            <span
+              key={baseOffset}
+              class={`storage-${state}`}
+              style={{ flexGrow: Math.max(1, bytes) }}
+              title={`${plural(count, 'segment')} from offset ${formatCount(baseOffset)}, ${formatBytes(bytes)}`}
+            >
+              <span>{formatBytes(bytes)}</span>
+            </span>
+          ))}
+        </div>
+        <figcaption class="muted">
+          <span>offset {formatCount(segments[0]?.baseOffset)}</span>
+          <span>{summary}</span>
+          <span>offset {formatCount(log.endOffset)}</span>
+        </figcaption>
+      </figure>
+      <p class="storage-legend muted">
+        {present.map(([name, text]) => (
+          <span key={name} class={`storage-${name}`}>
+            {text}
+          </span>
+        ))}
+      </p>
+      <div class="storage-notes">
+        <Note title="Retention" sentences={retentionOf(log, expired, isLeader)} />
+        <Note title="Compaction" sentences={compactionOf(log)} />
+      </div>
+      <details class="storage-files">
+        <summary>All segments</summary>
+        <SegmentTable segments={segments} />
+      </details>
+    </>
+  )
+}
+
+function Note({ title, sentences: [first, ...rest] }: { title: string; sentences: string[] }) {
+  return (
+    <section aria-label={title}>
+      <h3 class="muted">{title}</h3>
+      <strong>{first}</strong>
+      <p class="muted">{rest.join(' ')}</p>
+    </section>
+  )
+}
+
+function SegmentTable({ segments }: { segments: (Segment & { state: keyof typeof STATES })[] }) {
+  return (
+    <Table
+      label="Segments"
+      rows={segments}
+      keyOf={({ baseOffset }) => baseOffset}
+      columns={[
+        { title: 'From offset', kind: 'number', cell: ({ baseOffset }) => formatCount(baseOffset) },
+        { title: 'Offsets', kind: 'number', cell: row => formatCount(row.endOffset - row.baseOffset) },
+        { title: 'Size', kind: 'number', cell: ({ bytes }) => formatBytes(bytes) },
+        { title: 'Newest record', cell: ({ newestTimestamp }) => formatTime(newestTimestamp) },
+        {
+          title: 'State',
+          kind: 'wide',
+          cell: ({ state, count }) => (count > 1 ? plural(count, 'more segment') : STATES[state]),
+        },
+      ]}
+    />
+  )
+}
+
+function retentionOf(
+  { retention, sizeBytes }: Log,
+  expired: readonly Segment[],
+  isLeader: boolean,
+): string[] {
+  if (!retention) return ['Retention deletes nothing here.', 'The cleanup.policy does not include delete.']
+  const { ms, bytes, expiresInMs, nextRoundInMs, nextStartOffset } = retention
+  const limits = [
+    ms !== null && `its newest record is ${formatDuration(ms)} old (retention.ms)`,
+    bytes !== null && `the log has ${formatBytes(bytes)} without it (retention.bytes)`,
+  ].filter(Boolean)
+  if (limits.length === 0) return ['Retention keeps everything.', 'It has no limit of age or size.']
+  const rule = `The oldest segment goes when ${limits.join(', or when ')}.`
+  if (!isLeader) return ['This replica deletes what its leader has deleted.', rule]
+  const check = `in ${formatDuration(Math.max(1_000, nextRoundInMs))}`
+  if (expired.length > 0) {
+    const taken = `${plural(sumOf(expired, 'count'), 'segment')} with ${formatBytes(sumOf(expired, 'bytes'))}`
+    const start = `The log then begins at offset ${formatCount(nextStartOffset)}.`
+    return [`The next check, ${check}, takes ${taken}.`, start, rule]
+  }
+  const next = `The next check is ${check}.`
+  if (expiresInMs === null) return [`Nothing is due. The log has ${formatBytes(sizeBytes)}.`, rule, next]
+  return [`The oldest segment expires in ${formatDuration(Math.max(0, expiresInMs))}.`, rule, next]
+}
+
+function compactionOf({ compaction, startOffset }: Log): string[] {
+  if (!compaction)
+    return ['This log is not compacted.', 'It keeps all records of a key until retention takes them.']
+  const { isEnabled, cleanedTo, dirtyBytes, dirtyRatio, dirtyRatioMin, isDue } = compaction
+  const percent = (ratio: number) => `${Math.round(100 * ratio)} %`
+  const cleaned =
+    cleanedTo > startOffset
+      ? `Below offset ${formatCount(cleanedTo)}, each key has at most one record.`
+      : 'Nothing is compacted yet.'
+  if (!isEnabled) return [cleaned, 'The cleaner is off (log.cleaner.enable).']
+  if (dirtyBytes === 0) return [cleaned, 'No segment waits for the cleaner. It never changes the active one.']
+  const dirty = `${formatBytes(dirtyBytes)} wait for the cleaner, which is ${percent(dirtyRatio)} of what it may rewrite.`
+  const next = isDue
+    ? 'A round is due.'
+    : `It begins above ${percent(dirtyRatioMin)} (min.cleanable.dirty.ratio).`
+  return [cleaned, dirty, next]
+}
+
+function sumOf(segments: readonly Segment[], field: 'count' | 'bytes'): number {
+  return segments.reduce((sum, segment) => sum + segment[field], 0)
+}
