@@ -180,7 +180,7 @@ describe('a service', () => {
   })
 
   test('reaches the broker and the cluster only through its host', () => {
-    const interfaces = [
+    const seams = [
       'broker/internal-topics/internal-topic',
       'broker/internal-topics/shared-log',
       'broker/kv/kv-node',
@@ -192,9 +192,7 @@ describe('a service', () => {
     ].map(name => `src/${name}.ts`)
     const findings = ofServices.flatMap(file =>
       file.imports
-        .filter(
-          ({ path = '' }) => /^src\/(broker|cluster|coordinator)\//.test(path) && !interfaces.includes(path),
-        )
+        .filter(({ path = '' }) => /^src\/(broker|cluster|coordinator)\//.test(path) && !seams.includes(path))
         // The types of the views are those of `host.insight`.
         .filter(({ path = '', isTypeOnly }) => !(isTypeOnly && path.startsWith('src/broker/insight/')))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
