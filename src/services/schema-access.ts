@@ -20,6 +20,11 @@ export interface SchemaAccess {
   /** Calls the REST API without a socket. Do not change the result, which the registry may share. */
   request<Result>(method: string, url: string, body?: object): Promise<Result>
   /**
+   * Waits up to a second until this broker has all earlier writes, and resolves with whether it has. Later
+   * GET requests then ask no leader. So they are quick, and work without a majority.
+   */
+  catchUp(): Promise<boolean>
+  /**
    * Decodes the keys or the values of records of a topic. One that names no schema yields undefined. A thread
    * gets a copy of the payloads, so they should have at most about a mebibyte together.
    */

@@ -165,7 +165,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   kv(): Promise<KvNode>
   /**
    * Throws an `HttpError` with status 403 unless a caller could use a port, such as `kv`.
-   * Only such a caller may see the data of the service behind it.
+   * Only such a caller may see the data of that port's service.
    */
   requireReach(port: string, principal: Principal): void
   /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */

@@ -10,6 +10,7 @@ import { partitionReaders } from './record-readers.ts'
 import { partition, partitions, raft, replicas } from './replicas.ts'
 import { engines, segments } from './storage.ts'
 import type { View } from './view.ts'
+import { watchers } from './watchers.ts'
 
 export const VIEWS = {
   /** Shows that the broker answers. */
@@ -25,4 +26,5 @@ export const VIEWS = {
   raft,
   segments,
   engines,
+  watchers,
 } satisfies Record<string, View>

@@ -1,5 +1,7 @@
 /** `loggerhead schema …`: manages the schemas in any registry that has the REST API of Confluent's. */
+
 import { type Command, Option } from 'commander'
+import { path } from '../../schemas/registry-path.ts'
 import { LEVELS, MODES, readConfig } from '../../services/registry/state/config.ts'
 import { isContext } from '../../services/registry/state/subjects.ts'
 import { isConfirmed } from '../confirm.ts'
@@ -9,7 +11,7 @@ import { printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
 import { collect, parsePair } from '../repeated.ts'
 import { connectRegistry } from '../schemas/connect.ts'
-import { path, type RegistryClient, type Version } from '../schemas/registry-client.ts'
+import type { RegistryClient, Version } from '../schemas/registry-client.ts'
 import { withRegistryOption } from '../schemas/registry-options.ts'
 import { checkSchema, createSchema, noteIfEmpty } from '../schemas/schema-files.ts'
 import { exportSchemas, importSchemas } from '../schemas/transfer.ts'

@@ -4,8 +4,10 @@
  * Any binary value may begin like one with a schema. So unless the user has asked for decoding, a value that
  * cannot be decoded is printed as it is, and nothing fails.
  */
+
 import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
 import { budgetFor, type Decoded, parseStored, RecordDecoder } from '../../schemas/record-decoder.ts'
+import { path } from '../../schemas/registry-path.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
 import { Code } from '../../services/registry/state/errors.ts'
 import { REGISTRY_URL } from '../connect/client-settings.ts'
@@ -13,7 +15,7 @@ import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options
 import { InputError, UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 import { connectRegistry, hasRegistry, registrySettingsFor } from './connect.ts'
-import { path, type RegistryClient, type Version } from './registry-client.ts'
+import type { RegistryClient, Version } from './registry-client.ts'
 import { UnfitRecordError } from './registry-options.ts'
 
 /** Returns a key or a value that names a schema as JSON, or undefined if it is to be printed as it is. */

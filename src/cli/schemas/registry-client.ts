@@ -1,7 +1,9 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
+
 import { sendRequest } from '../../base/node/http/http-client.ts'
 import { type TlsClient, TlsError } from '../../base/tls.ts'
 import type { Dependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
+import { path } from '../../schemas/registry-path.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
 import { InputError } from '../failure.ts'
 
@@ -57,11 +59,6 @@ const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 const NOT_CONNECTED = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(?:HOST|NET)UNREACH)$/
 /** The most entries that a registry returns for `/schemas`. */
 const PAGE_ENTRIES = 1_000
-
-/** Escapes the values in a path, and removes a slash at its end: the scope '' leaves only `/config`. */
-export function path(texts: TemplateStringsArray, ...values: readonly (string | number | boolean)[]): string {
-  return String.raw(texts, ...values.map(value => encodeURIComponent(value))).replace(/\/(?=\?|$)/, '')
-}
 
 /** Its methods reject with a `RegistryRefusal`, or with an `InputError` if no registry answers. */
 export class RegistryClient {

@@ -2,12 +2,14 @@
  * `loggerhead schema create` and `check`: read a schema from a file, together with the files that it imports.
  * An imported file has the subject that Confluent's serializers give it, which is its path in the import.
  */
+
 import { dirname, extname, join, resolve } from 'node:path'
 import { readWhole } from '../../base/disk.ts'
 import { isJsonObject, JsonError, JsonParser } from '../../base/json/json-parser.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { Budget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'
 import { loadFormat } from '../../schemas/formats.ts'
+import { path } from '../../schemas/registry-path.ts'
 import { type Config, demandOf } from '../../services/registry/state/config.ts'
 import { Code } from '../../services/registry/state/errors.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
@@ -18,7 +20,6 @@ import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import {
   type Definition,
-  path,
   type Reference,
   type RegistryClient,
   RegistryRefusal,

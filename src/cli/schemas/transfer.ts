@@ -7,8 +7,10 @@
  * - An import writes only what the registry lacks, so it can be run again after any step.
  * - It writes nothing if the registry has another schema under one of its ids or versions.
  */
+
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
+import { path } from '../../schemas/registry-path.ts'
 import { contextOf, GLOBAL_SCOPE, joinSubject, qualify } from '../../services/registry/state/subjects.ts'
 import type { ClusterOptions } from '../connect/cluster-options.ts'
 import { InputError } from '../failure.ts'
@@ -19,7 +21,6 @@ import type { Terminal } from '../terminal.ts'
 import {
   type Definition,
   keyOf,
-  path,
   type RegistryClient,
   RegistryRefusal,
   type Version,

@@ -38,6 +38,11 @@ export class KeyRights {
     )
   }
 
+  /** Returns the keys that a user may read, in their order. */
+  readableBy(user: string): readonly Span[] {
+    return this.#rightsOf(user).read
+  }
+
   #rightsOf(user: string): Rights {
     // Nothing is remembered of names that the store does not know, because clients could think of many.
     if (!this.#access.users.has(user)) return NOTHING

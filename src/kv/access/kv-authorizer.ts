@@ -5,6 +5,8 @@
  */
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcHeaders } from '../../base/rpc.ts'
 import { KvError } from '../errors.ts'
+import type { Span } from '../mvcc/keys.ts'
+import { ALL_KEYS } from '../mvcc/spans.ts'
 import type { Accounts } from './accounts.ts'
 import { KeyRights, ROOT } from './key-rights.ts'
 
@@ -17,6 +19,8 @@ export interface ClientRights {
   readonly user: string | undefined
   readonly isRoot: boolean
   readonly roles: readonly string[]
+  /** The keys for which `requireRead` throws nothing, in their order. */
+  readonly readable: readonly Span[]
   requireLogin(): void
   requireRoot(): void
   requireRead(key: Buffer, rangeEnd?: Buffer): void
@@ -29,6 +33,7 @@ export const ALL_RIGHTS: ClientRights = {
   user: undefined,
   isRoot: true,
   roles: [],
+  readable: [ALL_KEYS],
   requireLogin: allow,
   requireRoot: allow,
   requireRead: allow,
@@ -114,6 +119,11 @@ class UserRights implements ClientRights {
     return this.#accounts.access.users.get(this.user ?? '') ?? []
   }
 
+  get readable(): readonly Span[] {
+    if (this.user === undefined || this.#isDeleted) return []
+    return this.isRoot || this.#sharesKeys ? [ALL_KEYS] : this.#keyRights.readableBy(this.user)
+  }
+
   requireLogin(): void {
     if (this.user === undefined || this.#isDeleted) this.#deny()
   }
@@ -130,6 +140,10 @@ class UserRights implements ClientRights {
     this.#require('write', key, rangeEnd)
   }
 
+  get #sharesKeys(): boolean {
+    return this.#accounts.sharesKeys && !this.#accounts.access.isEnabled
+  }
+
   get #isDeleted(): boolean {
     return this.#couldLogIn && !this.#accounts.canLogIn(this.user!)
   }
@@ -137,7 +151,7 @@ class UserRights implements ClientRights {
   #require(kind: 'read' | 'write', key: Buffer, rangeEnd: Buffer): void {
     if (this.isRoot) return
     this.requireLogin()
-    if (this.#accounts.sharesKeys && !this.#accounts.access.isEnabled) return
+    if (this.#sharesKeys) return
     if (!this.#keyRights.allows(this.user!, kind, key, rangeEnd)) this.#deny()
   }
 

@@ -47,9 +47,9 @@ export class Operations implements RegionAdmin {
     this.#options = options
   }
 
-  async list(): Promise<RegionStatus[]> {
+  async list({ isLocal = false } = {}): Promise<RegionStatus[]> {
     const { network, commits } = this.#options
-    const { pieces } = await this.#currentMap()
+    const { pieces } = await (isLocal ? commits.router.map() : this.#currentMap())
     const reports = new Map<number, Report | undefined>()
     await forEachConcurrently(AT_ONCE, pieces, async ({ region }) => {
       reports.set(region, await this.describe(region).catch(() => undefined))

@@ -18,8 +18,11 @@ export interface RegionStatus {
 }
 
 export interface RegionAdmin {
-  /** Returns the regions in the order of their keys. A store that was never split has one. */
-  list(): Promise<RegionStatus[]>
+  /**
+   * Returns the regions in the order of their keys. A store that was never split has one. With `isLocal`,
+   * they are those that this broker knows, which needs no leader.
+   */
+  list(options?: { isLocal: boolean }): Promise<RegionStatus[]>
   /**
    * Gives the keys of a region from `key` on to a new region, and returns its id. Throws REGION_EXISTS if a
    * region begins there, and REGIONS_NEED_UPGRADE below feature level 11.

@@ -112,6 +112,10 @@ export class Watches {
     return this.#watchers.size
   }
 
+  get all(): IteratorObject<Pick<Watcher, 'span'>> {
+    return this.#watchers.values()
+  }
+
   /** Revision that the watchers have reached that are up to date; 0 if each lane has its own. */
   get revision(): number {
     return this.#isSplit ? 0 : this.#feed.revision

@@ -18,7 +18,7 @@ import { authenticate } from './sessions.ts'
 
 const PREFIX = '/api/v1'
 /** The fields of an input that name what is changed. The others may have passwords or records. */
-const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'user', 'broker']
+const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'key', 'user', 'broker']
 
 type Caller = Pick<Call, 'principal' | 'request' | 'signal'>
 

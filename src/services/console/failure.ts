@@ -2,6 +2,7 @@
 import { isError } from '../../base/built-ins.ts'
 import { HttpError } from '../../base/http.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
+import { KvError, Status } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { statusOf } from '../router.ts'
 import type { Failure, Host } from './route.ts'
@@ -15,11 +16,21 @@ const ERRORS: Readonly<Record<number, string>> = {
   503: 'UNAVAILABLE',
 }
 
+const STORE_STATUSES: Readonly<Record<number, number>> = {
+  [Status.RESOURCE_EXHAUSTED]: 429,
+  [Status.UNAVAILABLE]: 503,
+  [Status.DATA_LOSS]: 503,
+}
+
 /** Returns what the caller learns of an error. The message of a bug may have secrets, and is only logged. */
 export function failureOf(error: unknown, { logger }: Host): Failure & { status: number } {
   if (error instanceof HttpError) return { status: error.response.status, ...bodyOf(error) }
   if (error instanceof KafkaError)
     return { status: statusOfKafka(error), error: error.error, message: error.message }
+  if (error instanceof KvError) {
+    const message = error.message.replace(/^etcdserver: /, '')
+    return { status: STORE_STATUSES[error.code] ?? 400, error: error.error, message }
+  }
   if (error instanceof ConnectionError) {
     const name = error.code === 'ETIMEDOUT' ? 'REQUEST_TIMED_OUT' : 'BROKER_NOT_AVAILABLE'
     return { status: 503, error: name, message: error.message }

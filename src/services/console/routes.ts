@@ -1,15 +1,19 @@
 /** The list of all routes under `/api/v1`. The page imports its type. */
 import { configRoutes } from './admin/configs.ts'
+import { keyRoutes } from './keys/keys.ts'
+import { storeRoutes } from './keys/store-state.ts'
 import { liveRoutes } from './live.ts'
 import { openApiRoutes } from './openapi.ts'
 import { raftRoutes } from './replicas/raft.ts'
 import { storageRoutes } from './replicas/storage.ts'
+import { schemaRoutes } from './schemas.ts'
 import { sessionRoutes } from './sessions.ts'
 import { rebalanceRoutes } from './why/rebalances.ts'
 import { recordWayRoutes } from './why/record.ts'
 
 export const ROUTES = {
   ...configRoutes,
+  ...keyRoutes,
   ...liveRoutes,
   ...openApiRoutes,
   ...rebalanceRoutes,
@@ -17,4 +21,7 @@ export const ROUTES = {
   ...raftRoutes,
   ...sessionRoutes,
   ...storageRoutes,
+  ...schemaRoutes,
+  ...sessionRoutes,
+  ...storeRoutes,
 }

@@ -1,6 +1,8 @@
 /** Implements `SchemaAccess`: the registry as another service of this broker uses it for one caller. */
+import { type Clock, withinTime } from '../../base/clock.ts'
 import { HttpError } from '../../base/http.ts'
 import { NO_BODY } from '../../base/http-exchange.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { decodePayloads, encodePayload, type KeyedSource } from '../../schemas/tasks.ts'
 import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
 import { json } from '../router.ts'
@@ -15,9 +17,12 @@ import { LATEST } from './state/schema-definition.ts'
 import type { StoredSchema } from './state/state.ts'
 import { qualify } from './state/subjects.ts'
 
+const CATCH_UP_MS = 1_000
+
 type SchemaId = number | string
 
 export interface RegistryAccessOptions {
+  readonly clock: Clock
   readonly parts: Parts
   readonly analyzer: ThreadedAnalyzer
   readonly rights: Rights
@@ -28,13 +33,15 @@ export interface RegistryAccessOptions {
 
 export class RegistryAccess implements SchemaAccess {
   readonly #options: RegistryAccessOptions
+  #readsLocally = false
 
   constructor(options: RegistryAccessOptions) {
     this.#options = options
   }
 
   request<Result>(method: string, url: string, fields?: object): Promise<Result> {
-    const { parts, rights, signal } = this.#options
+    const { rights, signal } = this.#options
+    const parts = method === 'GET' && this.#readsLocally ? local(this.#options.parts) : this.#options.parts
     const read = async (bytesMax: number) => {
       const bytes = Buffer.from(JSON.stringify(fields ?? null))
       if (bytes.length <= bytesMax) return bytes
@@ -42,6 +49,19 @@ export class RegistryAccess implements SchemaAccess {
     }
     const request = { method, url, signal, header: () => undefined, body: { ...NO_BODY, read } }
     return this.#explaining(() => callRoute(request, rights, parts) as Promise<Result>)
+  }
+
+  async catchUp(): Promise<boolean> {
+    const { parts, clock } = this.#options
+    this.#readsLocally = true
+    const late = () => new KafkaError('REQUEST_TIMED_OUT')
+    try {
+      await withinTime(clock, CATCH_UP_MS, parts.store.sync(), late, 'catch-up-schemas')
+      return true
+    } catch (error) {
+      if (error instanceof KafkaError) return false
+      throw error
+    }
   }
 
   toJson(topic: string, part: RecordPart, records: readonly TaggedRecord[]) {
@@ -119,5 +139,21 @@ export class RegistryAccess implements SchemaAccess {
       const [name = 'BAD_REQUEST'] = Object.entries(Code).find(([, code]) => code === error.code) ?? []
       throw new HttpError(json(error.status, { error: name, message: error.message }))
     }
+  }
+}
+
+/** Returns the parts with a store whose reads ask no leader. */
+function local({ store, ...parts }: Parts): Parts {
+  const read: Parts['store']['read'] = (look, options) =>
+    store.read(look, { signal: options?.signal, isFresh: true })
+  return {
+    ...parts,
+    store: {
+      peek: find => store.peek(find),
+      read,
+      sync: () => store.sync(),
+      view: store.view,
+      write: command => store.write(command),
+    },
   }
 }

@@ -54,7 +54,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
       if (error) onError(error)
     }),
     schemasFor: (principal, signal) =>
-      new RegistryAccess({ parts, analyzer, rights: new Rights(host, principal), signal, onError }),
+      new RegistryAccess({ clock, parts, analyzer, rights: new Rights(host, principal), signal, onError }),
     needsLogin: () => host.needsLogin,
     serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),

@@ -2,9 +2,8 @@
 
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
-import { KvError } from '../../../kv/errors.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
-import type { KvStore } from '../../../kv/server/kv-store.ts'
+import { grantLease } from '../../../kv/server/grant-lease.ts'
 import {
   bool,
   bytes,
@@ -36,9 +35,6 @@ export const LeaseTimeToLiveResponse = {
 }
 export const LeaseLeasesResponse = { header, leases: repeated(message(2, LeaseRequest)) }
 
-/** A shorter time would end before a new leader could renew the lease. */
-const TTL_MIN = 2
-const TTL_MAX = 9_000_000_000
 /** Number of renewals that are under way: those of one stream, and those of all. */
 const BATCH_MAX = 256
 const RENEWALS_MAX = 16 * BATCH_MAX
@@ -112,22 +108,4 @@ async function* batchesOf<T>(requests: AsyncIterable<T>, pause: () => Promise<vo
     }
     yield batch
   }
-}
-
-/** Grants a lease for a time in seconds. Without an id, the lease gets a random one. */
-export async function grantLease(
-  store: KvStore,
-  random: Random,
-  wanted: { readonly ttl: number; readonly id?: bigint },
-): Promise<{ readonly id: bigint; readonly ttl: number }> {
-  if (wanted.ttl > TTL_MAX) throw new KvError('LEASE_TTL_TOO_LARGE')
-  const id = wanted.id || newLeaseId(random)
-  const ttl = Math.max(wanted.ttl, TTL_MIN)
-  await store.propose({ grant: { lease: id, ttl } })
-  return { id, ttl }
-}
-
-/** Returns a random positive id. */
-function newLeaseId(random: Random): bigint {
-  return BigInt.asUintN(63, random.bytes(8).readBigUInt64BE()) || 1n
 }

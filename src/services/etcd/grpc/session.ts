@@ -6,8 +6,8 @@
  */
 import type { Random } from '../../../base/random.ts'
 import { KvError, Status } from '../../../kv/errors.ts'
+import { grantLease } from '../../../kv/server/grant-lease.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
-import { grantLease } from './lease-service.ts'
 
 /** Time to live of a lease that the client leaves to the server, in seconds. */
 const TTL = 60

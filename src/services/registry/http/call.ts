@@ -17,7 +17,7 @@ import type { Rights } from './rights.ts'
 
 /** The parts of the registry that all requests share. */
 export interface Parts {
-  readonly store: SchemaStore
+  readonly store: Pick<SchemaStore, 'peek' | 'read' | 'sync' | 'view' | 'write'>
   readonly texts: {
     format(schema: Resolved, format: string, signal: AbortSignal): Promise<string>
     parseBody(body: Buffer, signal: AbortSignal): Promise<{ value: unknown } | Fault>

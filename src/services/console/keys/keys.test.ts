@@ -1,0 +1,242 @@
+import { expect, test } from 'vitest'
+import { type Caller, ConsoleScene, type SceneOptions } from '../../../../test/support/console-scene.ts'
+import { PermissionKind } from '../../../kv/access/key-rights.ts'
+import { spanOf } from '../../../kv/mvcc/keys.ts'
+import { formatKey, parseKey } from './texts.ts'
+
+const bytes = (text: string) => Buffer.from(text, 'latin1')
+const storeOf = (scene: ConsoleScene) => scene.cluster.brokers.get(1)!.context.store
+const namesOf = async (caller: Caller, prefix = '') =>
+  (await caller.call('GET /keys', { prefix })).entries.map(({ name, keys }) =>
+    keys ? `${name} ${keys}` : name,
+  )
+
+function play(story: (scene: ConsoleScene) => Promise<void>, options: SceneOptions = {}) {
+  return ConsoleScene.play(story, { settings: { 'loggerhead.kv.listeners': 'http://:2379' }, ...options })
+}
+
+async function put(scene: ConsoleScene, ...keys: string[]) {
+  const store = await storeOf(scene).open()
+  await Promise.all(keys.map(key => store.put({ key: bytes(key), value: bytes('v') })))
+  return store
+}
+
+/** Enables etcd's logins. `ann` may read `app/a…` and `shared`. */
+async function protect(scene: ConsoleScene) {
+  const { accounts } = (await storeOf(scene).node()).authorizer
+  const credentials = await accounts.credentialsOf('secret')
+  const allow = (key: string, rangeEnd = '') => ({
+    grantPermission: { role: 'app', kind: PermissionKind.READ, key: bytes(key), rangeEnd: bytes(rangeEnd) },
+  })
+  for (const command of [
+    ...['root', 'ann'].flatMap(name => (accounts.canLogIn(name) ? [] : { addUser: { name, credentials } })),
+    { grantRole: { user: 'root', role: 'root' } },
+    { addRole: { name: 'app' } },
+    allow('app/a', 'app/b'),
+    allow('shared'),
+    { grantRole: { user: 'ann', role: 'app' } },
+    { login: { isEnabled: true } },
+  ])
+    await accounts.change(command, undefined)
+  return accounts
+}
+
+test('the text of a key leads back to its bytes, and has no invisible character', () => {
+  const keys = [
+    'a/b',
+    '\xc3\xa9\xff\x00',
+    '\\x41',
+    '\xe2\x80\xae',
+    '\xed\xa0\x80',
+    '\xf0\x9f\x90\xa2\xc3',
+  ].map(bytes)
+  expect(keys.map(formatKey)).toEqual([
+    'a/b',
+    'é\\xff\\x00',
+    '\\x5cx41',
+    '\\xe2\\x80\\xae',
+    '\\xed\\xa0\\x80',
+    '🐢\\xc3',
+  ])
+  expect(keys.map(formatKey).map(parseKey)).toEqual(keys)
+})
+
+test('looking creates no store, and a feed begins when the first key is written', () =>
+  play(async scene => {
+    const feed = scene.stream('GET /keys/changes', {})
+    await feed.next()
+    expect(await scene.call('GET /store', {})).toEqual({ isRoot: true })
+    expect(await namesOf(scene)).toEqual([])
+    for (const route of ['GET /store/leases', 'GET /store/watchers', 'GET /store/regions'] as const)
+      expect((await scene.call(route, {})).rows).toEqual([])
+    await expect(scene.call('GET /key', { key: 'a' })).rejects.toMatchObject({ status: 404 })
+    await expect(scene.call('DELETE /key', { key: 'a', revision: 1 })).rejects.toMatchObject({ status: 409 })
+    expect((await storeOf(scene).node()).isUsed).toBe(false)
+    await scene.call('PUT /key', { key: 'a', value: '1', revision: 0 })
+    expect((await feed.next()).value).toMatchObject({ changes: [{ kind: 'created', key: 'a' }] })
+    await feed.return()
+  }))
+
+test('the tree has each folder once, with binary and overlong keys, in pages, also across regions', () =>
+  play(async scene => {
+    const many = Array.from({ length: 60 }, (_, index) => `big/${10 + index}`)
+    const long = 'x'.repeat(1_024)
+    const store = await put(
+      scene,
+      ...many,
+      '/a',
+      'big',
+      'big/',
+      'big0',
+      '\xff/\x00',
+      '\xff\xff',
+      `${long}1`,
+      `${long}2`,
+    )
+    const top = ['/ 1', 'big', 'big/ 61', 'big0', `${long} 2`, '\\xff/ 1', '\\xff\\xff']
+    expect(await namesOf(scene)).toEqual(top)
+    expect(await namesOf(scene, '\\xff')).toEqual(top.slice(-2))
+    await store.regions.split(bytes('big/30'))
+    expect(await namesOf(scene)).toEqual(top)
+    const { entries, next } = await scene.call('GET /keys', { prefix: 'big/' })
+    const rest = await scene.call('GET /keys', { prefix: 'big/', from: next })
+    expect([...entries, ...rest.entries].map(({ name }) => name)).toEqual(['big/', ...many])
+    expect(await scene.call('GET /key', { key: '\\xff/\\x00' })).toMatchObject({ region: 1 })
+    expect((await scene.call('GET /store/regions', {})).rows).toMatchObject([
+      { id: 0, from: '', to: 'big/30', leaderId: 1, replicas: [1] },
+      { id: 1, from: 'big/30', bytes: expect.any(Number) },
+    ])
+  }))
+
+test('a write replaces only the revision that it names, and the history ends at a compaction', () =>
+  play(async scene => {
+    const write = (value: string, revision: number) => scene.call('PUT /key', { key: 'k', value, revision })
+    const history = async () =>
+      (await scene.call('GET /key/history', { key: 'k' })).versions.map(({ value }) => value.text)
+    const first = await write('one', 0)
+    const second = await write('two', first.revision)
+    await expect(write('late', 0)).rejects.toMatchObject({ error: 'KEY_EXISTS' })
+    await expect(write('late', first.revision)).rejects.toMatchObject({ error: 'KEY_CHANGED' })
+    await expect(scene.call('DELETE /key', { key: 'k', ...first })).rejects.toMatchObject({ status: 409 })
+    const third = await scene.call('PUT /key', { key: 'k', value: '00 ff', encoding: 'hex', ...second })
+    expect(await history()).toEqual(['00ff', 'two', 'one'])
+    await (await storeOf(scene).open()).compact(second.revision)
+    expect(await history()).toEqual(['00ff', 'two'])
+    await expect(scene.call('GET /key', { key: 'k', ...first })).rejects.toMatchObject({ error: 'COMPACTED' })
+    await scene.call('DELETE /key', { key: 'k', ...third })
+    expect(await namesOf(scene)).toEqual([])
+  }))
+
+test('a lease keeps all digits of its id, stays with an edited key, and counts down', () =>
+  play(async scene => {
+    const [store, lease] = [await put(scene), 2n ** 63n - 1n]
+    await store.propose({ grant: { lease, ttl: 5 } })
+    const { header } = await store.put({ key: bytes('k'), lease })
+    await scene.call('PUT /key', { key: 'k', value: 'edited', revision: header!.revision! })
+    await scene.cluster.pause(2_500)
+    expect((await scene.call('GET /store/leases', {})).rows).toMatchObject([
+      { id: '7fffffffffffffff', time: { left: 2, granted: 5 }, keys: [{ key: 'k' }] },
+    ])
+    await scene.cluster.pause(4_000)
+    expect(await namesOf(scene)).toEqual([])
+  }))
+
+test('a feed counts the changes that it leaves out, and its watcher ends with it', () =>
+  play(async scene => {
+    await put(scene, 'other')
+    for await (const { changes, skipped } of scene.stream('GET /keys/changes', { prefix: 'a/' })) {
+      if (changes.length === 0) await put(scene, ...Array.from({ length: 40 }, (_, index) => `a/${index}`))
+      else {
+        expect([changes.length, skipped, changes[0]!.key]).toEqual([25, 15, 'a/39'])
+        expect((await scene.call('GET /store/watchers', {})).rows).toMatchObject([
+          { kind: 'prefix', from: 'a/' },
+        ])
+        break
+      }
+    }
+    await scene.cluster.pause(100)
+    expect((await scene.call('GET /store/watchers', {})).watchers).toBe(0)
+  }))
+
+test("a caller who cannot reach the store's port is refused, and is told the setting", () =>
+  play(
+    async scene => {
+      await put(scene, 'secret')
+      const refusal = { status: 403, message: expect.stringContaining('loggerhead.kv.listeners') }
+      await expect(scene.call('GET /keys', {})).rejects.toMatchObject(refusal)
+      await expect(scene.call('GET /key', { key: 'secret' })).rejects.toMatchObject(refusal)
+      await expect(scene.call('PUT /key', { key: 'k', value: '', revision: 0 })).rejects.toMatchObject(
+        refusal,
+      )
+      await expect(scene.call('POST /keys/login', { user: 'a', password: 'b' })).rejects.toMatchObject(
+        refusal,
+      )
+    },
+    { settings: { 'loggerhead.kv.listeners': '' } },
+  ))
+
+test("with etcd's logins and open listeners, a caller gets the rights of a user of the store", () =>
+  play(async scene => {
+    await put(scene, 'app/a1', 'app/a2', 'app/b', 'private', 'shared')
+    const anonymous = scene.stream('GET /keys/changes', { prefix: 'quiet/' })
+    await anonymous.next()
+    const accounts = await protect(scene)
+    const needsLogin = { status: 403, error: 'STORE_LOGIN_REQUIRED' }
+    await expect(anonymous.next()).rejects.toMatchObject(needsLogin)
+    // The listeners check no password, so this one proves nothing.
+    for (const caller of [scene, scene.as('root'), scene.sending({ token: 'made-up' })])
+      await expect(caller.call('GET /keys', {})).rejects.toMatchObject(needsLogin)
+    const logIn = (password: string) => scene.call('POST /keys/login', { user: 'ann', password })
+    await expect(logIn('wrong')).rejects.toMatchObject({ error: 'LOGIN_FAILED' })
+
+    const ann = scene.sending(await logIn('secret'))
+    expect(await namesOf(ann)).toEqual(['app/ 2', 'shared'])
+    expect(await ann.call('GET /key', { key: 'shared' })).not.toHaveProperty('region')
+    for (const [route, input] of [
+      ...['/key', '/key/value', '/key/history'].map(path => [`GET ${path}`, { key: 'app/b' }] as const),
+      ...['leases', 'watchers', 'regions'].map(list => [`GET /store/${list}`, {}] as const),
+      ['GET /keys', { prefix: 'private' }],
+      ['PUT /key', { key: 'app/a3', value: '', revision: 0 }],
+      ['DELETE /key', { key: 'shared', revision: 6 }],
+    ] as const)
+      expect(String((await ann.fetch(route, input)).body), route).toMatch('PERMISSION_DENIED')
+
+    const feed = ann.stream('GET /keys/changes', {})
+    await feed.next()
+    expect((await feed.next()).value!.changes.map(({ key }) => key)).toEqual(['shared', 'app/a2', 'app/a1'])
+    await accounts.change({ revokeRole: { user: 'ann', role: 'app' } }, undefined)
+    await expect(feed.next()).rejects.toMatchObject({ error: 'PERMISSION_DENIED' })
+  }))
+
+test("the password of the console counts in the store, but Kafka's ACLs give no keys", () =>
+  play(
+    async scene => {
+      await put(scene, 'private', 'shared')
+      expect(await namesOf(scene)).toEqual(['private', 'shared'])
+      await expect(namesOf(scene.as('ann'))).rejects.toMatchObject({ error: 'PERMISSION_DENIED' })
+      await protect(scene)
+      expect(await namesOf(scene.as('ann'))).toEqual(['shared'])
+    },
+    { users: { ann: ['ALL CLUSTER', 'ALL TOPIC *'] } },
+  ))
+
+test('without a majority, a broker shows its keys, leases and regions, and names the silent brokers', () =>
+  play(
+    async scene => {
+      await scene.call('PUT /key', { key: 'a/k', value: 'v', revision: 0, ttl: 600 })
+      const store = await put(scene)
+      store.watches.open({ span: spanOf(bytes('a/k')), startRevision: 0, isWanted: () => true }, () => {})
+      for (const nodeId of [2, 3]) scene.cluster.hosts.get(nodeId)!.cutPower()
+      await scene.cluster.pause(5_000)
+      expect(await namesOf(scene)).toEqual(['a/ 1'])
+      expect((await scene.call('GET /key', { key: 'a/k' })).value.text).toBe('v')
+      expect((await scene.call('GET /store', {})).figures).toMatchObject({ leaderId: -1 })
+      expect((await scene.call('GET /store/leases', {})).rows[0]).not.toHaveProperty('time')
+      expect((await scene.call('GET /store/regions', {})).rows).toMatchObject([{ leaderId: -1 }])
+      expect(await scene.call('GET /store/watchers', {})).toMatchObject({
+        rows: [{ nodeId: 1, kind: 'key', from: 'a/k' }],
+        silent: [{ nodeId: 2 }, { nodeId: 3 }],
+      })
+    },
+    { brokers: 3 },
+  ))

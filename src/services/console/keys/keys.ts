@@ -1,0 +1,182 @@
+/**
+ * The routes for the keys of the key-value store. `StoreUser` checks all rights.
+ *
+ * Invariants: a read sees this broker's replica, and a write names the revision that it replaces.
+ */
+import * as v from 'valibot'
+import { Compare, CompareTarget, DeleteRangeRequest, PutRequest, RequestOp } from '../../../kv/messages.ts'
+import type { Version } from '../../../kv/mvcc/view.ts'
+import { grantLease } from '../../../kv/server/grant-lease.ts'
+import type { KvStore } from '../../../kv/server/kv-store.ts'
+import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import { natural } from '../listing.ts'
+import { type Call, Download, refusal, route } from '../route.ts'
+import { followChanges } from './feed.ts'
+import { describeLease } from './store-state.ts'
+import { StoreUser } from './store-user.ts'
+import { describeValue, keyText, parseKey } from './texts.ts'
+import { listLevel, spanUnder } from './tree.ts'
+
+const VALUE_BYTES_SHOWN = 64 << 10
+const HISTORY_VERSIONS = 20
+
+const key = v.pipe(keyText, v.nonEmpty())
+const prefix = v.optional(keyText, '')
+const atRevision = v.strictObject({ key, revision: v.optional(v.pipe(natural, v.description('0: now.')), 0) })
+const replaced = v.pipe(natural, v.description("The revision of the key's last change. 0: it must be new."))
+
+export const keyRoutes = {
+  'POST /keys/login': route({
+    summary: 'Returns a token of the key-value store, for the header `token`.',
+    input: v.strictObject({ user: v.string(), password: v.string() }),
+    right: 'delegated',
+    isSafe: true,
+    async serve({ user, password }, call) {
+      const { accounts, isOpen } = (await StoreUser.of(call)).node.authorizer
+      if (isOpen) throw refusal(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
+      const isRight = await accounts.hasPassword(user, password, call.principal.host)
+      const token = isRight ? accounts.tokens.issue(user) : undefined
+      if (token === undefined) throw refusal(403, 'LOGIN_FAILED', 'the name or the password is wrong')
+      return { token }
+    },
+  }),
+
+  'GET /keys': route({
+    summary: 'Lists the keys and folders after a prefix, as far as the caller may read them.',
+    input: v.strictObject({ prefix, from: prefix }),
+    right: 'delegated',
+    async serve(input, call) {
+      const user = await StoreUser.of(call)
+      const [prefix, from] = [parseKey(input.prefix), parseKey(input.from)]
+      const spans = user.readable(spanUnder(prefix))
+      const level = await user.read(({ store }) => listLevel(store, { prefix, from, spans }, call.host.clock))
+      return level ?? { entries: [], next: undefined, keys: 0 }
+    },
+  }),
+
+  'GET /keys/changes': route({
+    summary: 'Streams the changes of the keys with a prefix, after a revision.',
+    input: v.strictObject({ prefix, after: v.optional(natural, 0) }),
+    right: 'delegated',
+    async *serve({ prefix, after }, call) {
+      yield* followChanges(await StoreUser.of(call), spanUnder(parseKey(prefix)), after, call)
+    },
+  }),
+
+  'GET /key': route({
+    summary: 'Returns a key with the beginning of its value, its lease and its region.',
+    input: atRevision,
+    right: 'delegated',
+    serve: (input, call) =>
+      readKey(
+        input,
+        call,
+        async ({ key, value, modRevision, createRevision, version, lease }, store, user) => ({
+          revision: modRevision,
+          createRevision,
+          version,
+          value: describeValue(value, VALUE_BYTES_SHOWN),
+          lease: lease === 0n ? undefined : await describeLease(store, lease, call.host.clock),
+          region: user.rights.isRoot ? (await store.routing.router.map()).ownerOf(key).region : undefined,
+        }),
+      ),
+  }),
+
+  'GET /key/value': route({
+    summary: 'Downloads the whole value of a key.',
+    input: atRevision,
+    right: 'delegated',
+    serve: (input, call) => readKey(input, call, async ({ value }) => new Download('value.bin', [value])),
+  }),
+
+  'GET /key/history': route({
+    summary: 'Lists the versions of a key from a revision back to its creation, or to the last compaction.',
+    input: atRevision,
+    right: 'delegated',
+    serve: (input, call) => readKey(input, call, historyOf),
+  }),
+
+  'PUT /key': route({
+    summary: 'Creates or changes a key, unless somebody else has changed it. A changed key keeps its lease.',
+    input: v.strictObject({
+      key,
+      value: v.string(),
+      encoding: v.optional(v.picklist(['utf8', 'hex']), 'utf8'),
+      revision: replaced,
+      ttl: v.optional(v.pipe(natural, v.description('Seconds until a new lease of the key ends.'))),
+    }),
+    right: 'delegated',
+    bodyBytesMax: 1 << 20,
+    serve({ encoding, ttl, ...input }, call) {
+      const text = encoding === 'hex' ? input.value.replace(/\s/g, '') : input.value
+      const value = Buffer.from(text, encoding)
+      if (encoding === 'hex' && 2 * value.length !== text.length)
+        throw refusal(400, 'INVALID_REQUEST', 'the value must be pairs of hexadecimal digits')
+      return compareAndSet(input, call, async (key, store) => {
+        const lease = ttl === undefined ? 0n : (await grantLease(store, call.host.random, { ttl })).id
+        const ignoreLease = ttl === undefined && input.revision > 0
+        return { put: completeMessage(PutRequest, { key, value, lease, ignoreLease }) }
+      })
+    },
+  }),
+
+  'DELETE /key': route({
+    summary: 'Deletes a key, unless somebody else has changed it.',
+    input: v.strictObject({ key, revision: v.pipe(replaced, v.minValue(1)) }),
+    right: 'delegated',
+    serve: (input, call) =>
+      compareAndSet(input, call, async key => ({
+        deleteRange: completeMessage(DeleteRangeRequest, { key }),
+      })),
+  }),
+}
+
+async function readKey<Result>(
+  input: { key: string; revision: number },
+  call: Call,
+  describe: (version: Version, store: KvStore, user: StoreUser) => Promise<Result>,
+): Promise<Result> {
+  const [user, key] = [await StoreUser.of(call), parseKey(input.key)]
+  user.require('read', key)
+  const result = await user.read(async ({ store }) => {
+    const version = await store.read(input.revision, async view => view.get(key))
+    return version && describe(version, store, user)
+  })
+  // The user may have lost the right during the read.
+  user.require('read', key)
+  if (result === undefined) throw refusal(404, 'KEY_NOT_FOUND', 'there is no such key')
+  return result
+}
+
+async function historyOf(newest: Version, store: KvStore) {
+  const before = async ({ key, version, modRevision }: Version) =>
+    version > 1 && modRevision > store.compactedRevision
+      ? store.read(modRevision - 1, async view => view.get(key))
+      : undefined
+  const versions = []
+  let next: Version | undefined = newest
+  for (; next && versions.length < HISTORY_VERSIONS; next = await before(next))
+    versions.push({ revision: next.modRevision, version: next.version, value: describeValue(next.value) })
+  return { versions, older: next?.modRevision }
+}
+
+async function compareAndSet(
+  input: { key: string; revision: number },
+  call: Call,
+  prepare: (key: Buffer, store: KvStore) => Promise<Partial<RequestOp>>,
+): Promise<{ revision: number }> {
+  const [user, key] = [await StoreUser.of(call), parseKey(input.key)]
+  user.require('write', key)
+  // The outcome of a comparison says something about the key.
+  user.require('read', key)
+  const changed = `nothing was written: the key has changed since revision ${input.revision}`
+  if (input.revision > 0 && !user.node.isUsed) throw refusal(409, 'KEY_CHANGED', changed)
+  const { store } = await user.node.open()
+  const { succeeded, header } = await store.transact({
+    compare: [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: input.revision })],
+    success: [completeMessage(RequestOp, await prepare(key, store))],
+  })
+  if (succeeded) return { revision: header!.revision! }
+  if (input.revision === 0) throw refusal(409, 'KEY_EXISTS', 'this key exists already')
+  throw refusal(409, 'KEY_CHANGED', changed)
+}

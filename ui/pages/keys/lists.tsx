@@ -1,0 +1,86 @@
+/** The leases of the store as they count down, and the keys that its clients watch on each broker. */
+import type { Output } from '../../data/api.ts'
+import { useLive } from '../../data/hooks.ts'
+import { formatCount, plural } from '../../parts/format.ts'
+import { Badge, Card, Code, Empty, Loaded, Notice } from '../../parts/layout.tsx'
+import { type Column, Pager, Table, useListing } from '../../parts/table.tsx'
+import { Countdown, KeyLink } from './parts.tsx'
+
+const LEASE_COLUMNS: Column<Output<'GET /store/leases'>['rows'][number]>[] = [
+  { title: 'Lease', cell: ({ id }) => <code>{id}</code> },
+  { title: 'Ends in', cell: lease => <Countdown {...lease} /> },
+  {
+    title: 'Keys',
+    kind: 'wide',
+    cell: ({ keys, hasMoreKeys }) => (
+      <span class="row keys-leased">
+        {keys.map(({ key, isCut }) => <KeyLink key={key} name={key} isCut={isCut} />)}
+        {(hasMoreKeys || keys.length === 0) && <span class="muted">{hasMoreKeys ? 'and more' : 'none'}</span>}
+      </span>
+    ),
+  },
+]
+
+export function Leases() {
+  const { skip, limit } = useListing()
+  return (
+    <Card title="Leases" about="A lease deletes its keys when it ends, unless its client renews it in time.">
+      <Loaded query={useLive('GET /store/leases', { skip, limit }, 500)}>
+        {({ rows, total }) => (
+          <>
+            <Table
+              label="Leases"
+              rows={rows}
+              columns={LEASE_COLUMNS}
+              keyOf={({ id }) => id}
+              empty={<Empty icon="clock" title="No leases">Locks, elections and keys with a time to live have one.</Empty>}
+            />
+            <Pager total={total} />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+const WATCHER_COLUMNS: Column<Output<'GET /store/watchers'>['rows'][number]>[] = [
+  { title: 'Kind', cell: ({ kind }) => <Badge>{kind}</Badge> },
+  {
+    title: 'Keys',
+    kind: 'wide',
+    cell: ({ kind, from, to }) => {
+      if (kind === 'range') return <><code>{from}</code> up to {to ? <code>{to}</code> : 'the end'}</>
+      return from === '' ? 'All keys' : <code>{from}</code>
+    },
+  },
+  { title: 'Broker', kind: 'number', cell: ({ nodeId }) => nodeId },
+  { title: 'Watchers', kind: 'number', cell: ({ watchers }) => formatCount(watchers) },
+]
+
+export function Watchers() {
+  const query = useLive('GET /store/watchers', {})
+  return (
+    <Card title={query.data ? plural(query.data.watchers, 'watcher') : 'Watchers'} about="A watcher is a client that waits for the changes of some keys.">
+      <Loaded query={query}>
+        {({ rows, silent }) => (
+          <>
+            {silent.map(({ nodeId, message }) => (
+              <Notice key={nodeId} tone="warn">The watchers of broker {nodeId} are missing: {message}</Notice>
+            ))}
+            <Table
+              label="Watchers"
+              rows={rows}
+              columns={WATCHER_COLUMNS}
+              keyOf={({ nodeId, from, to }) => JSON.stringify([nodeId, from, to])}
+              empty={
+                <Empty icon="overview" title="No client watches a key">
+                  <Code>npx loggerhead kv watch --prefix config/</Code>
+                </Empty>
+              }
+            />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
