@@ -35,10 +35,21 @@ export const DISCONNECTED = new ApiError({
 })
 
 /** The proof of the login. `sessionStorage` belongs to this tab and this port, unlike a cookie. */
-export const token = new Store(sessionStorage.getItem('token'))
-token.subscribe(() =>
-  token.value === null ? sessionStorage.removeItem('token') : sessionStorage.setItem('token', token.value),
-)
+export const token = keptInTab('token')
+
+/** The proof of a login to the key-value store, which has its own users. It ends with the other login. */
+export const storeToken = keptInTab('store-token')
+token.subscribe(() => {
+  storeToken.value = null
+})
+
+function keptInTab(name: string): Store<string | null> {
+  const store = new Store(sessionStorage.getItem(name))
+  store.subscribe(() =>
+    store.value === null ? sessionStorage.removeItem(name) : sessionStorage.setItem(name, store.value),
+  )
+  return store
+}
 
 /** Counts the responses with status 401. */
 export const loginRefusals = new Store(0)
@@ -101,6 +112,7 @@ async function send(name: string, input: object, signal?: AbortSignal): Promise<
   const [method, path] = name.split(' ') as [string, string]
   const headers: Record<string, string> = { 'content-type': 'application/json' }
   if (token.value !== null) headers.authorization = `Bearer ${token.value}`
+  if (storeToken.value !== null) headers.token = storeToken.value
   const isGet = method === 'GET'
   const response = await fetch(`api/v1${path}${isGet ? queryOf(input) : ''}`, {
     method,

@@ -20,6 +20,12 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     menu: { section: 'Data', title: 'Overview', icon: 'overview' },
     load: () => import('./overview.tsx'),
   },
+  schemas: {
+    menu: { section: 'Data', title: 'Schemas', icon: 'schemas' },
+    load: () => import('./schemas/subjects.tsx'),
+  },
+  subject: { under: 'schemas', identity: ['name'], load: () => import('./schemas/subject.tsx') },
+  keys: { menu: { section: 'Data', title: 'Keys', icon: 'keys' }, load: () => import('./keys/keys.tsx') },
   rebalances: {
     menu: { section: 'Insight', title: 'Rebalances', icon: 'rebalances' },
     identity: ['group'],

@@ -28,14 +28,14 @@ export function JsonView({ text }: { text: string }) {
 }
 
 /** The beginning of a text in one line, for the cell of a table. */
-export function JsonLine({ text }: { text: string }) {
-  const tokens = [...tokensOf(text.slice(0, LINE_LENGTH_MAX))]
+export function JsonLine({ text, lengthMax = LINE_LENGTH_MAX }: { text: string; lengthMax?: number }) {
+  const tokens = [...tokensOf(text.slice(0, lengthMax))]
   return (
     <code class="json">
       {tokens.map(token =>
         token.kind === 'comma' || token.kind === 'colon' ? `${token.text} ` : coloured(token),
       )}
-      {text.length > LINE_LENGTH_MAX && '…'}
+      {text.length > lengthMax && '…'}
     </code>
   )
 }

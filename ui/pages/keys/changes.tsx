@@ -18,7 +18,11 @@ const COLUMNS: Column<Change>[] = [
   { title: 'Revision', cell: ({ revision }) => formatCount(revision) },
   { title: 'Change', cell: ({ kind }) => <Badge tone={TONES[kind]}>{kind}</Badge> },
   { title: 'Key', cell: ({ key, isCut }) => <KeyLink name={key} isCut={isCut} /> },
-  { title: 'Value', kind: 'wide', cell: ({ kind, value }) => kind !== 'deleted' && <ValueLine value={value} /> },
+  {
+    title: 'Value',
+    kind: 'wide',
+    cell: ({ kind, value }) => kind !== 'deleted' && <ValueLine value={value} />,
+  },
 ]
 
 export function Changes({ prefix }: { prefix: string }) {
@@ -50,7 +54,11 @@ export function Changes({ prefix }: { prefix: string }) {
             rows={changes}
             columns={COLUMNS}
             keyOf={change => `${change.revision} ${change.isCut ? changes.indexOf(change) : change.key}`}
-            empty={<Empty icon="overview" title="Nothing has changed lately">A change appears here as soon as a client makes it.</Empty>}
+            empty={
+              <Empty icon="overview" title="Nothing has changed lately">
+                A change appears here as soon as a client makes it.
+              </Empty>
+            }
           />
         )}
       </Loaded>

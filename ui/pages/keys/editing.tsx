@@ -14,7 +14,10 @@ import { folderOf, spacedHex, type Value, ValueLine } from './parts.tsx'
 type Key = Output<'GET /key'>
 type Props = { name: string; seen: Key; now: Query<Key>; onClose(): void }
 
-const contentsOf = (values: Values) => ({ value: values('value'), encoding: values('encoding') as Value['encoding'] })
+const contentsOf = (values: Values) => ({
+  value: values('value'),
+  encoding: values('encoding') as Value['encoding'],
+})
 
 export function CreateButton() {
   const { prefix = '' } = useView().parameters
@@ -25,12 +28,22 @@ export function CreateButton() {
     navigate('keys', { prefix: folderOf(key) || undefined, key })
   }
   return (
-    <DialogButton label="New key" icon="plus" kind="primary" title="New key" submit="Create" onSubmit={create}>
+    <DialogButton
+      label="New key"
+      icon="plus"
+      kind="primary"
+      title="New key"
+      submit="Create"
+      onSubmit={create}
+    >
       <Field label="Key" hint="A slash makes a folder. \x00 to \xff are single bytes.">
         <input name="key" required spellcheck={false} defaultValue={folderOf(prefix)} />
       </Field>
       <ValueFields />
-      <Field label="Time to live in seconds" hint="The key then gets a lease, and ends with it. Empty: it stays.">
+      <Field
+        label="Time to live in seconds"
+        hint="The key then gets a lease, and ends with it. Empty: it stays."
+      >
         <input name="ttl" type="number" min={2} />
       </Field>
     </DialogButton>
@@ -80,7 +93,12 @@ function ValueFields({ value }: { value?: Value }) {
   return (
     <>
       <Field label="Value">
-        <textarea name="value" rows={value ? 10 : 5} spellcheck={false} defaultValue={value?.encoding === 'hex' ? spacedHex(value.text) : value?.text} />
+        <textarea
+          name="value"
+          rows={value ? 10 : 5}
+          spellcheck={false}
+          defaultValue={value?.encoding === 'hex' ? spacedHex(value.text) : value?.text}
+        />
       </Field>
       <label class="row muted">
         Written as

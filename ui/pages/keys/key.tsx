@@ -2,8 +2,7 @@
 import { useState } from 'preact/hooks'
 import { download, type Output } from '../../data/api.ts'
 import { useLive, useQuery } from '../../data/hooks.ts'
-import { href, hrefWith } from '../../data/view.ts'
-import { useView } from '../../data/view.ts'
+import { href, hrefWith, useView } from '../../data/view.ts'
 import { formatBytes, formatCount } from '../../parts/format.ts'
 import { ChangeButton, toast } from '../../parts/forms.tsx'
 import { Icon } from '../../parts/icon.tsx'
@@ -21,14 +20,23 @@ export function KeyDetails({ name }: { name: string }) {
   // A dialog keeps the version with which it was opened, and stays when the key changes or ends.
   const [opened, open] = useState<{ Dialog: typeof EditDialog; seen: Key }>()
   const { data, error, isStale } = query
-  const save = () => download('GET /key/value', { key: name, revision }).catch(({ message }) => toast(message, 'bad'))
+  const save = () =>
+    download('GET /key/value', { key: name, revision }).catch(({ message }) => toast(message, 'bad'))
   const actions = data && !isStale && (
     <>
       <button type="button" class="quiet" aria-label="Download the value" onClick={save}>
         <Icon name="download" />
       </button>
-      {revision === 0 && <ChangeButton label="Delete" icon="trash" onClick={() => open({ Dialog: DeleteDialog, seen: data })} />}
-      {revision === 0 && !data.value.isCut && <ChangeButton label="Edit" onClick={() => open({ Dialog: EditDialog, seen: data })} />}
+      {revision === 0 && (
+        <ChangeButton
+          label="Delete"
+          icon="trash"
+          onClick={() => open({ Dialog: DeleteDialog, seen: data })}
+        />
+      )}
+      {revision === 0 && !data.value.isCut && (
+        <ChangeButton label="Edit" onClick={() => open({ Dialog: EditDialog, seen: data })} />
+      )}
     </>
   )
   return (
@@ -36,11 +44,14 @@ export function KeyDetails({ name }: { name: string }) {
       <Card title={name} actions={actions}>
         {revision > 0 && (
           <Notice tone="accent">
-            This is the key at revision {formatCount(revision)}. <a href={hrefWith({ revision: '' })}>Show it as it is now</a>
+            This is the key at revision {formatCount(revision)}.{' '}
+            <a href={hrefWith({ revision: '' })}>Show it as it is now</a>
           </Notice>
         )}
         {error?.error === 'KEY_NOT_FOUND' ? (
-          <Empty icon="keys" title="This key does not exist">Somebody may have deleted it, or its lease has ended.</Empty>
+          <Empty icon="keys" title="This key does not exist">
+            Somebody may have deleted it, or its lease has ended.
+          </Empty>
         ) : (
           <Loaded query={query}>{key => <Contents {...key} />}</Loaded>
         )}
@@ -58,7 +69,11 @@ function Contents({ value, revision, createRevision, version, lease, region }: K
     <>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: users of a keyboard must be able to scroll a long value */}
       <section class="keys-value" aria-label="Value" tabIndex={0}>
-        {looksLikeJson(value) ? <JsonView text={value.text} /> : <pre>{plain || <span class="muted">The value is empty.</span>}</pre>}
+        {looksLikeJson(value) ? (
+          <JsonView text={value.text} />
+        ) : (
+          <pre>{plain || <span class="muted">The value is empty.</span>}</pre>
+        )}
       </section>
       <Facts
         items={{
@@ -86,7 +101,12 @@ function History({ name, revision }: { name: string; revision: number }) {
               rows={versions}
               keyOf={row => row.revision}
               columns={[
-                { title: 'Version', cell: row => <a href={hrefWith({ revision: row.revision })}>Version {formatCount(row.version)}</a> },
+                {
+                  title: 'Version',
+                  cell: row => (
+                    <a href={hrefWith({ revision: row.revision })}>Version {formatCount(row.version)}</a>
+                  ),
+                },
                 { title: 'Revision', kind: 'number', cell: row => formatCount(row.revision) },
                 { title: 'Value', kind: 'wide', cell: ({ value }) => <ValueLine value={value} /> },
                 { title: 'Size', kind: 'number', cell: ({ value }) => formatBytes(value.bytes) },
@@ -94,7 +114,11 @@ function History({ name, revision }: { name: string; revision: number }) {
             />
             {versions.at(-1)!.version > 1 && (
               <footer class="pager muted">
-                {older ? <a href={hrefWith({ revision: older })}>Earlier versions</a> : 'A compaction has removed the earlier versions.'}
+                {older ? (
+                  <a href={hrefWith({ revision: older })}>Earlier versions</a>
+                ) : (
+                  'A compaction has removed the earlier versions.'
+                )}
               </footer>
             )}
           </>

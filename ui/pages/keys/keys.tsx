@@ -39,8 +39,16 @@ export default function Keys() {
     </>
   )
   return (
-    <Page title="Keys" about="The key-value store of this cluster, which clients of etcd use." actions={actions}>
-      {query.error?.error === 'STORE_LOGIN_REQUIRED' ? <StoreLogin /> : <Loaded query={query}>{data => <Store {...data} />}</Loaded>}
+    <Page
+      title="Keys"
+      about="The key-value store of this cluster, which clients of etcd use."
+      actions={actions}
+    >
+      {query.error?.error === 'STORE_LOGIN_REQUIRED' ? (
+        <StoreLogin />
+      ) : (
+        <Loaded query={query}>{data => <Store {...data} />}</Loaded>
+      )}
     </Page>
   )
 }
@@ -50,22 +58,39 @@ function Store({ isRoot, figures }: Output<'GET /store'>) {
     return (
       <Card>
         <Empty icon="keys" title="No keys yet">
-          <p>The store keeps settings, locks and leases, and tells clients of each change. It begins with its first key.</p>
+          <p>
+            The store keeps settings, locks and leases, and tells clients of each change. It begins with its
+            first key.
+          </p>
           <Code>npx loggerhead kv put config/greeting hello</Code>
         </Empty>
       </Card>
     )
   const { leaderId, revision, compactedRevision, bytes, quotaBytes, leases } = figures
-  const history = compactedRevision > 0 ? `history from ${formatCount(compactedRevision)}` : 'all history is kept'
+  const history =
+    compactedRevision > 0 ? `history from ${formatCount(compactedRevision)}` : 'all history is kept'
   return (
     <>
-      {leaderId < 0 && <Notice tone="warn">The store has no leader. This is what this broker has, and changes will fail.</Notice>}
+      {leaderId < 0 && (
+        <Notice tone="warn">
+          The store has no leader. This is what this broker has, and changes will fail.
+        </Notice>
+      )}
       <Stats
         items={[
           { label: 'Revision', value: formatCount(revision), note: history },
           { label: 'Size', value: formatBytes(bytes), note: quotaBytes && `of ${formatBytes(quotaBytes)}` },
-          ...(isRoot ? [{ label: 'Leases', value: formatCount(leases) }, { label: 'Regions', value: formatCount(figures.regions) }] : []),
-          { label: 'Leader', value: leaderId < 0 ? 'None' : `Broker ${leaderId}`, tone: leaderId < 0 ? 'bad' : undefined },
+          ...(isRoot
+            ? [
+                { label: 'Leases', value: formatCount(leases) },
+                { label: 'Regions', value: formatCount(figures.regions) },
+              ]
+            : []),
+          {
+            label: 'Leader',
+            value: leaderId < 0 ? 'None' : `Broker ${leaderId}`,
+            tone: leaderId < 0 ? 'bad' : undefined,
+          },
         ]}
       />
       {isRoot ? <Tabs tabs={TABS} /> : <Browser />}
@@ -107,7 +132,11 @@ function StoreLogin() {
           <Field label="Password">
             <input name="password" type="password" required autocomplete="current-password" />
           </Field>
-          {error && <Notice tone="bad"><p class="sentence">{error.message}</p></Notice>}
+          {error && (
+            <Notice tone="bad">
+              <p class="sentence">{error.message}</p>
+            </Notice>
+          )}
           <button type="submit" class="primary" aria-busy={isBusy}>
             Log in
           </button>

@@ -14,7 +14,9 @@ const LEASE_COLUMNS: Column<Output<'GET /store/leases'>['rows'][number]>[] = [
     kind: 'wide',
     cell: ({ keys, hasMoreKeys }) => (
       <span class="row keys-leased">
-        {keys.map(({ key, isCut }) => <KeyLink key={key} name={key} isCut={isCut} />)}
+        {keys.map(({ key, isCut }) => (
+          <KeyLink key={key} name={key} isCut={isCut} />
+        ))}
         {(hasMoreKeys || keys.length === 0) && <span class="muted">{hasMoreKeys ? 'and more' : 'none'}</span>}
       </span>
     ),
@@ -33,7 +35,11 @@ export function Leases() {
               rows={rows}
               columns={LEASE_COLUMNS}
               keyOf={({ id }) => id}
-              empty={<Empty icon="clock" title="No leases">Locks, elections and keys with a time to live have one.</Empty>}
+              empty={
+                <Empty icon="clock" title="No leases">
+                  Locks, elections and keys with a time to live have one.
+                </Empty>
+              }
             />
             <Pager total={total} />
           </>
@@ -49,7 +55,12 @@ const WATCHER_COLUMNS: Column<Output<'GET /store/watchers'>['rows'][number]>[] =
     title: 'Keys',
     kind: 'wide',
     cell: ({ kind, from, to }) => {
-      if (kind === 'range') return <><code>{from}</code> up to {to ? <code>{to}</code> : 'the end'}</>
+      if (kind === 'range')
+        return (
+          <>
+            <code>{from}</code> up to {to ? <code>{to}</code> : 'the end'}
+          </>
+        )
       return from === '' ? 'All keys' : <code>{from}</code>
     },
   },
@@ -60,12 +71,17 @@ const WATCHER_COLUMNS: Column<Output<'GET /store/watchers'>['rows'][number]>[] =
 export function Watchers() {
   const query = useLive('GET /store/watchers', {})
   return (
-    <Card title={query.data ? plural(query.data.watchers, 'watcher') : 'Watchers'} about="A watcher is a client that waits for the changes of some keys.">
+    <Card
+      title={query.data ? plural(query.data.watchers, 'watcher') : 'Watchers'}
+      about="A watcher is a client that waits for the changes of some keys."
+    >
       <Loaded query={query}>
         {({ rows, silent }) => (
           <>
             {silent.map(({ nodeId, message }) => (
-              <Notice key={nodeId} tone="warn">The watchers of broker {nodeId} are missing: {message}</Notice>
+              <Notice key={nodeId} tone="warn">
+                The watchers of broker {nodeId} are missing: {message}
+              </Notice>
             ))}
             <Table
               label="Watchers"

@@ -36,8 +36,18 @@ export function ValueLine({ value }: { value: Value }) {
   if (value.bytes === 0) return <span class="muted">empty</span>
   return (
     <span class="keys-line mono">
-      {value.encoding === 'hex' && <><Badge>hex</Badge> </>}
-      {looksLikeJson(value) ? <JsonLine text={value.text} /> : value.encoding === 'hex' ? spacedHex(value.text) : value.text}
+      {value.encoding === 'hex' && (
+        <>
+          <Badge>hex</Badge>{' '}
+        </>
+      )}
+      {looksLikeJson(value) ? (
+        <JsonLine text={value.text} />
+      ) : value.encoding === 'hex' ? (
+        spacedHex(value.text)
+      ) : (
+        value.text
+      )}
       {value.isCut && '…'}
     </span>
   )
@@ -48,7 +58,9 @@ export function Countdown({ time }: Lease) {
   const { left, granted } = time
   const clock = (seconds: number) => {
     if (seconds < 60) return `${seconds} s`
-    return seconds < 3_600 ? `${Math.floor(seconds / 60)} min ${seconds % 60} s` : formatDuration(1_000 * seconds)
+    return seconds < 3_600
+      ? `${Math.floor(seconds / 60)} min ${seconds % 60} s`
+      : formatDuration(1_000 * seconds)
   }
   return (
     <span class="keys-countdown">

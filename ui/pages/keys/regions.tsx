@@ -10,27 +10,37 @@ import { type Column, Pager, Table, useListing } from '../../parts/table.tsx'
 
 type Region = Output<'GET /store/regions'>['rows'][number]
 
-const colourOf = (nodeId: number) => (nodeId < 0 ? 'var(--line-strong)' : `var(--series-${((nodeId + 4) % 5) + 1})`)
+const colourOf = (nodeId: number) =>
+  nodeId < 0 ? 'var(--line-strong)' : `var(--series-${((nodeId + 4) % 5) + 1})`
 
 const COLUMNS: Column<Region>[] = [
   { title: 'Region', cell: ({ id }) => <strong>{id}</strong> },
-  { title: 'From', cell: ({ from }) => (from ? <code class="clip">{from}</code> : <span class="muted">the first key</span>) },
+  {
+    title: 'From',
+    cell: ({ from }) => (from ? <code class="clip">{from}</code> : <span class="muted">the first key</span>),
+  },
   {
     title: 'Up to',
     kind: 'wide',
     cell: ({ to, problem }) => (
       <>
-        {to ? <code class="clip">{to}</code> : <span class="muted">the end</span>} {problem && <Badge tone="bad">{problem}</Badge>}
+        {to ? <code class="clip">{to}</code> : <span class="muted">the end</span>}{' '}
+        {problem && <Badge tone="bad">{problem}</Badge>}
       </>
     ),
   },
-  { title: 'Leader', cell: ({ leaderId }) => (leaderId < 0 ? <Badge tone="bad">None</Badge> : `Broker ${leaderId}`) },
+  {
+    title: 'Leader',
+    cell: ({ leaderId }) => (leaderId < 0 ? <Badge tone="bad">None</Badge> : `Broker ${leaderId}`),
+  },
   {
     title: 'Replicas',
     cell: ({ replicas, leaderId }) =>
       replicas.map(id => (
         <span key={id} class="keys-replica">
-          <span style={{ borderColor: colourOf(id), background: id === leaderId ? colourOf(id) : undefined }} />
+          <span
+            style={{ borderColor: colourOf(id), background: id === leaderId ? colourOf(id) : undefined }}
+          />
           {id}{' '}
         </span>
       )),
@@ -42,7 +52,10 @@ export function Regions() {
   const { skip, limit } = useListing()
   const query = useLive('GET /store/regions', { skip, limit }, 3_000)
   return (
-    <Card title={query.data ? plural(query.data.total, 'region') : 'Regions'} about="Each region has a range of keys, and its own Raft group. Sizes include the history.">
+    <Card
+      title={query.data ? plural(query.data.total, 'region') : 'Regions'}
+      about="Each region has a range of keys, and its own Raft group. Sizes include the history."
+    >
       <Loaded query={query}>
         {({ rows, total }) => (
           <>

@@ -17,7 +17,10 @@ export function Tree({ prefix, selected }: { prefix: string; selected: string | 
   const { from = '' } = useView().parameters
   const query = useLive('GET /keys', { prefix, from }, 1_000)
   const folder = folderOf(prefix)
-  const way = ['', ...[...folder.matchAll(/\//g)].slice(-OPEN_FOLDERS_MAX).map(({ index }) => folder.slice(0, index + 1))]
+  const way = [
+    '',
+    ...[...folder.matchAll(/\//g)].slice(-OPEN_FOLDERS_MAX).map(({ index }) => folder.slice(0, index + 1)),
+  ]
   const { keys, next } = query.data ?? {}
   return (
     <Card>
@@ -35,22 +38,38 @@ export function Tree({ prefix, selected }: { prefix: string; selected: string | 
       </span>
       <nav class="keys-tree" aria-label="Tree of keys">
         {way.map((name, depth) => (
-          <Row key={name} icon="folder" depth={depth} href={hrefWith({ prefix: name, from: '' })} note={name === folder && keys !== undefined && plural(keys, 'key')}>
+          <Row
+            key={name}
+            icon="folder"
+            depth={depth}
+            href={hrefWith({ prefix: name, from: '' })}
+            note={name === folder && keys !== undefined && plural(keys, 'key')}
+          >
             <strong>{name.slice(way[depth - 1]?.length) || 'All keys'}</strong>
           </Row>
         ))}
         <Loaded query={query}>
           {({ entries }) => [
-            entries.map(entry => <EntryRow key={entry.kind + entry.name} {...{ entry, folder, selected }} depth={way.length} />),
-            entries.length === 0 && <p key="none" class="muted">No key begins like this.</p>,
+            entries.map(entry => (
+              <EntryRow key={entry.kind + entry.name} {...{ entry, folder, selected }} depth={way.length} />
+            )),
+            entries.length === 0 && (
+              <p key="none" class="muted">
+                No key begins like this.
+              </p>
+            ),
           ]}
         </Loaded>
       </nav>
       {(from !== '' || next !== undefined) && (
         <footer class="pager">
           <span />
-          <button type="button" disabled={from === ''} onClick={() => setParameters({ from: '' })}>First</button>
-          <button type="button" disabled={next === undefined} onClick={() => setParameters({ from: next })}>Next</button>
+          <button type="button" disabled={from === ''} onClick={() => setParameters({ from: '' })}>
+            First
+          </button>
+          <button type="button" disabled={next === undefined} onClick={() => setParameters({ from: next })}>
+            Next
+          </button>
         </footer>
       )}
     </Card>
@@ -63,16 +82,43 @@ function EntryRow(props: { entry: Entry; folder: string; selected: string | unde
   // For a moment, the entries are still those of the last folder.
   const label = (name.startsWith(folder) && name.slice(folder.length)) || name
   if (entry.kind === 'folder')
-    return <Row icon="folder" depth={depth} href={hrefWith({ prefix: name, from: '' })} note={formatCount(entry.keys)}>{label}</Row>
-  if (entry.kind === 'cut') return <Row icon="warning" depth={depth} note="too long to open">{label}</Row>
+    return (
+      <Row
+        icon="folder"
+        depth={depth}
+        href={hrefWith({ prefix: name, from: '' })}
+        note={formatCount(entry.keys)}
+      >
+        {label}
+      </Row>
+    )
+  if (entry.kind === 'cut')
+    return (
+      <Row icon="warning" depth={depth} note="too long to open">
+        {label}
+      </Row>
+    )
   return (
-    <Row icon={entry.hasLease ? 'clock' : 'keys'} depth={depth} href={hrefWith({ key: name, revision: '' })} note={formatBytes(entry.bytes)} isCurrent={name === selected}>
+    <Row
+      icon={entry.hasLease ? 'clock' : 'keys'}
+      depth={depth}
+      href={hrefWith({ key: name, revision: '' })}
+      note={formatBytes(entry.bytes)}
+      isCurrent={name === selected}
+    >
       {label}
     </Row>
   )
 }
 
-function Row(props: { icon: IconName; depth: number; href?: string; note: ComponentChildren; isCurrent?: boolean; children: ComponentChildren }) {
+function Row(props: {
+  icon: IconName
+  depth: number
+  href?: string
+  note: ComponentChildren
+  isCurrent?: boolean
+  children: ComponentChildren
+}) {
   const { icon, depth, href, note, isCurrent, children } = props
   return (
     <a href={href} aria-current={isCurrent || undefined} style={{ paddingLeft: `${8 + 16 * depth}px` }}>

@@ -16,7 +16,8 @@ const UNFOLDED_ROWS_MAX = 60
 const CONTEXT_ROWS = 3
 const PAGE_ROWS = 1_000
 /** The parts of Protobuf that have a colour: keywords, strings and numbers. */
-const PROTOBUF = /(^\s*(?:syntax|edition|package|import|option|message|enum|oneof|repeated|optional|reserved)\b)|("[^"]*")|(\b\d+\b)/
+const PROTOBUF =
+  /(^\s*(?:syntax|edition|package|import|option|message|enum|oneof|repeated|optional|reserved)\b)|("[^"]*")|(\b\d+\b)/
 
 export function Comparison({ older, newer }: { older: Version | undefined; newer: Version }) {
   const [isFolded, setFolded] = useState(true)
@@ -25,14 +26,20 @@ export function Comparison({ older, newer }: { older: Version | undefined; newer
     const [left, right] = [linesOf(older ?? newer), linesOf(newer)]
     return { left, right, pairs: pairLines(left, right) }
   }, [older, newer])
-  const isNear = (at: number) => pairs.slice(Math.max(0, at - CONTEXT_ROWS), at + CONTEXT_ROWS + 1).some(({ isSame }) => !isSame)
+  const isNear = (at: number) =>
+    pairs.slice(Math.max(0, at - CONTEXT_ROWS), at + CONTEXT_ROWS + 1).some(({ isSame }) => !isSame)
   const folds = older !== undefined && isFolded && pairs.length > UNFOLDED_ROWS_MAX
   // The first line of a fold stands for all of them.
-  const rows = pairs.flatMap((pair, at): (Pair | number)[] => (!folds || isNear(at) ? [pair] : at === 0 || isNear(at - 1) ? [at] : []))
-  const count = (side: 'left' | 'right') => pairs.filter(pair => !pair.isSame && pair[side] !== undefined).length
+  const rows = pairs.flatMap((pair, at): (Pair | number)[] =>
+    !folds || isNear(at) ? [pair] : at === 0 || isNear(at - 1) ? [at] : [],
+  )
+  const count = (side: 'left' | 'right') =>
+    pairs.filter(pair => !pair.isSame && pair[side] !== undefined).length
   return (
     <div class={older ? 'schema-text two' : 'schema-text'}>
-      {older && <Heading {...older} note={<span class="bad">{plural(count('left'), 'line')} removed</span>} />}
+      {older && (
+        <Heading {...older} note={<span class="bad">{plural(count('left'), 'line')} removed</span>} />
+      )}
       <Heading {...newer} note={older && <span class="good">{plural(count('right'), 'line')} added</span>} />
       {rows.slice(0, limit).map(row =>
         typeof row === 'number' ? (
@@ -68,7 +75,17 @@ function Heading({ version, id, registeredAt, isDeleted, note }: Version & { not
   )
 }
 
-function Line({ side, pair, lines, type }: { side: 'left' | 'right'; pair: Pair; lines: readonly string[]; type: string }) {
+function Line({
+  side,
+  pair,
+  lines,
+  type,
+}: {
+  side: 'left' | 'right'
+  pair: Pair
+  lines: readonly string[]
+  type: string
+}) {
   const number = pair[side]
   if (number === undefined) return <div class="schema-line absent" />
   const text = lines[number]!
@@ -77,7 +94,11 @@ function Line({ side, pair, lines, type }: { side: 'left' | 'right'; pair: Pair;
   return (
     <div class={`schema-line ${side} ${pair.isSame ? 'same' : ''}`} data-number={number + 1}>
       <Text style={{ paddingLeft: `${Math.min(indent, 24) + 2}ch` }}>
-        {type === 'PROTOBUF' ? colouredProtobuf(text.trimStart()) : <JsonLine text={text.trimStart()} lengthMax={20_000} />}
+        {type === 'PROTOBUF' ? (
+          colouredProtobuf(text.trimStart())
+        ) : (
+          <JsonLine text={text.trimStart()} lengthMax={20_000} />
+        )}
       </Text>
     </div>
   )
@@ -85,5 +106,12 @@ function Line({ side, pair, lines, type }: { side: 'left' | 'right'; pair: Pair;
 
 function colouredProtobuf(line: string) {
   const classes = [undefined, 'json-key', 'json-string', 'json-number']
-  return line.split(PROTOBUF).map((part, at) => part && <span key={at} class={classes[at % 4]}>{part}</span>)
+  return line.split(PROTOBUF).map(
+    (part, at) =>
+      part && (
+        <span key={at} class={classes[at % 4]}>
+          {part}
+        </span>
+      ),
+  )
 }

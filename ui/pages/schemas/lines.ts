@@ -6,7 +6,7 @@ const INLINE_LENGTH_MAX = 72
 /** Above this product of the numbers of lines that differ, they are paired by their order alone. */
 const COMPARISONS_MAX = 4_000_000
 
-/** The numbers of two lines that stand side by side, from 0. A line without a partner is new, or gone. */
+/** The numbers of two lines that are side by side, from 0. A line without a partner is new, or gone. */
 export interface Pair {
   readonly left: number | undefined
   readonly right: number | undefined
@@ -39,13 +39,20 @@ function endIfShort(tokens: readonly Token[], start: number): number {
 
 /** Pairs the longest common subsequence of lines. The lines between two such pairs share rows. */
 export function pairLines(leftLines: readonly string[], rightLines: readonly string[]): Pair[] {
-  // A new last field gives the one before it a comma.
-  const [left, right] = [leftLines, rightLines].map(lines => lines.map(line => line.replace(/,$/, ''))) as [string[], string[]]
+  // After a new last field, the one before it has a comma.
+  const [left, right] = [leftLines, rightLines].map(lines => lines.map(line => line.replace(/,$/, ''))) as [
+    string[],
+    string[],
+  ]
   const pairs: Pair[] = []
   let [atLeft, atRight] = [0, 0]
   for (const [sameLeft, sameRight] of [...commonLines(left, right), [left.length, right.length] as const]) {
     while (atLeft < sameLeft || atRight < sameRight)
-      pairs.push({ left: atLeft < sameLeft ? atLeft++ : undefined, right: atRight < sameRight ? atRight++ : undefined, isSame: false })
+      pairs.push({
+        left: atLeft < sameLeft ? atLeft++ : undefined,
+        right: atRight < sameRight ? atRight++ : undefined,
+        isSame: false,
+      })
     if (sameLeft < left.length) pairs.push({ left: atLeft++, right: atRight++, isSame: true })
   }
   return pairs
@@ -54,7 +61,8 @@ export function pairLines(leftLines: readonly string[], rightLines: readonly str
 function* commonLines(left: readonly string[], right: readonly string[]): Generator<[number, number]> {
   let [start, leftEnd, rightEnd] = [0, left.length, right.length]
   for (; start < leftEnd && left[start] === right[start]; start++) yield [start, start]
-  while (leftEnd > start && rightEnd > start && left[leftEnd - 1] === right[rightEnd - 1]) [leftEnd, rightEnd] = [leftEnd - 1, rightEnd - 1]
+  while (leftEnd > start && rightEnd > start && left[leftEnd - 1] === right[rightEnd - 1])
+    [leftEnd, rightEnd] = [leftEnd - 1, rightEnd - 1]
   const [height, width] = [leftEnd - start, rightEnd - start]
   if (height * width <= COMPARISONS_MAX) {
     /** The number of common lines from each two places on. */
@@ -62,7 +70,9 @@ function* commonLines(left: readonly string[], right: readonly string[]): Genera
     const isSame = (y: number, x: number) => left[start + y] === right[start + x]
     for (let y = height - 1; y >= 0; y--)
       for (let x = width - 1; x >= 0; x--)
-        lengths[y]![x] = isSame(y, x) ? lengths[y + 1]![x + 1]! + 1 : Math.max(lengths[y + 1]![x]!, lengths[y]![x + 1]!)
+        lengths[y]![x] = isSame(y, x)
+          ? lengths[y + 1]![x + 1]! + 1
+          : Math.max(lengths[y + 1]![x]!, lengths[y]![x + 1]!)
     for (let [y, x] = [0, 0]; y < height && x < width; ) {
       if (isSame(y, x)) yield [start + y++, start + x++]
       else if (lengths[y + 1]![x]! >= lengths[y]![x + 1]!) y++

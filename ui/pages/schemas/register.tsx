@@ -1,10 +1,10 @@
 /** The dialog that checks and registers a schema. If the registry refuses it, the dialog lists the reasons. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { ApiError, change, type Input, type Output, request } from '../../data/api.ts'
+import { useAction } from '../../data/hooks.ts'
 import { navigate } from '../../data/view.ts'
 import { plural } from '../../parts/format.ts'
 import { ChangeButton, Dialog, Field, toast } from '../../parts/forms.tsx'
-import { useAction } from '../../data/hooks.ts'
 import { Icon } from '../../parts/icon.tsx'
 import { Notice } from '../../parts/layout.tsx'
 import { linesOf } from './lines.ts'
@@ -54,14 +54,30 @@ function Register({ subject, base, title, onClose }: Props & { title: string; on
     }
   }
   return (
-    <Dialog title={subject ? `${title} of ${subject}` : title} submit="Register" isWide onSubmit={register} onClose={onClose}>
+    <Dialog
+      title={subject ? `${title} of ${subject}` : title}
+      submit="Register"
+      isWide
+      onSubmit={register}
+      onClose={onClose}
+    >
       <SchemaFields proposal={proposal} hasSubject={subject === undefined} edit={edit} />
       <References references={proposal.references} onChange={references => edit({ references })} />
       <div class="row">
-        <button type="button" aria-busy={checking.isBusy} onClick={({ currentTarget }) => currentTarget.form!.reportValidity() && checking.run(check)}>
+        <button
+          type="button"
+          aria-busy={checking.isBusy}
+          onClick={({ currentTarget }) => currentTarget.form!.reportValidity() && checking.run(check)}
+        >
           <Icon name="check" /> Check
         </button>
-        <button type="button" class="quiet" onClick={() => edit({ references: [...proposal.references, { name: '', subject: '', version: 1 }] })}>
+        <button
+          type="button"
+          class="quiet"
+          onClick={() =>
+            edit({ references: [...proposal.references, { name: '', subject: '', version: 1 }] })
+          }
+        >
           <Icon name="plus" /> Add a reference
         </button>
       </div>
@@ -71,46 +87,94 @@ function Register({ subject, base, title, onClose }: Props & { title: string; on
   )
 }
 
-function SchemaFields(props: { proposal: Proposal; hasSubject: boolean; edit(changes: Partial<Proposal>): void }) {
-  const { proposal: { subject, schemaType, schema }, hasSubject, edit } = props
+function SchemaFields(props: {
+  proposal: Proposal
+  hasSubject: boolean
+  edit(changes: Partial<Proposal>): void
+}) {
+  const {
+    proposal: { subject, schemaType, schema },
+    hasSubject,
+    edit,
+  } = props
   return (
     <>
       <div class="fields">
         {hasSubject && (
           <Field label="Subject">
-            <input required placeholder="orders-value" value={subject} onInput={event => edit({ subject: event.currentTarget.value })} />
+            <input
+              required
+              placeholder="orders-value"
+              value={subject}
+              onInput={event => edit({ subject: event.currentTarget.value })}
+            />
           </Field>
         )}
         <Field label="Format">
-          <select value={schemaType} onChange={event => edit({ schemaType: event.currentTarget.value as typeof schemaType })}>
+          <select
+            value={schemaType}
+            onChange={event => edit({ schemaType: event.currentTarget.value as typeof schemaType })}
+          >
             {Object.entries(FORMATS).map(([type, name]) => (
-              <option key={type} value={type}>{name}</option>
+              <option key={type} value={type}>
+                {name}
+              </option>
             ))}
           </select>
         </Field>
       </div>
       <Field label="Definition">
-        <textarea required rows={13} spellcheck={false} placeholder={EXAMPLES[schemaType]} value={schema} onInput={event => edit({ schema: event.currentTarget.value })} />
+        <textarea
+          required
+          rows={13}
+          spellcheck={false}
+          placeholder={EXAMPLES[schemaType]}
+          value={schema}
+          onInput={event => edit({ schema: event.currentTarget.value })}
+        />
       </Field>
     </>
   )
 }
 
-function References({ references, onChange }: Pick<Proposal, 'references'> & { onChange(all: Proposal['references']): void }) {
+function References({
+  references,
+  onChange,
+}: Pick<Proposal, 'references'> & { onChange(all: Proposal['references']): void }) {
   return references.map((reference, at) => {
-    const set = (changes: Partial<typeof reference>) => onChange(references.with(at, { ...reference, ...changes }))
+    const set = (changes: Partial<typeof reference>) =>
+      onChange(references.with(at, { ...reference, ...changes }))
     return (
       <fieldset key={at} class="schema-reference" aria-label={`Reference ${at + 1}`}>
         <Field label="Name in the schema">
-          <input required value={reference.name} onInput={event => set({ name: event.currentTarget.value })} />
+          <input
+            required
+            value={reference.name}
+            onInput={event => set({ name: event.currentTarget.value })}
+          />
         </Field>
         <Field label="Its subject">
-          <input required value={reference.subject} onInput={event => set({ subject: event.currentTarget.value })} />
+          <input
+            required
+            value={reference.subject}
+            onInput={event => set({ subject: event.currentTarget.value })}
+          />
         </Field>
         <Field label="Version">
-          <input required type="number" min={1} value={reference.version || ''} onInput={event => set({ version: Number(event.currentTarget.value) })} />
+          <input
+            required
+            type="number"
+            min={1}
+            value={reference.version || ''}
+            onInput={event => set({ version: Number(event.currentTarget.value) })}
+          />
         </Field>
-        <button type="button" class="quiet" aria-label="Remove" onClick={() => onChange(references.toSpliced(at, 1))}>
+        <button
+          type="button"
+          class="quiet"
+          aria-label="Remove"
+          onClick={() => onChange(references.toSpliced(at, 1))}
+        >
           <Icon name="close" />
         </button>
       </fieldset>
@@ -126,12 +190,18 @@ function Reasons({ reasons, total }: Verdict) {
   return (
     <div ref={shown}>
       <Notice tone="bad">
-        <strong>{version ? `This schema is incompatible with version ${version}` : 'This schema is invalid'}</strong>
+        <strong>
+          {version ? `This schema is incompatible with version ${version}` : 'This schema is invalid'}
+        </strong>
         <ul class="schema-reasons">
           {reasons.map(({ advice, kind, place }, at) => (
             <li key={at}>
               <p class="sentence">{advice}</p>
-              {kind && <code class="muted">{kind} at {place}</code>}
+              {kind && (
+                <code class="muted">
+                  {kind} at {place}
+                </code>
+              )}
             </li>
           ))}
           {total > reasons.length && <li>{plural(total - reasons.length, 'more reason')}</li>}

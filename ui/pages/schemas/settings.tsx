@@ -28,7 +28,10 @@ export const MEANINGS: Readonly<Record<keyof Settings, Readonly<Record<string, s
 
 /** Returns `Backward transitive` for `BACKWARD_TRANSITIVE`. */
 export function wordOf(constant: string): string {
-  const words = constant.toLowerCase().replace('_', ' ').replace(/^read(?=\w)/, 'read-')
+  const words = constant
+    .toLowerCase()
+    .replace('_', ' ')
+    .replace(/^read(?=\w)/, 'read-')
   return words[0]!.toUpperCase() + words.slice(1)
 }
 
@@ -36,13 +39,19 @@ export function wordOf(constant: string): string {
 export function SettingsButton({ subject, settings }: { subject: string; settings: Settings }) {
   const present = (name: keyof Settings) => (settings[name].isInherited ? '' : settings[name].value)
   const save = async (values: Values) => {
-    const changed = (name: keyof Settings) => (values(name) === present(name) ? undefined : values(name) || null)
+    const changed = (name: keyof Settings) =>
+      values(name) === present(name) ? undefined : values(name) || null
     await change('PUT /subject/settings', { subject, level: changed('level'), mode: changed('mode') })
     toast('The settings are saved.')
   }
   const title = subject === '' ? 'Defaults' : 'Settings'
   return (
-    <DialogButton label={title} title={`${title} of ${subject || 'all subjects'}`} submit="Save" onSubmit={save}>
+    <DialogButton
+      label={title}
+      title={`${title} of ${subject || 'all subjects'}`}
+      submit="Save"
+      onSubmit={save}
+    >
       <Choice label="Compatibility" name="level" first={present('level')} canInherit={subject !== ''} />
       <Choice label="Mode" name="mode" first={present('mode')} canInherit={subject !== ''} />
     </DialogButton>
@@ -69,7 +78,8 @@ function Choice(props: { label: string; name: keyof Settings; first: string; can
 export function StaleNotice() {
   return (
     <Notice tone="warn">
-      The leader of <code>_schemas</code> does not answer. This is what this broker has, and changes will fail.
+      The leader of <code>_schemas</code> does not answer. This is what this broker has, and changes will
+      fail.
     </Notice>
   )
 }

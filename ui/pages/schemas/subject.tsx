@@ -21,9 +21,13 @@ export default function SubjectPage() {
   const live = versions.filter(one => !gone.has(one))
   const named = (text: string | undefined) => versions.find(one => String(one) === text)
   const version = named(wanted.version) ?? live.at(-1) ?? versions.at(-1)
-  const against = wanted.against === 'none' ? undefined : (named(wanted.against) ?? live.findLast(one => one < version!))
+  const against =
+    wanted.against === 'none' ? undefined : (named(wanted.against) ?? live.findLast(one => one < version!))
   const newer = useQuery('GET /subject/version', version === undefined ? undefined : { subject, version })
-  const older = useQuery('GET /subject/version', against === undefined ? undefined : { subject, version: against })
+  const older = useQuery(
+    'GET /subject/version',
+    against === undefined ? undefined : { subject, version: against },
+  )
   const actions = settings && (
     <>
       <DeleteButton subject={subject} isPermanent={live.length === 0} />
@@ -42,13 +46,32 @@ export default function SubjectPage() {
               title="Versions"
               actions={
                 <>
-                  <VersionChoice label="Show" name="version" value={version} versions={versions} gone={gone} />
-                  <VersionChoice label="Compare with" name="against" value={against} versions={versions} gone={gone} />
-                  <DeleteButton subject={subject} version={version} isPermanent={gone.has(version!)} isLast={versions.length === 1} />
+                  <VersionChoice
+                    label="Show"
+                    name="version"
+                    value={version}
+                    versions={versions}
+                    gone={gone}
+                  />
+                  <VersionChoice
+                    label="Compare with"
+                    name="against"
+                    value={against}
+                    versions={versions}
+                    gone={gone}
+                  />
+                  <DeleteButton
+                    subject={subject}
+                    version={version}
+                    isPermanent={gone.has(version!)}
+                    isLast={versions.length === 1}
+                  />
                 </>
               }
             >
-              <Loaded query={older.error && !older.data ? older : newer}>{one => <Comparison older={older.data} newer={one} />}</Loaded>
+              <Loaded query={older.error && !older.data ? older : newer}>
+                {one => <Comparison older={older.data} newer={one} />}
+              </Loaded>
             </Card>
             {newer.data && <References {...newer.data} />}
           </>
@@ -61,7 +84,11 @@ export default function SubjectPage() {
 function Figures({ versions, deleted, settings, shown }: Subject & { shown: Version | undefined }) {
   const setting = (label: string, name: keyof typeof settings) => {
     const { value, isInherited } = settings[name]
-    return { label: isInherited ? `${label} (default)` : label, value: wordOf(value), note: MEANINGS[name][value] }
+    return {
+      label: isInherited ? `${label} (default)` : label,
+      value: wordOf(value),
+      note: MEANINGS[name][value],
+    }
   }
   const note = deleted.length > 0 && `and ${formatCount(deleted.length)} deleted`
   return (
@@ -76,12 +103,21 @@ function Figures({ versions, deleted, settings, shown }: Subject & { shown: Vers
   )
 }
 
-function VersionChoice(props: { label: string; name: string; value: number | undefined; versions: number[]; gone: Set<number> }) {
+function VersionChoice(props: {
+  label: string
+  name: string
+  value: number | undefined
+  versions: number[]
+  gone: Set<number>
+}) {
   const { label, name, value, versions, gone } = props
   return (
     <label class="row muted">
       {label}
-      <select value={value ?? 'none'} onChange={event => setParameters({ against: '', [name]: event.currentTarget.value })}>
+      <select
+        value={value ?? 'none'}
+        onChange={event => setParameters({ against: '', [name]: event.currentTarget.value })}
+      >
         {name === 'against' && <option value="none">Nothing</option>}
         {versions.toReversed().map(one => (
           <option key={one} value={one}>
@@ -95,7 +131,9 @@ function VersionChoice(props: { label: string; name: string; value: number | und
 }
 
 function References({ version, references, referrers }: Version) {
-  const link = ({ subject, version }: Version['referrers'][number]) => <a href={href('subject', { name: subject, version })}>{subject}</a>
+  const link = ({ subject, version }: Version['referrers'][number]) => (
+    <a href={href('subject', { name: subject, version })}>{subject}</a>
+  )
   const rows = [
     ...references.map(one => ({ ...one, relation: 'Uses' })),
     ...referrers.map(one => ({ ...one, name: '', relation: 'Is used by' })),
@@ -109,7 +147,7 @@ function References({ version, references, referrers }: Version) {
         keyOf={row => JSON.stringify(row)}
         columns={[
           { title: 'Relation', cell: ({ relation }) => relation },
-          { title: 'Subject', kind: 'wide', cell: link },
+          { title: 'Subject', kind: 'wide', cell: row => link(row) },
           { title: 'Name in the schema', cell: ({ name }) => <code class="clip">{name}</code> },
           { title: 'Version', kind: 'number', cell: row => row.version },
         ]}
@@ -124,11 +162,21 @@ function DeleteButton(props: { subject: string; version?: number; isPermanent: b
   const label = `Delete ${version === undefined ? 'subject' : `version ${version}`}${isPermanent ? ' permanently' : ''}`
   const remove = async () => {
     await change('DELETE /subject', { subject, version, isPermanent })
-    toast(`The ${version === undefined ? 'subject' : 'version'} is deleted${isPermanent ? ' permanently' : ''}.`)
+    toast(
+      `The ${version === undefined ? 'subject' : 'version'} is deleted${isPermanent ? ' permanently' : ''}.`,
+    )
     if (isPermanent && isLast) navigate('schemas')
   }
   return (
-    <DialogButton label={label} icon="trash" kind={version ? 'quiet' : undefined} title={`${label}?`} submit="Delete" confirm={subject} onSubmit={remove}>
+    <DialogButton
+      label={label}
+      icon="trash"
+      kind={version ? 'quiet' : undefined}
+      title={`${label}?`}
+      submit="Delete"
+      confirm={subject}
+      onSubmit={remove}
+    >
       <p>
         {isPermanent
           ? 'Consumers can then no longer read the records that were written with it, unless another subject has the same schema. This cannot be undone.'

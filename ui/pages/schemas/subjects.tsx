@@ -17,7 +17,9 @@ const COLUMNS: Column<Row>[] = [
     cell: ({ name, summary }) => (
       <>
         <a href={href('subject', { name })}>{name}</a>{' '}
-        {summary && summary.mode.value !== 'READWRITE' && <Badge tone="warn">{wordOf(summary.mode.value)}</Badge>}
+        {summary && summary.mode.value !== 'READWRITE' && (
+          <Badge tone="warn">{wordOf(summary.mode.value)}</Badge>
+        )}
       </>
     ),
   },
@@ -25,7 +27,9 @@ const COLUMNS: Column<Row>[] = [
   {
     title: 'Compatibility',
     cell: ({ summary }) =>
-      summary && <span class={summary.level.isInherited ? 'muted' : undefined}>{wordOf(summary.level.value)}</span>,
+      summary && (
+        <span class={summary.level.isInherited ? 'muted' : undefined}>{wordOf(summary.level.value)}</span>
+      ),
   },
   { title: 'Versions', kind: 'number', cell: ({ summary }) => formatCount(summary?.versions) },
   { title: 'Latest id', kind: 'number', cell: ({ summary }) => summary?.id },
@@ -88,9 +92,9 @@ function NoSubjects({ isFiltered }: { isFiltered: boolean }) {
   return (
     <Empty icon="schemas" title="No schemas yet">
       <p>
-        Serializers register their Avro, Protobuf or JSON schemas here when they first send a record. The values of
-        the topic <code>orders</code> have the subject <code>orders-value</code>. You see a subject if you may
-        describe its topic.
+        Serializers register their Avro, Protobuf or JSON schemas here when they first send a record. The
+        values of the topic <code>orders</code> have the subject <code>orders-value</code>. You see a subject
+        if you may describe its topic.
       </p>
     </Empty>
   )
