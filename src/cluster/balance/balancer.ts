@@ -16,6 +16,7 @@
  * - While the metadata and the brokers stay as they are, the balancer looks at no partition.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import { Ring } from '../../base/collections/ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
 import { differenceOf, reassign } from '../controller/reassignment.ts'
@@ -24,7 +25,16 @@ import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
 import { type BalanceSettings, goalFor, placesOf, retreatOf, type SeenBroker } from './goal.ts'
 import type { Steps } from './layout.ts'
-import { copiesOf, diskLevelOf, type Goal, isCritical, isFull, type Move, plan } from './plan.ts'
+import {
+  copiesOf,
+  diskLevelOf,
+  type Goal,
+  isCritical,
+  isFull,
+  type Move,
+  type PlannedMove,
+  plan,
+} from './plan.ts'
 
 export interface BalancerOptions {
   metadata: Metadata
@@ -58,6 +68,7 @@ const PLANNING_MS = 1
 /** Numbers of waiting moves that one look examines, and begins, at most. */
 const EXAMINED_MAX = 1_000
 const BEGUN_MAX = 100
+const REMEMBERED_MOVES = 100
 /** Age at which a plan is made again, because topics and disks have changed meanwhile. */
 const PLAN_MS_MAX = 300_000
 /** The rest after a plan is at least this multiple of the time that it took to make. */
@@ -79,9 +90,9 @@ export class Balancer {
   readonly #resting = new Map<string, number>()
   /** Since when the brokers are unchanged, and nobody else has moved a partition. */
   #quietSince = 0
-  #planning: { readonly steps: Steps<Move[]>; readonly begunAt: number } | undefined
+  #planning: { readonly steps: Steps<PlannedMove[]>; readonly begunAt: number } | undefined
   /** The moves that have not begun yet, the most important first. */
-  #waiting = new Set<Move>()
+  #waiting = new Set<PlannedMove>()
   #plannedAt = -Infinity
   #restsUntil = -Infinity
   /** The state for which the last plan was made, unless that plan has found something to do. */
@@ -90,9 +101,23 @@ export class Balancer {
   #isClosed = false
   /** Totals since the start, for metrics. */
   readonly counters = { plans: 0, moves: 0 }
+  /** The last moves that this broker has begun as the controller. */
+  readonly begun: Ring<PlannedMove>
 
   constructor(options: BalancerOptions) {
     this.#options = options
+    this.begun = new Ring(REMEMBERED_MOVES, options.clock)
+  }
+
+  get mode(): BalanceSettings['mode'] {
+    return this.#options.settings().mode
+  }
+
+  /** Returns the first of the planned moves that have not begun yet. */
+  firstWaiting(count: number): PlannedMove[] {
+    const moves: PlannedMove[] = []
+    for (const move of this.#waiting) if (moves.push(this.#explained(move)) === count) break
+    return moves
   }
 
   /** Number of planned moves that have not begun yet. */
@@ -202,7 +227,7 @@ export class Balancer {
     const { directoryOn } = this.#options.placement()
     return Array.from(this.#findRetreats(seen), ([{ name, topicId, partitions }, index, to]) => {
       const image = partitions[index]!
-      this.#note({ topic: name, partition: index, from: image.wanted, to }, seen)
+      this.#note({ topic: name, partition: index, from: image.wanted, to, reason: 'retreat' }, seen)
       return { type: 'partition', topicId, index, value: reassign(image, to, directoryOn) }
     })
   }
@@ -235,7 +260,7 @@ export class Balancer {
     for (const topic of metadata.topics) if (!isEverywhere(topic.name)) yield topic
   }
 
-  #continuePlan({ steps, begunAt }: { steps: Steps<Move[]>; begunAt: number }): number {
+  #continuePlan({ steps, begunAt }: { steps: Steps<PlannedMove[]>; begunAt: number }): number {
     const { clock, settings, metadata } = this.#options
     const step = steps.next()
     if (!step.done) return PLANNING_MS
@@ -267,7 +292,7 @@ export class Balancer {
       const value = reassign({ ...topic.partitions[index]!, placedBy: PlacedBy.BALANCER }, to, directoryOn)
       count(traffic, value)
       changes.push({ type: 'partition', topicId: topic.topicId, index, value })
-      this.#note(move, seen)
+      this.#note(this.#explained(move), seen)
     }
     return changes
   }
@@ -300,8 +325,18 @@ export class Balancer {
     return false
   }
 
+  /** Refines the reason of a move. A plan knows that a partition lacks a replica, but not why. */
+  #explained(move: PlannedMove): PlannedMove {
+    if (move.reason !== 'factor') return move
+    const gone = move.from.filter(id => !move.to.includes(id))
+    if (drainedOf(this.#options.metadata).some(id => gone.includes(id))) return { ...move, reason: 'drained' }
+    return gone.length > 0 ? { ...move, reason: 'away' } : move
+  }
+
   /** Counts and reports a move that begins, and remembers a partition that flees from a full disk. */
-  #note({ topic, partition, from, to }: Move, seen: Seen): void {
+  #note(move: PlannedMove, seen: Seen): void {
+    const { topic, partition, from, to } = move
+    this.begun.add(move)
     this.counters.moves++
     const full = sourcesOf({ from, to }, seen).find(isFull)
     const isRoomier = (id: number) => diskLevelOf(seen.get(id) ?? {}) < diskLevelOf(full!)

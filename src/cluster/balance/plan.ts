@@ -34,6 +34,22 @@ export interface Move {
   readonly to: readonly number[]
 }
 
+/**
+ * Why a partition moves. If it has several reasons, this is the most important.
+ *
+ * - `drained`, `away`: one of its brokers shall be emptied, or has been away for a long time.
+ * - `factor`: it has not the wanted number of replicas.
+ * - `spread`: its replicas share a host or a rack.
+ * - `disk`: the disk of one of its brokers is full.
+ * - `replicas`, `leaders`: the brokers have unequal numbers of these.
+ * - `retreat`: an earlier move is given up; see `retreatOf`.
+ */
+export type Reason = 'drained' | 'away' | 'factor' | 'spread' | 'disk' | 'replicas' | 'leaders' | 'retreat'
+
+export interface PlannedMove extends Move {
+  readonly reason: Reason
+}
+
 type Disks = Pick<Broker, 'diskShare'>
 type IsGood = (index: number, from: Holder, to: Holder) => boolean
 
@@ -65,7 +81,7 @@ export function planAtOnce(partitions: Iterable<PlacedPartition>, goal: Goal): M
   const steps = plan(partitions, goal)
   for (;;) {
     const step = steps.next()
-    if (step.done) return step.value
+    if (step.done) return step.value.map(({ reason: _, ...move }) => move)
   }
 }
 
@@ -73,24 +89,36 @@ export function planAtOnce(partitions: Iterable<PlacedPartition>, goal: Goal): M
  * Returns one move for each partition that shall change, the most important first. A partition gets fewer
  * replicas if there are too few brokers.
  */
-export function* plan(partitions: Iterable<PlacedPartition>, goal: Goal): Steps<Move[]> {
+export function* plan(partitions: Iterable<PlacedPartition>, goal: Goal): Steps<PlannedMove[]> {
   const { brokers, onlyRepairs = false, tolerance = 0 } = goal
   const layout = new Layout(brokers)
   yield* layout.load(partitions)
+  // `changed` is in the order of the first change, so each stage's partitions end at a position in it.
+  const stages: { reason: Reason; end: number }[] = []
+  function* stage(reason: Reason, steps: Steps<unknown>): Steps {
+    yield* steps
+    stages.push({ reason, end: layout.changed.size })
+  }
   const isShort = (index: number) => factorOf(layout, index) > layout.partitions[index]!.replicas.length
   yield* layout.visit(index => isShort(index) && changeCount(layout, index, tolerance))
-  yield* layout.visit(index => changeCount(layout, index, tolerance))
+  yield* stage(
+    'factor',
+    layout.visit(index => changeCount(layout, index, tolerance)),
+  )
   if (!onlyRepairs) {
-    yield* separateReplicas(layout, tolerance)
-    yield* relieveDisks(layout, tolerance)
-    yield* evenReplicas(layout, tolerance)
-    yield* evenLeaders(layout, tolerance)
+    yield* stage('spread', separateReplicas(layout, tolerance))
+    yield* stage('disk', relieveDisks(layout, tolerance))
+    yield* stage('replicas', evenReplicas(layout, tolerance))
+    yield* stage('leaders', evenLeaders(layout, tolerance))
   }
-  const moves: Move[] = []
+  const moves: PlannedMove[] = []
+  let position = 0
   for (const index of layout.changed) {
+    const { reason } = stages.find(({ end }) => position < end)!
+    position++
     const { topic, partition, replicas: from } = layout.partitions[index]!
     const to = layout.replicas[index]!.map(({ id }) => id)
-    if (to.join() !== from.join()) moves.push({ topic, partition, from, to })
+    if (to.join() !== from.join()) moves.push({ topic, partition, from, to, reason })
     if (layout.isTired(from.length + to.length)) yield
   }
   return moves
