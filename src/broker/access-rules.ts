@@ -1,12 +1,19 @@
 /** Creates the authorizer from the broker's settings, and warns if nobody could write the first rule. */
+import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { CLUSTER_NAME, Operation, Permission, ResourceType } from '../security/acl.ts'
 import type { Acls } from '../security/acls.ts'
 import { Authorizer } from '../security/authorizer.ts'
+import { RefusalLog } from '../security/refusal-log.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 
 /** Returns undefined if the broker checks no access rules. */
-export function openAuthorizer(settings: SettingsReader, acls: Acls, logger: Logger): Authorizer | undefined {
+export function openAuthorizer(
+  settings: SettingsReader,
+  acls: Acls,
+  logger: Logger,
+  clock: Clock,
+): Authorizer | undefined {
   const superUsers = superUsersOf(settings)
   if (settings.value('authorizer.class.name') === '') {
     if (superUsers.size > 0)
@@ -22,7 +29,7 @@ export function openAuthorizer(settings: SettingsReader, acls: Acls, logger: Log
       { event: 'no-administrator' },
       'nobody may create access rules: set super.users=User:NAME, and start again',
     )
-  return new Authorizer(acls, { superUsers, allowsWithoutRules }, logger)
+  return new Authorizer(acls, { superUsers, allowsWithoutRules }, logger, new RefusalLog(clock))
 }
 
 /** Returns the principals that may do everything, each as `User:NAME`. */

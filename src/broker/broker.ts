@@ -434,7 +434,7 @@ function contextOf(
     apis: () => advertisedApis(handlers, context),
     cluster,
     passwords,
-    authorizer: openAuthorizer(config, cluster.metadata.acls, logger),
+    authorizer: openAuthorizer(config, cluster.metadata.acls, logger, clock),
     tokens,
     directories,
     space,

@@ -17,6 +17,7 @@ import type { AnyApi } from '../protocol/schema.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { PasswordLogins } from '../security/password-logins.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
+import type { ConnectionUsage } from './connections/connection-usage.ts'
 import type { ResponseMemory } from './connections/response-memory.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { FetchSessions, SessionPartition } from './fetching/fetch-sessions.ts'
@@ -146,6 +147,8 @@ export interface Session {
    * once, so this estimates the round trip. Missing before the second request.
    */
   readonly roundTripMs?: number | undefined
+  /** Missing if another broker has passed the request on. That one has the connection. */
+  readonly usage?: ConnectionUsage
   /** The address of this broker that the client gets in responses. */
   readonly advertised: Address
   /** Whether the connection is closed. Responses to a closed connection are dropped. */

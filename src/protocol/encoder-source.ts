@@ -83,6 +83,8 @@ class EncoderBuilder {
       case 'bytes':
       case 'records':
         return `writer.${this.#variant(field)}(${value}, ${label})`
+      case 'int16':
+        return `writer.${/errorCode$/i.test(path) ? 'errorCode' : 'int16'}(${value}, ${label})`
       case 'int64':
         return `writer.${mayBeMax(field) ? 'int64OrMax' : 'int64'}(${value}, ${label})`
       default:

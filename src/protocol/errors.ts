@@ -207,6 +207,14 @@ export function shortened(message: string): string {
   return message.length > MESSAGE_LENGTH_MAX ? `${message.slice(0, MESSAGE_LENGTH_MAX)}…` : message
 }
 
+/** Largest length of a name that the broker keeps only to show it. The name of every topic fits. */
+const KEPT_LENGTH_MAX = 255
+
+/** Returns a name from a request, or a copy of its beginning. A slice would keep all of it in memory. */
+export function clipped(name: string): string {
+  return name.length <= KEPT_LENGTH_MAX ? name : Buffer.from(`${name.slice(0, KEPT_LENGTH_MAX)}…`).toString()
+}
+
 /**
  * An error that clients receive as an error code. They also receive the message, if the response has a field
  * for it.

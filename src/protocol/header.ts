@@ -84,9 +84,9 @@ export function encodeResponse<Request extends Fields, Response extends Fields>(
   version: number,
   correlationId: number,
   response: Encodable<Response>,
+  writer = new Writer(true),
 ): Buffer[] {
   const encode = encoderOf(api.response, version)
-  const writer = new Writer(true)
   writer.int32(correlationId)
   if (hasTags(api, version)) writer.unsignedVarint(0)
   encode(writer, response)

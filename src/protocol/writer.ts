@@ -53,6 +53,8 @@ export class Writer {
   readonly #frame: number
   #parts: Buffer[] | null = null
   #partsBytes = 0
+  /** The first error code in the message that is not 0, or else 0. */
+  firstErrorCode = 0
 
   /**
    * Creates a writer. If `framed` is true, the message begins with a 4-byte size, which counts all bytes
@@ -96,6 +98,11 @@ export class Writer {
   int16(value: number, what = ''): void {
     if ((value << 16) >> 16 !== value) failRange('int16', value, what)
     this.#put16(value)
+  }
+
+  errorCode(value: number, what = ''): void {
+    this.firstErrorCode ||= value
+    this.int16(value, what)
   }
 
   uint16(value: number, what = ''): void {

@@ -6,8 +6,9 @@
  */
 import type { Logger } from '../base/logger.ts'
 import { shortened } from '../protocol/errors.ts'
-import { nameOf, Operation, Permission, ResourceType } from './acl.ts'
+import { type Acl, nameOf, Operation, Permission, ResourceType } from './acl.ts'
 import { type Acls, type PatternIndex, type Rule, WILDCARD } from './acls.ts'
+import type { Attempt, RefusalLog, Verdict } from './refusal-log.ts'
 
 /** The number of refusals for each type of resource, before there was any. */
 export const NO_REFUSALS: ReadonlyMap<string, number> = new Map(
@@ -32,6 +33,7 @@ export interface Principal {
 
 /** Operations by the names of resources. The code of an operation is the position of its bit. */
 type Decisions = Map<string, number>
+type FindRules = (rules: PatternIndex) => Generator<Rule, void>
 
 /** The principal of the rules that apply to everyone. */
 const EVERYONE = 'User:*'
@@ -52,6 +54,7 @@ export class Authorizer {
   readonly #logger: Logger
   /** How often clients were refused something, by the name of the type of resource. */
   readonly refusals = new Map(NO_REFUSALS)
+  readonly log: RefusalLog | undefined
   readonly #settings: Required<AuthorizerSettings>
   /** The decisions by user, address and type of resource. */
   readonly #decisions = new Map<string, Map<string, Map<number, Decisions>>>()
@@ -63,7 +66,8 @@ export class Authorizer {
   /** The state of the rules from which everything remembered follows. */
   #changes = 0
 
-  constructor(acls: Acls, settings: AuthorizerSettings, logger: Logger) {
+  constructor(acls: Acls, settings: AuthorizerSettings, logger: Logger, log?: RefusalLog) {
+    this.log = log
     this.#logger = logger
     this.#acls = acls
     this.#settings = { rememberedMax: 100_000, ...settings }
@@ -102,8 +106,30 @@ export class Authorizer {
     return operations
   }
 
+  /** Returns the reason for what `allows` decides. */
+  explain({ user, host, operation, resourceType, name }: Omit<Attempt, 'isNamed'>): Verdict {
+    const find = (rules: PatternIndex) => rules.find(name)
+    if (this.#settings.superUsers.has(principalOf(user))) return { reason: 'super-user' }
+    if (this.#isUnguarded(resourceType, find)) return { reason: 'unguarded' }
+    let verdict: Verdict = { reason: 'no-rule' }
+    for (const rule of this.#rulesFor(user, this.#placeOf(host), resourceType, find)) {
+      if ((operationsOf(rule) & (1 << operation)) === 0) continue
+      if (rule.permission !== Permission.ALLOW) return { reason: 'deny', rule }
+      if (!verdict.rule) verdict = { reason: 'allow', rule }
+    }
+    return verdict
+  }
+
   /** Logs and counts that a client was refused something. */
-  noteRefusal({ user, host }: Principal, operation: number, resourceType: number, name: string): void {
+  noteRefusal(
+    { user, host }: Principal,
+    operation: number,
+    resourceType: number,
+    name: string,
+    isNamed = false,
+  ): void {
+    const attempt = { user, host, operation, resourceType, name, isNamed }
+    this.log?.add(attempt, this.explain(attempt))
     const type = nameOf(ResourceType, resourceType)
     this.refusals.set(type, (this.refusals.get(type) ?? 0) + 1)
     const what = nameOf(Operation, operation)
@@ -128,30 +154,31 @@ export class Authorizer {
   }
 
   /** Returns the operations that follow from the rules which `find` selects. */
-  #decide(
-    user: string,
-    place: string,
-    resourceType: number,
-    find: (rules: PatternIndex) => Generator<Rule, void>,
-  ): number {
-    const principal = principalOf(user)
-    if (this.#settings.superUsers.has(principal)) return ALL_OPERATIONS
-    if (this.#settings.allowsWithoutRules) {
-      const all = this.#acls.ofAll(resourceType)
-      if (all === undefined || find(all).next().done) return ALL_OPERATIONS
-    }
+  #decide(user: string, place: string, resourceType: number, find: FindRules): number {
+    if (this.#settings.superUsers.has(principalOf(user))) return ALL_OPERATIONS
+    if (this.#isUnguarded(resourceType, find)) return ALL_OPERATIONS
     let allowed = 0
     let denied = 0
-    for (const subject of [principal, EVERYONE]) {
-      const rules = this.#acls.of(resourceType, subject)
-      if (rules === undefined) continue
-      for (const { acl, address } of find(rules)) {
-        if (!place.startsWith(address)) continue
-        if (acl.permission === Permission.ALLOW) allowed |= bitsOf(acl.operation, INCLUDED.get(acl.operation))
-        else denied |= bitsOf(acl.operation)
-      }
+    for (const acl of this.#rulesFor(user, place, resourceType, find)) {
+      if (acl.permission === Permission.ALLOW) allowed |= operationsOf(acl)
+      else denied |= operationsOf(acl)
     }
     return allowed & ~denied
+  }
+
+  #isUnguarded(resourceType: number, find: FindRules): boolean {
+    if (!this.#settings.allowsWithoutRules) return false
+    const all = this.#acls.ofAll(resourceType)
+    return all === undefined || find(all).next().done === true
+  }
+
+  /** Yields the rules that `find` selects, and that apply to a user at an address. */
+  *#rulesFor(user: string, place: string, resourceType: number, find: FindRules): Generator<Acl> {
+    for (const subject of [principalOf(user), EVERYONE]) {
+      const rules = this.#acls.of(resourceType, subject)
+      if (rules === undefined) continue
+      for (const { acl, address } of find(rules)) if (place.startsWith(address)) yield acl
+    }
   }
 
   /** Returns the address by which rules must be chosen, and forgets decisions that are out of date. */
@@ -184,7 +211,9 @@ function principalOf(user: string): string {
   return `User:${user}`
 }
 
-function bitsOf(operation: number, included = operation): number {
+/** Returns the operations that a rule allows or denies, as a field of bits. */
+function operationsOf({ operation, permission }: Acl): number {
+  const included = (permission === Permission.ALLOW && INCLUDED.get(operation)) || operation
   return operation === Operation.ALL ? ALL_OPERATIONS : (1 << operation) | (1 << included)
 }
 

@@ -31,6 +31,7 @@ import { FrameMemory } from '../../base/frame-memory.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { ReceivedBytes } from '../../base/received-bytes.ts'
+import { clipped } from '../../protocol/errors.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { ANONYMOUS, type ClientSoftware, type Held, type LoginDialog, type Session } from '../context.ts'
 import type { LoginGate } from '../logins/login-gate.ts'
@@ -41,6 +42,7 @@ import type { ConnectionLimits } from './connection-limits.ts'
 import { ConnectionMute } from './connection-mute.ts'
 import { ConnectionRequests } from './connection-requests.ts'
 import { ConnectionResponses } from './connection-responses.ts'
+import { ConnectionUsage } from './connection-usage.ts'
 import { ConnectionWaiters } from './connection-waiters.ts'
 import {
   type CloseCounters,
@@ -100,6 +102,9 @@ export interface ConnectionOptions {
   onBroken: (error: AssertionError) => void
 }
 
+/** A connection as the console shows it. It keeps neither the socket nor a buffer in memory. */
+export type ConnectionSummary = ReturnType<ClientConnection['summarize']>
+
 /** A client's connection. Handlers use only the part of it that `Session` defines. */
 export class ClientConnection implements Session, WatchedConnection {
   readonly listenerName: string
@@ -109,6 +114,7 @@ export class ClientConnection implements Session, WatchedConnection {
   readonly login: LoginDialog | undefined
   readonly clientPort: number
   readonly advertised: Address
+  readonly usage: ConnectionUsage
   readonly #options: ConnectionOptions
   readonly #connection: Connection
   readonly #frameMemory: FrameMemory
@@ -140,6 +146,7 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#options = options
     this.#waiters = new ConnectionWaiters(options.clock)
     this.#connection = connection
+    this.usage = new ConnectionUsage(options.clock)
     this.listenerName = options.listenerName
     this.advertised = options.advertised
     this.clientHost = `/${connection.remote.host}`
@@ -160,7 +167,13 @@ export class ClientConnection implements Session, WatchedConnection {
       mute: this.#mute,
       resume: () => this.#resumeIfRoom(),
     })
-    this.#responses = new ConnectionResponses({ connection, limits, memory: options.responses, limitHits })
+    this.#responses = new ConnectionResponses({
+      connection,
+      limits,
+      memory: options.responses,
+      limitHits,
+      usage: this.usage,
+    })
     this.#watch = new ConnectionWatch(options.clock, limits, this)
     this.login = options.gate
     if (!options.gate) return
@@ -204,6 +217,13 @@ export class ClientConnection implements Session, WatchedConnection {
 
   get isMuted(): boolean {
     return this.#mute.isOn
+  }
+
+  summarize() {
+    const { listenerName, user, clientHost, clientPort, usage, isClosed, isMuted } = this
+    const software = { name: clipped(this.software.name), version: clipped(this.software.version) }
+    const mutedMs = this.#mute.totalMs
+    return { listenerName, user, clientHost, clientPort, software, usage, isClosed, isMuted, mutedMs }
   }
 
   measureUnread(): void {

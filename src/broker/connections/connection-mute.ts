@@ -9,6 +9,8 @@ export class ConnectionMute {
   readonly #ended: () => void
   #timer: Timer | undefined
   #until = 0
+  /** The time for which the connection has been throttled, including what is still to come. */
+  totalMs = 0
 
   constructor(clock: Clock, ended: () => void) {
     this.#clock = clock
@@ -26,6 +28,7 @@ export class ConnectionMute {
   extend(ms: number): void {
     const until = this.#clock.mono() + ms
     if (this.isOn && until <= this.#until) return
+    this.totalMs += Math.min(ms, until - this.#until)
     this.#until = until
     this.#timer?.cancel()
     this.#timer = this.#clock.after(

@@ -14,6 +14,7 @@ export interface ConnectionResponsesOptions {
   limits: ConnectionLimits
   memory: ResponseMemory
   limitHits: LimitHits
+  usage: { bytesOut: number }
 }
 
 export class ConnectionResponses {
@@ -43,7 +44,10 @@ export class ConnectionResponses {
    * Queues the next response, and becomes responsible for releasing the memory that the response refers to.
    */
   add(parts: readonly Buffer[], holder: Held): void {
-    for (const part of parts) this.#parts.push(part)
+    for (const part of parts) {
+      this.#parts.push(part)
+      this.#options.usage.bytesOut += part.length
+    }
     if (!holder.held) return
     for (const ref of holder.held) this.#held.push(ref)
     this.#heldBytes += holder.heldBytes

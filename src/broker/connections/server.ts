@@ -8,6 +8,7 @@
 import type { AssertionError } from '../../base/assert.ts'
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
+import { Ring } from '../../base/collections/ring.ts'
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -21,7 +22,7 @@ import type { Limit, LimitHits } from '../requests/limit-hits.ts'
 import { type ListenerConfig, SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
-import { ClientConnection, type ConnectionOptions } from './client-connection.ts'
+import { ClientConnection, type ConnectionOptions, type ConnectionSummary } from './client-connection.ts'
 import type { ConnectionLimiter } from './connection-limiter.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
 import { RequestMemory } from './request-memory.ts'
@@ -32,6 +33,7 @@ import type { ResponseMemory } from './response-memory.ts'
  * connections faster than their quota allows. Any further connection above a quota is closed immediately.
  */
 const HELD_MAX = 1_000
+const FAILED_CONNECTIONS_MAX = 20
 
 const NO_CERTIFICATES: ReadonlyMap<string, ListenerTls> = new Map()
 const NO_EVENTS: ConnectionEvents = { data() {}, drain() {}, close() {} }
@@ -67,6 +69,8 @@ export class Server {
   readonly memory: RequestMemory
   readonly #received: ReceivedBytes
   readonly #connections = new Set<ClientConnection>()
+  /** The last closed connections that were sent an error. A client that fails is often gone soon. */
+  readonly failedConnections: Ring<ConnectionSummary>
   readonly #listeners: Listener[] = []
   readonly #ports: number[] = []
   /** Connections that exceed a quota, and are closed after a delay. */
@@ -79,6 +83,7 @@ export class Server {
   constructor(options: ServerOptions) {
     this.#options = options
     this.#connectionLimits = connectionLimitsOf(options.config)
+    this.failedConnections = new Ring(FAILED_CONNECTIONS_MAX, options.clock)
     this.#received = new ReceivedBytes(options.pool)
     this.memory = new RequestMemory(options.config.value('loggerhead.request.memory.bytes'))
   }
@@ -100,6 +105,10 @@ export class Server {
   /** Whether clients can connect. Becomes false when the server closes or an assertion fails. */
   get isListening(): boolean {
     return this.#listeners.length > 0 && !this.#isClosing
+  }
+
+  get connections(): ReadonlySet<ClientConnection> {
+    return this.#connections
   }
 
   get connectionCount(): number {
@@ -320,6 +329,8 @@ export class Server {
 
   #forget(client: ClientConnection): void {
     this.#connections.delete(client)
+    if (client.usage.errors.length > 0 && client.listenerName !== SERVICE_LISTENER)
+      this.failedConnections.add(client.summarize())
     if (this.#connections.size === 0) this.#whenEmpty?.()
   }
 }

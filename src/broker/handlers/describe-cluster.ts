@@ -4,10 +4,10 @@
  * brokers too, which are registered, but cannot be reached. Loggerhead's own client can also ask for the
  * members: what this broker knows of each node through its links and gossip.
  */
+import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeCluster, type DescribeClusterMember } from '../../protocol/messages/describe-cluster.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
 import { isAllowedOnCluster } from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED } from '../requests/authorized-operations.ts'
 import { brokerAddresses, fencedAddresses } from '../requests/broker-addresses.ts'
@@ -39,19 +39,21 @@ export const describeCluster = handler(DescribeCluster, {
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations(context)
         : NOT_ASKED,
-      members: request.includeMembers ? membersOf(context) : [],
+      // DescribeLogDirs needs the same right to tell the free space.
+      members: request.includeMembers
+        ? membersOf(cluster, isAllowedOnCluster(context, Operation.DESCRIBE))
+        : [],
     }
   },
 })
 
-function membersOf(context: RequestContext): DescribeClusterMember[] {
-  const { metadata, quorum, nodeId: own } = context.broker.cluster
+/** Returns what this broker knows of each node through its links and gossip. */
+export function membersOf(cluster: Cluster, showsLoad: boolean): DescribeClusterMember[] {
+  const { metadata, quorum, nodeId: own } = cluster
   if (!quorum) return [{ brokerId: own, status: 'alive', link: 'self', load: null }]
   const { gossip, replicas } = quorum
   const linkTo = (id: number) =>
     !quorum.isAlive(id) ? 'down' : replicas.partners.has(id) ? 'partner' : 'idle'
-  // DescribeLogDirs needs the same right to tell the free space.
-  const showsLoad = isAllowedOnCluster(context, Operation.DESCRIBE)
   return [...new Set([own, ...metadata.registrations.keys()])]
     .sort((a, b) => a - b)
     .map(brokerId => ({

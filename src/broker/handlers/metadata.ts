@@ -21,7 +21,12 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { RequestContext } from '../context.ts'
-import { isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
+import {
+  isAllowedOnTopic,
+  isGrantedOnNamedTopic,
+  isGrantedOnTopic,
+  mayCreateTopic,
+} from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED, topicOperations } from '../requests/authorized-operations.ts'
 import { brokerAddresses } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
@@ -38,10 +43,11 @@ export const metadata = handler(Metadata, {
     const operationsOn = request.includeTopicAuthorizedOperations
       ? (name: string) => topicOperations(context, name)
       : undefined
-    const topics = await broker.topicEncoder.encode(await findTopics(request, context), {
-      version,
-      operationsOn,
-    })
+    const found = await findTopics(request, context)
+    // The topics are encoded apart from the response, so `respond` does not see their errors.
+    const failed = found.find(one => 'errorCode' in one)
+    if (failed) context.session.usage?.noteError(Metadata.name, failed.errorCode, failed.name ?? undefined)
+    const topics = await broker.topicEncoder.encode(found, { version, operationsOn })
     return {
       brokers: brokerAddresses(context),
       clusterId: cluster.clusterId,
@@ -108,7 +114,7 @@ async function findWanted(
     const topic = await cluster.whenUsable(known)
     return topic ?? unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_ID)
   }
-  if (!isGrantedOnTopic(context, DESCRIBE, wanted.name))
+  if (!isGrantedOnNamedTopic(context, DESCRIBE, wanted.name))
     return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const topic = await cluster.whenUsable(cluster.metadata.findTopic(wanted.name))
   if (topic) return topic

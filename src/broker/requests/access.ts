@@ -41,11 +41,21 @@ export function operationsOn(asking: Asking, resourceType: number, name: string)
   const { broker, session } = asking
   if (session.isInternal) return ALL_OPERATIONS
   const operations = broker.authorizer?.operationsOn(clientOf(asking), resourceType, name) ?? ALL_OPERATIONS
-  if (resourceType !== ResourceType.TOPIC || !isForAdministrators(asking, name)) return operations
+  if (resourceType !== ResourceType.TOPIC || !isGuarded(asking, name)) return operations
   return (operations & HARMLESS) | (isAdministrator(asking) ? ~HARMLESS : 0)
 }
 
-function isForAdministrators({ broker }: Asking, topic: string): boolean {
+/** Returns whether an operation needs an administrator, whatever the rules for its resource say. */
+export function isForAdministrators(
+  asking: Pick<Asking, 'broker'>,
+  operation: number,
+  resourceType: number,
+  name: string,
+): boolean {
+  return resourceType === ResourceType.TOPIC && (HARMLESS & (1 << operation)) === 0 && isGuarded(asking, name)
+}
+
+function isGuarded({ broker }: Pick<Asking, 'broker'>, topic: string): boolean {
   return broker.internalTopics.find(topic)?.clients === 'administrators'
 }
 
@@ -60,11 +70,18 @@ function isAdministrator(asking: Asking): boolean {
 
 /**
  * Like `isAllowed`, but logs and counts a refusal. Used for every resource that a request names. What a
- * client may not see in a list is no refusal.
+ * client may not see in a list is no refusal. A request may name a topic by its id, so by default a topic's
+ * name counts as unknown to the client.
  */
-export function isGranted(asking: Asking, operation: number, resourceType: number, name: string): boolean {
+export function isGranted(
+  asking: Asking,
+  operation: number,
+  resourceType: number,
+  name: string,
+  isNamed = resourceType !== ResourceType.TOPIC,
+): boolean {
   if (isAllowed(asking, operation, resourceType, name)) return true
-  asking.broker.authorizer?.noteRefusal(clientOf(asking), operation, resourceType, name)
+  asking.broker.authorizer?.noteRefusal(clientOf(asking), operation, resourceType, name, isNamed)
   return false
 }
 
@@ -74,6 +91,11 @@ export function isGrantedOnCluster(asking: Asking, operation: number): boolean {
 
 export function isGrantedOnTopic(asking: Asking, operation: number, topic: string): boolean {
   return isGranted(asking, operation, ResourceType.TOPIC, topic)
+}
+
+/** Like `isGrantedOnTopic`, for a name that the client has sent. The client may see it in a refusal. */
+export function isGrantedOnNamedTopic(asking: Asking, operation: number, topic: string): boolean {
+  return isGranted(asking, operation, ResourceType.TOPIC, topic, true)
 }
 
 export function isAllowedOnCluster(asking: Asking, operation: number): boolean {
@@ -122,6 +144,6 @@ export function requireTopicIdRight(
 /** Returns whether the client may create a topic. For the log of a state machine, CREATE is not enough. */
 export function mayCreateTopic(asking: Asking, topic: string): boolean {
   const { CREATE } = Operation
-  const isOwn = isForAdministrators(asking, topic)
-  return (!isOwn && isAllowedOnCluster(asking, CREATE)) || isGrantedOnTopic(asking, CREATE, topic)
+  const isOwn = isGuarded(asking, topic)
+  return (!isOwn && isAllowedOnCluster(asking, CREATE)) || isGrantedOnNamedTopic(asking, CREATE, topic)
 }

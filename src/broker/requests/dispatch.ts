@@ -100,6 +100,7 @@ export class Dispatcher implements RequestDispatcher {
     const reader = new Reader(frame, 0, frame.length, this.#decodeLimits)
     const header = readRequestHeader(reader, this.#flexibleSince)
     const { apiKey, apiVersion, correlationId, clientId } = header
+    session.usage?.noteRequest(clientId, frame.length)
     const handler = this.#handlers[apiKey]
     if (!handler) throw new RefusedRequest(`API key ${apiKey} is not served`)
     if (apiVersion < handler.refusedBelow || apiVersion > handler.versions[1]) {

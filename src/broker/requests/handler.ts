@@ -4,9 +4,9 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { decodeLeading, encode } from '../../protocol/codec.ts'
-import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
+import { respond } from '../connections/respond.ts'
 import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '../context.ts'
 import { hasRules } from './access.ts'
 import { authorize } from './authorize.ts'
@@ -78,12 +78,9 @@ export function handler<Request extends Fields, Response extends Fields>(
     keepsFrame: Object.values(api.request.fields).some(hasRecords),
     serve(reader, context) {
       if (context.broker.throttle.countsTime) return serveTimed(api, parts, reader, context)
-      const { version, correlationId } = context
-      const answer = answerTo(api, parts, decodeLeading(reader, api.request, version), context)
-      if (isPromise(answer)) {
-        return answer.then(response => response && encodeResponse(api, version, correlationId, response))
-      }
-      return answer && encodeResponse(api, version, correlationId, answer)
+      const answer = answerTo(api, parts, decodeLeading(reader, api.request, context.version), context)
+      if (isPromise(answer)) return answer.then(response => response && respond(api, response, context))
+      return answer && respond(api, answer, context)
     },
   }
 }
@@ -153,13 +150,13 @@ function serveTimed<Request extends Fields, Response extends Fields>(
   reader: Reader,
   context: RequestContext,
 ): Buffer[] | null | Promise<Buffer[] | null> {
-  const { version, correlationId, broker } = context
+  const { version, broker } = context
   const begun = broker.clock.mono()
   const answer = answerTo(api, parts, decodeLeading(reader, api.request, version), context)
   const busyMs = broker.clock.mono() - begun
   const finish = (response: Encodable<Response> | null) => {
     const throttleTimeMs = broker.throttle.worked(context, busyMs)
-    return response && encodeResponse(api, version, correlationId, withThrottleTime(response, throttleTimeMs))
+    return response && respond(api, withThrottleTime(response, throttleTimeMs), context)
   }
   return isPromise(answer) ? answer.then(finish) : finish(answer)
 }
