@@ -44,4 +44,20 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     identity: ['topic', 'partition', 'offset'],
     load: () => import('./record/index.tsx'),
   },
+  clients: {
+    menu: { section: 'Insight', title: 'Clients', icon: 'clients' },
+    load: () => import('./clients.tsx'),
+  },
+  refusals: {
+    menu: { section: 'Insight', title: 'Refusals', icon: 'refusals' },
+    load: () => import('./refusals/refusals.tsx'),
+  },
+  cluster: {
+    menu: { section: 'Operations', title: 'Cluster', icon: 'cluster' },
+    load: () => import('./cluster/cluster.tsx'),
+  },
+  access: {
+    menu: { section: 'Operations', title: 'Access', icon: 'access' },
+    load: () => import('./access/access.tsx'),
+  },
 }

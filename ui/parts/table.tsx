@@ -71,6 +71,16 @@ function Heading({ title, kind, sort }: Omit<Column<unknown>, 'cell'>) {
   )
 }
 
+/** A cell with a smaller line below its content. Both are cut if they are long. */
+export function TwoLines({ second, children }: { second: string; children: ComponentChildren }) {
+  return (
+    <div class="two-lines">
+      <span class="clip">{children}</span>
+      <small class="clip muted">{second}</small>
+    </div>
+  )
+}
+
 /** Returns the fields `LISTING` of a route's input, as `Filter` and `Pager` have set them. */
 export function useListing(): { filter: string; skip: number; limit: number } {
   const { filter = '', skip } = useView().parameters

@@ -4,9 +4,13 @@
  * Brokers of different versions ask each other. So a released view may gain optional fields, and any other
  * change needs a new name.
  */
+
+import { clients } from './clients.ts'
+import { balancer, layout, member } from './cluster.ts'
 import { rebalancedGroups, rebalances } from './rebalances.ts'
 import { recordCopy, replicaNodes } from './record-copy.ts'
 import { partitionReaders } from './record-readers.ts'
+import { decision, refusals } from './refusals.ts'
 import { partition, partitions, raft, replicas } from './replicas.ts'
 import { engines, segments } from './storage.ts'
 import type { View } from './view.ts'
@@ -27,4 +31,10 @@ export const VIEWS = {
   segments,
   engines,
   watchers,
+  balancer,
+  clients,
+  decision,
+  layout,
+  member,
+  refusals,
 } satisfies Record<string, View>

@@ -2,10 +2,9 @@
 
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
-import { deleteUser, listUsers, setPassword } from '../../client/admin/users.ts'
+import { deleteUser, listUsers, mechanismName, setPassword } from '../../client/admin/users.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { ScramMechanism } from '../../security/credentials.ts'
 import {
   type ClusterOptions,
   clusterAction,
@@ -105,8 +104,4 @@ async function deleteUsers(
     outcomes.push({ name, error })
   }
   await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
-}
-
-function mechanismName(mechanism: number): string {
-  return mechanism === ScramMechanism.SHA_256 ? 'SCRAM-SHA-256' : 'SCRAM-SHA-512'
 }

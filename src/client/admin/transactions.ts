@@ -32,20 +32,27 @@ export interface TransactionFilter {
 /** Returns the transactional ids that the user may describe, from all running brokers, sorted by id. */
 export async function listTransactions(
   client: KafkaClient,
-  { states = [], producerIds = [] }: TransactionFilter = {},
+  filter: TransactionFilter = {},
 ): Promise<ListedTransaction[]> {
   await client.refresh([])
-  const ask = async (coordinator: number) => {
-    const connection = await client.toBroker(coordinator)
-    const request = { stateFilters: states, producerIdFilters: producerIds }
-    const answer = await connection.request(ListTransactions, request)
-    requireSuccess(answer.errorCode)
-    return answer.transactionStates.map(({ transactionalId, transactionState: state, producerId }) => {
-      return { transactionalId, state, producerId, coordinator }
-    })
-  }
-  const found = await Promise.all([...client.view.brokers.keys()].map(id => client.retry(() => ask(id))))
+  const ask = (id: number) => client.retry(() => listTransactionsOn(client, id, filter))
+  const found = await Promise.all([...client.view.brokers.keys()].map(ask))
   return found.flat().sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
+}
+
+/** Asks one broker once for the transactional ids that it coordinates. */
+export async function listTransactionsOn(
+  client: KafkaClient,
+  coordinator: number,
+  { states = [], producerIds = [] }: TransactionFilter,
+): Promise<ListedTransaction[]> {
+  const connection = await client.toBroker(coordinator)
+  const request = { stateFilters: states, producerIdFilters: producerIds }
+  const answer = await connection.request(ListTransactions, request)
+  requireSuccess(answer.errorCode)
+  return answer.transactionStates.map(({ transactionalId, transactionState: state, producerId }) => {
+    return { transactionalId, state, producerId, coordinator }
+  })
 }
 
 /** Describes a transactional id. Throws TRANSACTIONAL_ID_NOT_FOUND if its coordinator does not know it. */

@@ -14,6 +14,10 @@ export interface User {
   readonly mechanisms: readonly number[]
 }
 
+export function mechanismName(mechanism: number): string {
+  return mechanism === ScramMechanism.SHA_256 ? 'SCRAM-SHA-256' : 'SCRAM-SHA-512'
+}
+
 export async function listUsers(client: KafkaClient): Promise<User[]> {
   const answer = await client.ask(DescribeUserScramCredentials, { users: null })
   requireSuccess(answer.errorCode, answer.errorMessage)

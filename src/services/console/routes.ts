@@ -4,6 +4,10 @@ import { keyRoutes } from './keys/keys.ts'
 import { storeRoutes } from './keys/store-state.ts'
 import { liveRoutes } from './live.ts'
 import { openApiRoutes } from './openapi.ts'
+import { accessRoutes } from './operations/access.ts'
+import { clientRoutes } from './operations/clients.ts'
+import { clusterRoutes } from './operations/cluster.ts'
+import { refusalRoutes } from './operations/refusals.ts'
 import { raftRoutes } from './replicas/raft.ts'
 import { storageRoutes } from './replicas/storage.ts'
 import { schemaRoutes } from './schemas.ts'
@@ -14,6 +18,10 @@ import { recordWayRoutes } from './why/record.ts'
 export const ROUTES = {
   ...configRoutes,
   ...keyRoutes,
+  ...accessRoutes,
+  ...clientRoutes,
+  ...clusterRoutes,
+  ...refusalRoutes,
   ...liveRoutes,
   ...openApiRoutes,
   ...rebalanceRoutes,

@@ -1,0 +1,83 @@
+/**
+ * Tells why the access rules have refused something, and what they would decide.
+ *
+ * Invariant: only a caller with DESCRIBE on the cluster learns of a rule or of another user, as in Kafka.
+ * Others learn what they could find out by trying: that they were refused, and whether they would be now.
+ */
+import * as v from 'valibot'
+import { CLUSTER_NAME, Operation, ResourceType } from '../../../security/acl.ts'
+import type { Verdict } from '../../../security/refusal-log.ts'
+import { kafkaString } from '../listing.ts'
+import { type Call, onCluster, refusal, route } from '../route.ts'
+import { split } from './answers.ts'
+import { nameIn, namesOf, ruleOf } from './rule.ts'
+
+const ROWS_MAX = 100
+
+export const refusalRoutes = {
+  'GET /refusals': route({
+    summary:
+      'Lists the newest refusals of all brokers. Without DESCRIBE on the cluster, only those of the caller.',
+    input: v.strictObject({ filter: v.optional(kafkaString, '') }),
+    right: 'filtered',
+    async serve({ filter }, call) {
+      const seesAll = seesRules(call)
+      const question = { reader: call.principal, seesAll, filter }
+      const { values, silent } = split(await call.host.insight.askAll('refusals', question))
+      const logs = values.flatMap(({ nodeId, value }) => (value ? [{ nodeId, ...value }] : []))
+      const rows = logs
+        .flatMap(({ nodeId, rows }) => rows.map(row => ({ nodeId, ...row })))
+        .sort((a, b) => b.at - a.at)
+        .slice(0, ROWS_MAX)
+        .map(({ isNamed: _, operation, resourceType, verdict, ...row }) => ({
+          ...row,
+          operation: nameIn(Operation, operation),
+          resourceType: nameIn(ResourceType, resourceType),
+          verdict: verdict && named(verdict),
+        }))
+      // Null says that no broker checks rules.
+      const since = logs.length === 0 ? null : Math.max(...logs.map(({ since }) => since))
+      return { rows, seesAll, since, silent }
+    },
+  }),
+  'GET /decision': route({
+    summary: 'Returns whether a user may do something. The defaults are the caller and its address.',
+    input: v.strictObject({
+      user: v.optional(kafkaString),
+      host: v.optional(v.pipe(v.string(), v.ip('must be an IP address'))),
+      operation: namesOf(Operation),
+      resourceType: namesOf(ResourceType),
+      name: v.optional(kafkaString, CLUSTER_NAME),
+    }),
+    right: 'filtered',
+    async serve(input, call) {
+      const { principal, host } = call
+      const seesAll = seesRules(call)
+      const user = input.user ?? principal.user
+      if (!seesAll && (user !== principal.user || input.host !== undefined)) {
+        const text = `${principal.user} needs the right DESCRIBE on the cluster to ask about another user or address`
+        throw refusal(403, 'CLUSTER_AUTHORIZATION_FAILED', text)
+      }
+      const address = input.host ?? principal.host.replace(/^\//, '')
+      const answer = await host.insight.ask(host.membership.nodeId, 'decision', {
+        user,
+        host: address,
+        operation: Operation[input.operation],
+        resourceType: ResourceType[input.resourceType],
+        name: input.name,
+      })
+      if (answer.silence) throw refusal(503, 'UNAVAILABLE', answer.message)
+      const { isAllowed, verdict } = answer.value
+      return { user, host: address, isAllowed, verdict: seesAll ? named(verdict) : null }
+    },
+  }),
+}
+
+function seesRules({ host, principal }: Call): boolean {
+  const { operation, resource } = onCluster()
+  return host.allows(principal, operation, resource)
+}
+
+function named({ reason, rule }: Verdict) {
+  return { reason, rule: rule && ruleOf(rule) }
+}

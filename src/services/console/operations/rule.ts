@@ -1,0 +1,41 @@
+/** Gives the codes of access rules their names in the API, such as `READ` and `TOPIC`. */
+import * as v from 'valibot'
+import { type Acl, nameOf, Operation, PatternType, Permission, ResourceType } from '../../../security/acl.ts'
+
+/** `ANY` and `MATCH` occur only in filters. With them, one request could delete many rules. */
+type NameIn<Table> = Exclude<keyof Table & string, 'ANY' | 'MATCH'>
+
+/** Returns the schema of the names in one of the tables of `security/acl`. */
+export function namesOf<Table extends Record<string, number>>(table: Table) {
+  return v.picklist(Object.keys(table).filter(name => name !== 'ANY' && name !== 'MATCH') as NameIn<Table>[])
+}
+
+export function nameIn<Table extends Record<string, number>>(table: Table, code: number) {
+  return nameOf(table, code) as NameIn<Table>
+}
+
+export type Rule = ReturnType<typeof ruleOf>
+
+export function ruleOf({ principal, host, resourceName: name, ...codes }: Acl) {
+  return {
+    permission: nameIn(Permission, codes.permission),
+    principal,
+    host,
+    operation: nameIn(Operation, codes.operation),
+    resourceType: nameIn(ResourceType, codes.resourceType),
+    patternType: nameIn(PatternType, codes.patternType),
+    name,
+  }
+}
+
+export function aclOf({ principal, host, name: resourceName, ...names }: Rule): Acl {
+  return {
+    permission: Permission[names.permission],
+    principal,
+    host,
+    operation: Operation[names.operation],
+    resourceType: ResourceType[names.resourceType],
+    patternType: PatternType[names.patternType],
+    resourceName,
+  }
+}

@@ -1,0 +1,40 @@
+import { expect } from 'vitest'
+import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
+
+test('an operator moves a partition, elects its leader, and sees that a killed broker is dead', async ({
+  site,
+}) => {
+  const cluster = await site.cluster({ topics: ['orders'] })
+  const client = site.client(cluster.node(1))
+  const partition = async () => (await client.requireTopic('orders')).partitions[0]!
+  const { leader } = await partition()
+  const replicas = [leader === 1 ? 2 : 1, leader]
+  const page = await site.open(cluster.node(1), 'cluster')
+  await page.getByText('Every broker sees every other one.').waitFor()
+
+  await page.getByRole('button', { name: 'Move partition' }).click()
+  await page.getByLabel('Topic').fill('orders')
+  await page.getByLabel('New brokers').fill('9')
+  await page.getByText('It is on').waitFor()
+  await page.keyboard.press('Enter')
+  await page.getByRole('dialog').getByRole('alert').waitFor()
+  await page.getByLabel('New brokers').fill(replicas.join(', '))
+  await page.keyboard.press('Enter')
+  await page.getByRole('heading', { name: 'Running' }).waitFor()
+  await expect.poll(partition, { timeout: 20_000 }).toMatchObject({ replicas, leader })
+
+  await page.getByRole('button', { name: 'Elect leaders' }).click()
+  await page.getByRole('button', { name: 'Elect', exact: true }).click()
+  await page.getByText('1 partition has a new leader.').waitFor()
+  await expect.poll(partition, { timeout: 20_000 }).toMatchObject({ leader: replicas[0] })
+
+  await page.getByRole('link', { name: 'Brokers' }).click()
+  await cluster.kill(3)
+  await page.getByText('Broker 3: dead for 2 brokers.').waitFor()
+  await page
+    .getByRole('table', { name: 'Brokers' })
+    .getByRole('row', { name: /^3 Unreachable/ })
+    .waitFor()
+  await expectAccessible(page)
+  await expectFitsPhone(page)
+})
