@@ -25,7 +25,9 @@ type Kind = Pick<Group, 'type' | 'protocolType'>
 /** The owners of each partition of each topic. In a share group, a partition has several. */
 type Owners = Map<string, Map<number, Participant[]>>
 
-const PARTITIONS_MAX = 10_000
+const NOBODY: readonly Participant[] = []
+/** The comparison runs in one turn of the event loop. */
+const PARTITIONS_MAX = 5_000
 const SAMPLES_MAX = { topics: 3, partitions: 12 }
 
 /** Returns undefined if an assignment is too large or cannot be read, such as that of Kafka Connect. */
@@ -37,41 +39,62 @@ export function flowsOf(
 ): Flow<Participant>[] | undefined {
   const [old, present] = [ownersOf(group, topics, before), ownersOf(group, topics, after)]
   if (!old || !present) return undefined
-  const flows = new Map<Participant | null, Map<Participant | null, Flow<Participant>>>()
-  const add = (from: Participant | null, to: Participant | null, topic: string, partition: number) => {
-    const targets = entryOf(flows, from, () => new Map<Participant | null, Flow<Participant>>())
-    const isKept = from !== null && to !== null && nameOf(from) === nameOf(to)
-    const flow = entryOf(targets, to, () => ({ from, to, isKept, count: 0, samples: [] }))
-    flow.count++
-    const { samples } = flow
-    if (samples.at(-1)?.topic !== topic && samples.length < SAMPLES_MAX.topics)
-      samples.push({ topic, partitions: [] })
-    const last = samples.at(-1)!
-    if (last.topic === topic && last.partitions.length < SAMPLES_MAX.partitions)
-      last.partitions.push(partition)
+  const flows = new Flows()
+  for (const topic of [...new Set([...old.keys(), ...present.keys()])].sort()) {
+    const had = old.get(topic)
+    for (const [partition, owners] of present.get(topic) ?? []) {
+      flows.addAll(had?.get(partition) ?? NOBODY, owners, topic, partition)
+      had?.delete(partition)
+    }
+    for (const [partition, owners] of had ?? []) flows.addAll(owners, NOBODY, topic, partition)
   }
-  for (const topic of keysOf(old, present).sort()) {
-    const [had, have] = [old.get(topic), present.get(topic)]
-    for (const partition of keysOf(had, have).sort((a, b) => a - b))
-      for (const [from, to] of pairsOf(had?.get(partition) ?? [], have?.get(partition) ?? []))
-        add(from, to, topic, partition)
-  }
-  return [...flows.values()].flatMap(targets => [...targets.values()])
+  return flows.all
 }
 
-/** Pairs each old owner of a partition with itself if it still is one, and otherwise with a new owner. */
-function pairsOf(old: Participant[], present: Participant[]): [Participant | null, Participant | null][] {
-  if (old.length <= 1 && present.length <= 1) return [[old[0] ?? null, present[0] ?? null]]
-  const losers = new Map(old.map(member => [nameOf(member), member]))
-  const pairs: [Participant | null, Participant | null][] = []
-  const winners = present.filter(member => {
-    const same = losers.get(nameOf(member))
-    if (same) pairs.push([same, member])
-    return !losers.delete(nameOf(member))
-  })
-  for (const loser of losers.values()) pairs.push([loser, winners.pop() ?? null])
-  for (const winner of winners) pairs.push([null, winner])
-  return pairs
+class Flows {
+  readonly all: Flow<Participant>[] = []
+  readonly #bySource = new Map<Participant | null, Map<Participant | null, Flow<Participant>>>()
+
+  /** Pairs each old owner of a partition with itself if it still is one, and otherwise with a new owner. */
+  addAll(
+    old: readonly Participant[],
+    present: readonly Participant[],
+    topic: string,
+    partition: number,
+  ): void {
+    if (old.length <= 1 && present.length <= 1) {
+      this.#add(old[0] ?? null, present[0] ?? null, topic, partition)
+      return
+    }
+    const losers = new Map(old.map(member => [nameOf(member), member]))
+    const winners = []
+    for (const member of present) {
+      const same = losers.get(nameOf(member))
+      if (same) this.#add(same, member, topic, partition)
+      else winners.push(member)
+      losers.delete(nameOf(member))
+    }
+    for (const loser of losers.values()) this.#add(loser, winners.pop() ?? null, topic, partition)
+    for (const winner of winners) this.#add(null, winner, topic, partition)
+  }
+
+  #add(from: Participant | null, to: Participant | null, topic: string, partition: number): void {
+    const flow = this.#bySource.get(from)?.get(to) ?? this.#create(from, to)
+    flow.count++
+    const { samples } = flow
+    const last = samples.at(-1)
+    if (last?.topic === topic) {
+      if (last.partitions.length < SAMPLES_MAX.partitions) last.partitions.push(partition)
+    } else if (samples.length < SAMPLES_MAX.topics) samples.push({ topic, partitions: [partition] })
+  }
+
+  #create(from: Participant | null, to: Participant | null): Flow<Participant> {
+    const isKept = from !== null && to !== null && nameOf(from) === nameOf(to)
+    const flow = { from, to, isKept, count: 0, samples: [] }
+    this.#bySource.set(from, (this.#bySource.get(from) ?? new Map()).set(to, flow))
+    this.all.push(flow)
+    return flow
+  }
 }
 
 function ownersOf(group: Kind, topics: TopicDirectory, members: readonly Participant[]): Owners | undefined {
@@ -80,11 +103,17 @@ function ownersOf(group: Kind, topics: TopicDirectory, members: readonly Partici
   for (const member of members) {
     const owned = partitionsOf(group, topics, member)
     if (!owned) return undefined
+    const alone = [member]
     for (const { topic, partitions } of owned) {
       count += Math.max(1, partitions.length)
       if (count > PARTITIONS_MAX) return undefined
-      const ofTopic = entryOf(owners, topic, () => new Map<number, Participant[]>())
-      for (const partition of partitions) entryOf(ofTopic, partition, () => []).push(member)
+      const ofTopic = owners.get(topic) ?? new Map<number, Participant[]>()
+      owners.set(topic, ofTopic)
+      for (const partition of partitions) {
+        const others = ofTopic.get(partition)
+        if (others && others.length > 1) others.push(member)
+        else ofTopic.set(partition, others ? [...others, member] : alone)
+      }
     }
   }
   return owners
@@ -102,13 +131,4 @@ function partitionsOf({ type, protocolType }: Kind, topics: TopicDirectory, { as
 /** A static member stays the same one when it gets another member id. */
 function nameOf({ instanceId, memberId }: Participant): string {
   return instanceId ?? memberId
-}
-
-function keysOf<Key>(one: Map<Key, unknown> | undefined, other: Map<Key, unknown> | undefined): Key[] {
-  return [...new Set([...(one?.keys() ?? []), ...(other?.keys() ?? [])])]
-}
-
-function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value): Value {
-  if (!map.has(key)) map.set(key, create())
-  return map.get(key)!
 }

@@ -182,7 +182,7 @@ describe('the memory', () => {
   })
 
   test.each([
-    ['is too large', memberOf('a', [...Array(10_001).keys()])],
+    ['is too large', memberOf('a', [...Array(5_001).keys()])],
     ['cannot be read', { ...memberOf('a', []), assignment: Buffer.from('nonsense') }],
   ])('has no moves of an assignment that %s', (_, member) => {
     const history = new RebalanceHistory(new ManualClock(), new TestTopics())

@@ -217,7 +217,10 @@ function summaryOf(flows: Flow<Participant>[]): NonNullable<Rebalance['partition
       ...flow,
       from: flow.from && nameOf(flow.from),
       to: flow.to && nameOf(flow.to),
-      samples: flow.samples.map(({ topic, partitions }) => ({ topic: cut(topic), partitions })),
+      samples: flow.samples.map(({ topic, partitions }) => ({
+        topic: cut(topic),
+        partitions: partitions.sort((a, b) => a - b),
+      })),
     }))
   return { flows: largest, flowCount: flows.length, moved: countOf(false), kept: countOf(true) }
 }
