@@ -149,5 +149,5 @@ async function transactionOf(
 /** Returns the brokers that have a replica of a partition, or null if there is no such partition. */
 export function replicaNodes({ context }: Parts, { topic, partition }: RecordAddress): number[] | null {
   const image = context.cluster.metadata.findTopic(topic)?.partitions[partition]
-  return image ? nodesOf(image) : null
+  return image ? nodesOf(image).toSorted((a, b) => a - b) : null
 }

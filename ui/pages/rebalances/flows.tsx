@@ -7,19 +7,22 @@ import { type Member, Name, type Rebalance } from './words.tsx'
 
 type Partitions = NonNullable<Rebalance['partitions']>
 type Flow = Partitions['flows'][number]
+type Side = 'from' | 'to'
 
 const ROW_PX = 34
 const SERIES = 5
 
 const keyOf = (member: Member | null) => (member === null ? '' : `:${member.instanceId ?? member.memberId}`)
+const compare = (a: Member | null, b: Member | null) => keyOf(a).localeCompare(keyOf(b), 'en', { numeric: true })
 
 export function Flows({ partitions, unit }: { partitions: Partitions; unit: 'partition' | 'task' }) {
   const { flows, flowCount } = partitions
-  const byOwner = (side: 'from' | 'to') =>
-    [...Map.groupBy(flows, flow => keyOf(flow[side]))]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([, own]) => own)
-  const [sources, targets] = [byOwner('from'), byOwner('to')]
+  // With the same order on both sides, few ribbons cross.
+  const byOwner = (side: Side, other: Side) => {
+    const sorted = flows.toSorted((a, b) => compare(a[side], b[side]) || compare(a[other], b[other]))
+    return [...Map.groupBy(sorted, flow => keyOf(flow[side])).values()]
+  }
+  const [sources, targets] = [byOwner('from', 'to'), byOwner('to', 'from')]
   const [left, right] = [sources.flat(), targets.flat()]
   const colorOf = (flow: Flow) => {
     const series = (sources.findIndex(own => own.includes(flow)) % SERIES) + 1
@@ -78,7 +81,7 @@ export function Flows({ partitions, unit }: { partitions: Partitions; unit: 'par
   )
 }
 
-function Owners({ groups, side }: { groups: Flow[][]; side: 'from' | 'to' }) {
+function Owners({ groups, side }: { groups: Flow[][]; side: Side }) {
   return (
     <div>
       {groups.map(own => {
@@ -87,7 +90,7 @@ function Owners({ groups, side }: { groups: Flow[][]; side: 'from' | 'to' }) {
           <span
             key={keyOf(member)}
             class={`why-owner ${member ? '' : 'why-nobody'}`}
-            style={{ height: own.length * ROW_PX - 4 }}
+            style={{ height: `${own.length * ROW_PX - 4}px` }}
           >
             {nameOf(member)}
           </span>

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { Output } from '../../data/api.ts'
 import { useLive, useQuery } from '../../data/hooks.ts'
 import { href } from '../../data/view.ts'
-import { formatCount, formatTime, plural } from '../../parts/format.ts'
+import { formatCount, plural } from '../../parts/format.ts'
 import { Icon } from '../../parts/icon.tsx'
 import { Loaded, type Tone } from '../../parts/layout.tsx'
 
@@ -60,7 +60,7 @@ export function Journey({ way, address }: Props) {
 }
 
 function Sender({ way: { batch, transaction } }: { way: Way }) {
-  const { producer, timestampType, timestamp } = batch
+  const { producer } = batch
   const named = useQuery(
     'GET /record/producer',
     transaction && producer && { producerId: producer.producerId },
@@ -73,11 +73,8 @@ function Sender({ way: { batch, transaction } }: { way: Way }) {
       }
     >
       {producer
-        ? `This is its record ${formatCount(producer.sequence)} for this partition, in epoch ${producer.producerEpoch}.`
+        ? `It sent the record with sequence ${formatCount(producer.sequence)}, so a retry stores no duplicate.`
         : 'It is not idempotent, so a retry can store a record twice.'}
-      {timestampType === 'CreateTime' &&
-        timestamp >= 0 &&
-        ` Its clock said ${formatTime(timestamp, { withMs: true })} for the batch.`}
     </Stop>
   )
 }
@@ -107,7 +104,7 @@ function Outcome({ way: { transaction }, address }: Props) {
 function Readers({ readers, hasMore, silent, offset }: Output<'GET /record/readers'> & { offset: number }) {
   const progressOf = (next: number | null) => {
     if (next === null) return 'It has committed no offset here.'
-    if (next > offset) return `It has passed the record, and is at ${formatCount(next)}.`
+    if (next > offset) return `It has moved on to offset ${formatCount(next)}.`
     return next === offset
       ? 'This record is its next.'
       : `It is ${plural(offset - next, 'offset')} before the record.`
