@@ -42,21 +42,25 @@ export class PasswordLogins {
    * the password is wrong, or if the header has none. `host` is the client's address.
    */
   async userOf(authorization: string | undefined, host: string): Promise<string | undefined> {
-    const [, encoded] = /^basic +([\w+/=-]+)$/i.exec(authorization ?? '') ?? []
-    if (encoded === undefined) return undefined
-    const text = Buffer.from(encoded, 'base64').toString()
-    const end = text.indexOf(':')
-    const [user, password] = [text.slice(0, end), text.slice(end + 1)]
-    return end > 0 && (await this.isRight(user, password, host)) ? user : undefined
+    const login = readBasic(authorization)
+    return login && (await this.isRight(login.user, login.password, host)) ? login.user : undefined
   }
 
   /**
    * Returns whether a user has a password. `host` is the address of the client that has sent it. Throws a
-   * `TooManyLoginsError` if it does not even look.
+   * `TooManyLoginsError` if it does not even look. A `configured` credential for SHA-256 takes the place of
+   * the one that the cluster stores.
    */
-  async isRight(user: string, password: string, host: string): Promise<boolean> {
+  async isRight(
+    user: string,
+    password: string,
+    host: string,
+    configured?: ScramCredential,
+  ): Promise<boolean> {
     const { credentials } = this.#options
-    const [mechanism = ScramMechanism.SHA_256, credential] = findCredential(credentials, user) ?? []
+    const find = () =>
+      configured ? ([ScramMechanism.SHA_256, configured] as const) : findCredential(credentials, user)
+    const [mechanism = ScramMechanism.SHA_256, credential] = find() ?? []
     const compared = credential ?? credentials.decoyFor(user, mechanism)
     const fingerprint = hmac('sha256', compared.salt, JSON.stringify([user, password])).toString('base64')
     if (!credential || this.#known.get(fingerprint) !== credential) {
@@ -68,7 +72,7 @@ export class PasswordLogins {
       }
       const isRight = await check.finally(() => this.#checks.delete(fingerprint))
       // The user may have been deleted, or may have got another password, while this one was checked.
-      if (!isRight || findCredential(credentials, user)?.[1] !== compared) return false
+      if (!isRight || find()?.[1] !== compared) return false
       this.#remember(fingerprint, compared)
     }
     this.#limits.succeeded(user, host)
@@ -98,6 +102,14 @@ export class PasswordLogins {
     if (this.#known.size >= KNOWN_MAX) this.#known.delete(this.#known.keys().next().value!)
     this.#known.set(fingerprint, credential)
   }
+}
+
+/** Returns the name and password in a header `authorization`, or undefined if it has none. */
+export function readBasic(authorization: string | undefined): { user: string; password: string } | undefined {
+  const [, encoded = ''] = /^basic +([\w+/=-]+)$/i.exec(authorization ?? '') ?? []
+  const text = Buffer.from(encoded, 'base64').toString()
+  const end = text.indexOf(':')
+  return end > 0 ? { user: text.slice(0, end), password: text.slice(end + 1) } : undefined
 }
 
 /**
