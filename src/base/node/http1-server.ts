@@ -47,6 +47,7 @@ export class Http1Server {
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
   readonly #budget: TurnBudget
+  readonly #busy = new WeakSet<Socket>()
   #server: Server | undefined
   #connections = 0
 
@@ -61,6 +62,11 @@ export class Http1Server {
 
   get connectionsMax(): number {
     return this.#limits.connectionsMax
+  }
+
+  /** Returns whether a request of a connection is being answered. */
+  isBusy(socket: Socket): boolean {
+    return this.#busy.has(socket)
   }
 
   /** Serves a connection. Some of its bytes may have been read and put back. */
@@ -87,7 +93,7 @@ export class Http1Server {
       keepAliveTimeout: stalledMs,
       connectionsCheckingInterval: Math.ceil(requestMs / 2),
     })
-    const busy = new WeakSet<object>()
+    const busy = this.#busy
     const begin = (isAsking: boolean) => (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request
       if (busy.has(socket)) return void socket.destroy()

@@ -10,6 +10,7 @@ import type { GrpcServer } from '../grpc/grpc-server.ts'
 import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../http.ts'
 import type { Address, Listener } from '../network.ts'
 import { admitSocket } from './admitted-socket.ts'
+import { Evictions } from './http/evictions.ts'
 import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
 import { bindAddressOf } from './name-cache.ts'
 import { NodeClock } from './node-clock.ts'
@@ -39,7 +40,7 @@ export class NodeHttpServer implements HttpServer {
   }
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
-    const { admit, handler, http2, tls } = options
+    const { handler, http2, tls, evicts } = options
     const sockets = new Set<Socket>()
     const http1 = new Http1Server(handler, { ...options.http1, ...this.#limits })
     const network = new NodeNetwork()
@@ -78,19 +79,13 @@ export class NodeHttpServer implements HttpServer {
       }
     }
     const acceptor = tls && new TlsAcceptor(tls, http2 ? PROTOCOLS : ['http/1.1'])
-    const begin = (accepted: Socket) => {
-      const leave = admitSocket(accepted, admit)
-      if (!leave) return
-      if (!acceptor) return void accept(accepted, leave)
-      accepted.once('close', leave)
-      acceptor.begin(accepted, secured => void accept(secured))
-    }
+    const begin = admission(options, http1, acceptor, accept)
     const server = createServer(
       { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
       begin,
     )
     // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
-    if (!http2) server.maxConnections = http1.connectionsMax
+    if (!http2 && !evicts) server.maxConnections = http1.connectionsMax
     return {
       address: await listen(server, address),
       close: async () => {
@@ -102,6 +97,29 @@ export class NodeHttpServer implements HttpServer {
         for (const socket of sockets) socket.destroy()
       },
     }
+  }
+}
+
+/** Returns the function that admits a new connection, and passes it to `accept` after its TLS handshake. */
+function admission(
+  { admit, evicts }: ServeOptions,
+  http1: Http1Server,
+  acceptor: TlsAcceptor | undefined,
+  accept: (socket: Socket, leave?: () => void) => Promise<void>,
+): (accepted: Socket) => void {
+  const evictions = evicts ? new Evictions(http1.connectionsMax) : undefined
+  return accepted => {
+    const leave = admitSocket(accepted, admit)
+    // The process has no descriptor to spare. This client has lost, but its next attempt finds one.
+    if (!leave) return evictions?.evict()
+    let served = accepted
+    evictions?.add(accepted, () => http1.isBusy(served))
+    if (!acceptor) return void accept(accepted, leave)
+    accepted.once('close', leave)
+    acceptor.begin(accepted, secured => {
+      served = secured
+      void accept(secured)
+    })
   }
 }
 
