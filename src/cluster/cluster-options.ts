@@ -58,6 +58,8 @@ export interface ClusterOptions {
   reportAssignment?: (replica: ReplicaPlace, directoryId: string) => Promise<void>
   /** Called if the metadata cannot be followed any more, so that the broker must stop. */
   onFailure?: (error: Error) => void
+  /** Called when the start begins to wait for other nodes. `reason` says what it waits for now. */
+  onJoining?: (reason: () => string) => void
   /** Returns whether a log directory accepts no new replicas (`cordoned.log.dirs`). */
   isCordoned?: (directory: LogDirectory) => boolean
   /** The names of the topics whose partitions all brokers need. */

@@ -151,6 +151,8 @@ export class Cluster {
       replay: (changes, place) => cluster.#replay(changes, place),
       onMetadataOpen: ({ log, holder, repair }) => {
         cluster.#opened = { log, holder, repair }
+        const events = cluster.#quorum?.events
+        if (events) options.onJoining?.(() => events.obstacle)
       },
       onFollowing: () => {
         cluster.#isOpen = true

@@ -51,6 +51,12 @@ export class QuorumEventLog {
     })
   }
 
+  /** The reason why this broker has not finished its start, as the log words it. */
+  get obstacle(): string {
+    if (this.#waitsFor !== undefined && !this.#options.hasJoined()) return this.#waitsFor
+    return this.#controllerId === undefined ? this.#outage.text : 'this node catches up with the controller'
+  }
+
   /** Writes no more lines. */
   end(): void {
     for (const timer of this.#timers) timer.cancel()
@@ -116,15 +122,20 @@ export class QuorumEventLog {
     return this.#options.leaders.find(METADATA_LOG)?.nodeId
   }
 
-  #reportOutage(): void {
-    if (this.#hasOutage) return
-    this.#hasOutage = true
+  get #outage(): { text: string; reached: number; all: number } {
     const { reached, all } = this.#options.reach()
     const obstacle =
       reached * 2 > all
         ? 'but they have not elected one. If most of them have lost their folders, see loggerhead cluster recover --help'
         : 'and a majority is needed'
     const text = `there is no controller: this node reaches ${reached} of ${all} voters, ${obstacle}`
+    return { text, reached, all }
+  }
+
+  #reportOutage(): void {
+    if (this.#hasOutage) return
+    this.#hasOutage = true
+    const { text, reached, all } = this.#outage
     this.#options.logger.warn({ event: 'no-controller', reached, all }, text)
     this.#awaitController()
   }
