@@ -1,31 +1,28 @@
 /** The frame around every page: the menu, the state of the connection, and the page that the view names. */
 import type { ComponentType } from 'preact'
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { loginDemand, token } from './data/api.ts'
 import { useLive, useQuery } from './data/hooks.ts'
 import { interruption } from './data/live.ts'
 import { session } from './data/session.ts'
 import { useStore } from './data/store.ts'
 import { theme, toggleTheme } from './data/theme.ts'
 import { href, useView } from './data/view.ts'
+import { Login, logo, restartWith, Waiting } from './entrance.tsx'
 import { PAGES, type PageDefinition } from './pages/index.ts'
 import { Toasts } from './parts/forms.tsx'
 import { Icon } from './parts/icon.tsx'
 import { Empty, Loaded, Notice, Page } from './parts/layout.tsx'
 
-const logo = document.querySelector<HTMLLinkElement>('link[rel=icon]')!.href
-
 export function Frame() {
-  const query = useQuery('GET /session', {})
-  session.value = query.data
-  if (query.data) return <Console />
-  return (
-    <main class="alone">
-      <h1 class="brand">
-        <img src={logo} alt="" /> Loggerhead
-      </h1>
-      <Loaded query={query}>{() => null}</Loaded>
-    </main>
-  )
+  const demand = useStore(loginDemand)
+  return demand ? <Login hasExpired={demand === 'expired'} /> : <Session />
+}
+
+function Session() {
+  const { data, error } = useQuery('GET /session', {})
+  session.value = data
+  return data ? <Console /> : <Waiting error={error} />
 }
 
 function Console() {
@@ -109,6 +106,17 @@ function Menu({ current }: { current: string }) {
         <button type="button" class="quiet" aria-label={`Use the ${otherTheme} theme`} onClick={toggleTheme}>
           <Icon name="theme" />
         </button>
+        {token.value !== null && (
+          <button
+            type="button"
+            class="quiet"
+            aria-label="Log out"
+            title="Log out"
+            onClick={() => restartWith(null)}
+          >
+            <Icon name="leave" />
+          </button>
+        )}
       </footer>
     </aside>
   )

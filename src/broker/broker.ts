@@ -116,6 +116,8 @@ export interface Extensions {
    * connect. Returns what the broker registers of them. If the callback throws, the broker does not start.
    */
   onLocked(limiter: ConnectionLimiter): Promise<ServiceListeners>
+  /** Called when the start begins to wait for other brokers. `reason` says what it waits for now. */
+  readonly onJoining: (reason: () => string) => void
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
   onReplica(topic: string): void
   readonly recordChecks: RecordChecks
@@ -324,6 +326,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     clusterId: clusterIdOf(disk, folders),
     quorum: quorumOf(start, pool),
     onFailure: error => reportBroken(start, error),
+    onJoining: start.extensions?.onJoining,
     controller: controllerOf(config),
     balance: () => balanceOf(settings, metadata),
     registration: registrationOf(start),

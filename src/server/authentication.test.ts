@@ -50,7 +50,7 @@ test.each([
     }
     const authenticated = authenticateAsListener(
       { clientHost, header: () => undefined },
-      { context, logins: { checkToken: async () => undefined } },
+      { context, jaas: { find: () => undefined }, logins: { checkToken: async () => undefined } },
     )
     expect(
       await authenticated.then(

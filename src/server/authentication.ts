@@ -13,13 +13,23 @@ import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
 import { clientCertificatesOf } from '../broker/listener-tls.ts'
 import { isLoopback, type ListenerConfig } from '../broker/settings/listeners.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
-import type { Principal } from '../security/authorizer.ts'
+import type { ScramCredential } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/guess-limits.ts'
+import { readBasic } from '../security/password-logins.ts'
 import { json } from '../services/router.ts'
+import type { Caller } from '../services/service.ts'
+import type { JaasCredentials } from './jaas-credentials.ts'
 
 type Credentials = Pick<HttpRequest, 'header' | 'clientHost'>
 
-interface Authenticator extends Pick<Broker, 'logins'> {
+/** The settings that decide how clients log in. Before the start, `config` has both. */
+export interface LoginSettings {
+  readonly config: BrokerContext['config']
+  readonly settings: Parameters<typeof clientCertificatesOf>[0]
+}
+
+export interface Authenticator extends Pick<Broker, 'logins'> {
+  readonly jaas: Pick<JaasCredentials, 'find'>
   readonly context: Pick<BrokerContext, 'config' | 'logger' | 'passwords' | 'settings'>
 }
 
@@ -27,47 +37,59 @@ const CHALLENGE = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-
 const TOKEN_CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 
 /**
- * Returns the name of the user who has sent a request. Throws an `HttpError` with status 401 if the password
- * is missing or wrong, and with 429 if the client has guessed too often.
+ * Throws an `HttpError` with status 401 if a password is wrong, and with 429 if the client has guessed too
+ * often. `configured` is the user's credential from `sasl.jaas.config`.
  */
-async function authenticate(
-  { header, clientHost: host }: Credentials,
+export async function requirePassword(
+  {
+    user,
+    password,
+    configured,
+  }: { user: string; password: string; configured?: ScramCredential | undefined },
+  host: string,
   { logger, passwords }: Pick<BrokerContext, 'logger' | 'passwords'>,
-): Promise<string> {
-  const authorization = header('authorization')
-  const user = await passwords.userOf(authorization, host).catch(error => {
+): Promise<void> {
+  const isRight = await passwords.isRight(user, password, host, configured).catch(error => {
     if (!(error instanceof TooManyLoginsError)) throw error
     throw new HttpError(json(429, { error: 'too many wrong passwords: try again later' }))
   })
-  if (user !== undefined) return user
+  if (isRight) return
   const fields = { event: 'login-failed', client: host }
-  if (authorization !== undefined)
-    logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
-  throw new HttpError(json(401, { error: 'log in with a name and password' }, CHALLENGE))
+  logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
+  throw new HttpError(json(401, { error: 'the name or the password is wrong' }, CHALLENGE))
+}
+
+/** Returns the name and password that a client has sent. Throws an `HttpError` with status 401. */
+function requireBasic({ header }: Credentials): { user: string; password: string } {
+  const login = readBasic(header('authorization'))
+  if (!login) throw new HttpError(json(401, { error: 'log in with a name and password' }, CHALLENGE))
+  return login
+}
+
+export function bearerTokenOf({ header }: Credentials): string | undefined {
+  return /^bearer +([\w.-]+)$/i.exec(header('authorization') ?? '')?.[1]
 }
 
 /**
  * Returns the principal that a client of a service would have on the Kafka listeners, so that the service
  * grants it no more rights than they do. Only the listeners count that it can reach. If they differ, the
  * stricter ones count, because the others may be on a private network. Throws an `HttpError` with status 403
- * if HTTP cannot prove what they demand, and otherwise like `authenticate`.
+ * if HTTP cannot prove what they demand, and otherwise like `requirePassword`.
  */
-export async function authenticateAsListener(
-  request: Credentials,
-  broker: Authenticator,
-): Promise<Principal> {
-  const { context, logins } = broker
+export async function authenticateAsListener(request: Credentials, broker: Authenticator): Promise<Caller> {
+  const { context, logins, jaas } = broker
   const host = request.clientHost
-  const { reachable, withPasswords, withTokens, isOpen } = listenersFor(
-    isLoopback(canonicalIp(host) ?? host),
-    context,
-  )
+  const { reachable, withPasswords, withTokens, isOpen } = listenersOf(host, context)
   if (reachable.length === 0)
     throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
-  if (isOpen) return { user: ANONYMOUS, host }
-  const [, token] = /^bearer +([\w.-]+)$/i.exec(request.header('authorization') ?? '') ?? []
-  if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0))
-    return { user: await authenticate(request, context), host }
+  if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
+  const token = bearerTokenOf(request)
+  if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0)) {
+    const login = requireBasic(request)
+    const configured = await jaas.find(login.user, withPasswords)
+    await requirePassword({ ...login, configured }, host, context)
+    return { user: login.user, host, proof: configured ? 'jaas' : 'password' }
+  }
   if (withTokens.length === 0)
     throw new HttpError(
       json(403, {
@@ -76,20 +98,30 @@ export async function authenticateAsListener(
     )
   for (const { name } of token === undefined ? [] : withTokens) {
     const user = await logins.checkToken(name, token!)
-    if (user !== undefined) return { user, host }
+    if (user !== undefined) return { user, host, proof: 'oauth' }
   }
   throw new HttpError(json(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
 }
 
 /** Returns whether `authenticateAsListener` takes no client for ANONYMOUS. */
-export function needsLogin(context: Authenticator['context']): boolean {
+export function needsLogin(context: LoginSettings): boolean {
   return [true, false].every(isLocal => !listenersFor(isLocal, context).isOpen)
+}
+
+/** Returns whether `authenticateAsListener` takes a client on another machine for ANONYMOUS. */
+export function admitsStrangers(context: LoginSettings): boolean {
+  return listenersFor(false, context).isOpen
+}
+
+/** Returns the listeners that a client at an address can reach, and how it logs in there. */
+export function listenersOf(clientHost: string, context: LoginSettings) {
+  return listenersFor(isLoopback(canonicalIp(clientHost) ?? clientHost), context)
 }
 
 /**
  * Returns the listeners that a client on this machine or on another one can reach, and how it logs in there.
  */
-function listenersFor(isLocal: boolean, { config, settings }: Authenticator['context']) {
+function listenersFor(isLocal: boolean, { config, settings }: LoginSettings) {
   const reachable = config.listeners.filter(listener => isLocal || !isLoopback(listener.host))
   const hasSasl = ({ protocol }: ListenerConfig) => protocol.startsWith('SASL')
   const needsCertificate = ({ name, protocol }: ListenerConfig) =>
@@ -120,7 +152,9 @@ export async function authorizeMetrics(
 ): Promise<void> {
   const { authorizer, config } = context
   if (!authorizer || config.value('loggerhead.http.metrics.public')) return
-  const client = { user: await authenticate(request, context), host: request.clientHost }
+  const login = requireBasic(request)
+  await requirePassword(login, request.clientHost, context)
+  const client = { user: login.user, host: request.clientHost }
   const right = [Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
   if (authorizer.allows(client, ...right)) return
   authorizer.noteRefusal(client, ...right)

@@ -28,19 +28,23 @@ export interface CrossSiteRules {
    * Returns whether this port has health or metrics at a path. On another port, it may name a user's data.
    */
   isMonitoringPath(path: string): boolean
+  /** The path of a page that has no data by itself. Other sites may link to it. */
+  readonly pagePath?: string
 }
 
 /** Returns a handler that answers like `handler`, but not to the pages of web sites. */
 export function refuseCrossSite(
   handler: HttpHandler,
-  { hostNames, needsLogin, isMonitoringPath }: CrossSiteRules,
+  { hostNames, needsLogin, isMonitoringPath, pagePath }: CrossSiteRules,
 ): HttpHandler {
   return async request => {
     const { method, url, header } = request
-    const isMonitoring = (method === 'GET' || method === 'HEAD') && isMonitoringPath(url.split('?', 1)[0]!)
+    const path = url.split('?', 1)[0]!
+    const isRead = method === 'GET' || method === 'HEAD'
+    const isMonitoring = isRead && isMonitoringPath(path)
     const host = header(':authority') ?? header('host') ?? ''
-    // Prometheus has links to the metrics of its targets.
-    const isLink = isMonitoring && header('sec-fetch-dest') === 'document'
+    // Prometheus has links to the metrics of its targets, and a runbook has links to the console.
+    const isLink = (isMonitoring || (isRead && path === pagePath)) && header('sec-fetch-dest') === 'document'
     if (!isLink && isOfOtherSite(header, host)) return refusal('requests of other web sites are refused')
     const name = normalized(host.replace(/:\d*$/, ''))
     if (!isMonitoring && !isAllowed(name, hostNames) && !(await needsLogin()))

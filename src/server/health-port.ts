@@ -2,45 +2,64 @@
  * Describes the port for health and metrics, at `loggerhead.http.host` and `loggerhead.http.port`.
  *
  * It must answer while other clients use up the limits of the broker. So it takes its connections from the
- * reserve, speaks only HTTP/1.1, and has small limits of its own.
+ * reserve, speaks only HTTP/1.1, and has small limits of its own. The console shares these connections, so
+ * a new client takes the place of an old one when the port is full.
  *
- * Without access rules, everyone who can reach the port can read everything. So the default is to listen on
+ * Without access rules, everyone who can reach the port can read the metrics. So the default is to listen on
  * the loopback addresses only.
  */
 import { isError } from '../base/built-ins.ts'
 import type { Http1Limits, HttpHandler } from '../base/http.ts'
+import type { Config } from '../broker/settings/load.ts'
 import { httpScheme } from '../services/endpoints.ts'
+import { admitsStrangers, type LoginSettings, needsLogin } from './authentication.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 
 const SETTING = 'loggerhead.http.port'
+const CONSOLE_MODE = 'loggerhead.console.mode'
 const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:\/|$)/
 const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
-const TEXTS: PortTexts = {
+const TEXTS: Omit<PortTexts, 'isOpen'> = {
   tlsSetting: 'loggerhead.http.tls',
   notServed: 'health and metrics are not served over HTTP',
-  isOpen: port =>
-    `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`,
   isInUse: ({ port }) =>
     `${SETTING}=${port} is in use: stop the program that uses it, or choose another port, 0 for any free port, or -1 for none`,
   cannotListen: ({ host, port }, error) =>
     `cannot listen on loggerhead.http.host=${host} with ${SETTING}=${port} (${isError(error) ? error.message : error}): choose another address, or port -1 for none`,
 }
 
-/** Opens the port, unless its setting is −1. Throws like `openPort`. */
-export function openHealthPort(context: PortContext, routes: HttpHandler): Promise<OpenPort> {
+function openNoticeOf(config: Config, port: number): string {
+  const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
+  const hasConsole = config.table.has(CONSOLE_MODE) && config.anyValue(CONSOLE_MODE) !== 'off'
+  if (!hasConsole || !admitsStrangers({ config, settings: config })) return text
+  return `${text}. So is the console, with all records, because the listeners ask for no login: ${CONSOLE_MODE}=off closes it`
+}
+
+/**
+ * Opens the port, unless its setting is −1. Throws like `openPort`. `running` returns the settings that are
+ * in force, once the broker has started.
+ */
+export function openHealthPort(
+  context: PortContext,
+  routes: HttpHandler,
+  running: () => LoginSettings | undefined = () => undefined,
+): Promise<OpenPort> {
   const { config, limiter, hostNames } = context
   const [host, port] = [config.value('loggerhead.http.host'), config.value(SETTING)]
   const endpoints = port < 0 ? [] : [{ scheme: httpScheme(config), host, port }]
   const guarded = refuseCrossSite(routes, {
     hostNames,
-    needsLogin: async () => config.value('authorizer.class.name') !== '',
+    needsLogin: async () => needsLogin(running() ?? { config, settings: config }),
     isMonitoringPath: path => MONITORING_PATH.test(path),
+    pagePath: '/',
   })
-  return bindPort(context, { name: 'http', setting: SETTING, endpoints }, TEXTS, {
+  const texts = { ...TEXTS, isOpen: (bound: number) => openNoticeOf(config, bound) }
+  return bindPort(context, { name: 'http', setting: SETTING, endpoints }, texts, {
     admit: limiter.admitFromReserve,
     http1: LIMITS,
+    evicts: true,
     async handler(request) {
       const response = await guarded(request)
       return { ...response, headers: { 'cache-control': 'no-store', ...response.headers } }

@@ -125,6 +125,15 @@ export class HostedService {
     return this.#loading
   }
 
+  /** Answers on the port for health while the broker does not run, if the service can. */
+  standIn(
+    request: HttpRequest,
+    status: string,
+    reason: string | undefined,
+  ): Promise<HttpResponse> | undefined {
+    return this.definition.standIn?.(request, { status, reason, readAsset: this.#readAsset })
+  }
+
   /** Returns the running service. Rejects with an error after which producers try again. */
   async require(): Promise<Service> {
     await this.load()

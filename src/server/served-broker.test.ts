@@ -68,7 +68,7 @@ test('serves the probes of etcd beside the metrics, where kubeadm asks for them'
 
 test('refuses other paths and methods', async () => {
   const { broker } = await startLiveBroker({ httpPort: 0 })
-  const missing = await fetch(`${broker.httpAddress}/`)
+  const missing = await fetch(`${broker.httpAddress}/other`)
   expect([missing.status, ((await missing.json()) as { paths: string[] }).paths]).toEqual([
     404,
     ['/health/live', '/health/ready', '/metrics'],

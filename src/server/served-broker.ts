@@ -75,11 +75,12 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
         services.flatMap(({ port }) => port ?? []),
       )
       const context = { ...start, limiter, hostNames, metrics }
-      healthPort = await openHealthPort(context, metrics)
+      healthPort = await openHealthPort(context, metrics, () => phase.context)
       const listeners = []
       for (const service of services) listeners.push(...(await service.listen(context)))
       return listeners
     },
+    onJoining: reason => phase.join(reason),
     onReplica(topic) {
       for (const service of services) service.noteReplica(topic)
     },
@@ -150,10 +151,19 @@ class Phase implements Sources {
   readonly #services: readonly HostedService[]
   #broker: Broker | undefined
   #hasFailed = false
+  #waitsFor: () => string | undefined = () => undefined
   isStopping = false
 
   constructor(services: readonly HostedService[]) {
     this.#services = services
+  }
+
+  get context(): Broker['context'] | undefined {
+    return this.#broker?.context
+  }
+
+  join(reason: () => string | undefined): void {
+    this.#waitsFor = () => (this.#broker ? undefined : reason())
   }
 
   begin(broker: Broker): void {
@@ -164,7 +174,12 @@ class Phase implements Sources {
   }
 
   health(): HealthReport {
-    const checks = [...(this.#broker?.health() ?? []), ...this.#services.flatMap(service => service.health())]
+    const reason = this.#waitsFor()
+    const ofStart = reason === undefined ? [] : [{ name: 'cluster', ok: false, reason }]
+    const checks = [
+      ...(this.#broker?.health() ?? ofStart),
+      ...this.#services.flatMap(service => service.health()),
+    ]
     const isReady = this.#isRunning && checks.every(({ ok }) => ok)
     return { status: this.#status(isReady), isLive: !this.#hasFailed, isReady, checks }
   }
@@ -182,7 +197,10 @@ class Phase implements Sources {
     const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
     const service = prober ?? this.#services.find(({ httpPaths }) => httpPaths?.test(path))
     if (!service) return undefined
-    if (!this.#isRunning) return Promise.resolve(json(503, { status: this.#status(false) }))
+    if (!this.#isRunning) {
+      const status = this.#status(false)
+      return service.standIn(request, status, this.#waitsFor()) ?? Promise.resolve(json(503, { status }))
+    }
     return service.load().then(({ http }) => http(prober ? { ...request, body: NO_BODY } : request))
   }
 

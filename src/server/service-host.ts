@@ -9,6 +9,8 @@ import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
 import { authenticateAsListener, needsLogin } from './authentication.ts'
+import { JaasCredentials } from './jaas-credentials.ts'
+import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
 export type Siblings = Pick<ServiceHost, 'requireReach' | 'schemas'>
@@ -22,14 +24,16 @@ export function serviceHostOf(
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
-  const { context } = broker
+  const { context, logins } = broker
+  const authenticator = { context, logins, jaas: new JaasCredentials(context.config, broker.clusterId) }
   return {
     ...shared,
     metrics: broker.registry,
     membership: membershipOf(broker, port),
     insight: broker.insight,
     noteLimit: setting => context.limitHits.note<string>(setting),
-    authenticate: request => authenticateAsListener(request, broker),
+    authenticate: request => authenticateAsListener(request, authenticator),
+    sessions: sessionsOf(name, authenticator),
     get needsLogin() {
       return needsLogin(context)
     },

@@ -9,7 +9,7 @@
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
 
-import type { HttpRequest } from '../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
 import type { Thread } from '../base/threads/thread.ts'
@@ -57,6 +57,8 @@ export interface ServiceDefinition {
   readonly port?: PortDescription
   /** Returns the paths that it serves on `loggerhead.http.port`, beside health and metrics. */
   httpPaths?(settings: ServiceContext<never>['settings']): RegExp | undefined
+  /** Answers on these paths while the broker does not run, and the service cannot be opened. */
+  standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
   readonly sharedTopic?: SharedTopic
@@ -66,6 +68,14 @@ export interface ServiceDefinition {
   readonly loadsWith?: readonly string[]
   /** Called once: for the first client, or when this broker has a replica of one of the topics. */
   load(): Promise<{ open(host: ServiceHost<never>): Service | Promise<Service> }>
+}
+
+/** A broker that has not finished its start, or that ends. */
+export interface IdleBroker extends Pick<ServiceHost, 'readAsset'> {
+  /** The status in `/health/ready`: starting, stopping or failed. */
+  readonly status: string
+  /** Why the start waits for other brokers. */
+  readonly reason: string | undefined
 }
 
 /** An internal topic of a service. Only administrators can read it. */
@@ -138,7 +148,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617) or a token (RFC 6750). Throws an
    * `HttpError` with status 401, 403 or 429.
    */
-  authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Principal>
+  authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Caller>
+  readonly sessions: Sessions
   /**
    * Returns whether the ACLs allow an operation, and logs a refusal. `security/acl` has the numbers.
    *
@@ -170,6 +181,22 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   requireReach(port: string, principal: Principal): void
   /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */
   schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
+}
+
+/** The client of a request. */
+export interface Caller extends Principal {
+  /** How it has proved its name. A `password` is one that the cluster stores. */
+  readonly proof: 'none' | 'password' | 'jaas' | 'oauth'
+}
+
+/** Logins for a page, which must not keep a password. No other service accepts their tokens. */
+export interface Sessions {
+  /** Returns whether the listeners take passwords and OAuth tokens from a client. */
+  methodsFor(clientHost: string): { takesPasswords: boolean; takesTokens: boolean }
+  /** Returns a bearer token that ends with the password. Throws like `ServiceHost.authenticate`. */
+  open(login: { user: string; password: string }, clientHost: string): Promise<string>
+  /** Like `ServiceHost.authenticate`, but also accepts such a token until it is `lifetimeMs` old. */
+  authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, lifetimeMs: number): Promise<Caller>
 }
 
 /** The brokers of the cluster. */

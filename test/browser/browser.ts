@@ -2,7 +2,7 @@
  * Opens the console in the system's Chromium. A test fails if the page throws, breaks its policy, or sends a
  * request to another host.
  */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -23,8 +23,13 @@ export function launchChromium(args: readonly string[] = []): Promise<Browser> {
   return chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic', ...args] })
 }
 
+export interface TabOptions extends BrowserContextOptions {
+  /** Runs before the scripts of each page. */
+  script?: string | undefined
+}
+
 /** Opens a tab. `problems` collects what must never happen in it. */
-export async function openTab(browser: Browser, url: string, options: BrowserContextOptions = {}) {
+export async function openTab(browser: Browser, url: string, { script, ...options }: TabOptions = {}) {
   const context = await browser.newContext({ viewport: { width: 1360, height: 860 }, ...options })
   const page = await context.newPage()
   const problems: string[] = []
@@ -37,8 +42,25 @@ export async function openTab(browser: Browser, url: string, options: BrowserCon
   page.on('request', request => {
     if (new URL(request.url()).origin !== new URL(url).origin) problems.push(`a request to ${request.url()}`)
   })
+  if (script) await page.addInitScript(script)
   await page.goto(url)
   return { page, problems }
+}
+
+/** Returns the gzipped size of the files that a tab with the overview has loaded, and that of all files. */
+export async function weighAssets(page: Page): Promise<{ firstPageBytes: number; allBytes: number }> {
+  await page.getByRole('heading', { name: 'Overview' }).waitFor()
+  const urls = await page.evaluate<string[]>(
+    `performance.getEntriesByType('resource').map(({ name }) => name)`,
+  )
+  const loaded = urls.flatMap(url => /\/assets\/(.*)/.exec(url)?.[1] ?? [])
+  const folder = join(currentBuild(), 'console')
+  const bytesOf = (names: Iterable<string>) =>
+    [...names].reduce((sum, name) => sum + statSync(join(folder, `${name}.gz`)).size, 0)
+  return {
+    firstPageBytes: bytesOf(new Set(['index.html', ...loaded])),
+    allBytes: bytesOf(readdirSync(folder).filter(name => !name.endsWith('.gz'))),
+  }
 }
 
 /** Returns what axe-core finds serious or critical on a page, in the light and in the dark theme. */

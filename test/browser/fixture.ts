@@ -4,21 +4,14 @@
  *
  * Each process of vitest starts Chromium once. Tabs share no storage, and all of them end with their test.
  */
-import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
 import { test as base, expect } from 'vitest'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { parseAddress } from '../../src/client/address.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import type { BrokerOptions, ClusterOptions, EmbeddedBroker, EmbeddedCluster } from '../../src/index.ts'
-import {
-  AUTHORIZER,
-  basicLogin,
-  grant,
-  passwordOf,
-  passwordsOf,
-  type Users,
-} from '../support/console-users.ts'
-import { accessibilityProblems, builtPackage, launchChromium, openTab } from './browser.ts'
+import { AUTHORIZER, grant, passwordOf, passwordsOf, type Users } from '../support/console-users.ts'
+import { accessibilityProblems, builtPackage, launchChromium, openTab, type TabOptions } from './browser.ts'
 
 /** With `users`, clients must log in, and the brokers check ACLs. There is also the super user `admin`. */
 type WithUsers<Options> = Omit<Options, 'users'> & { users?: Users }
@@ -71,13 +64,15 @@ export class Site {
   }
 
   /** Opens a view such as `topic?name=orders` in a new tab. With `user`, the tab has logged in. */
-  open(broker: EmbeddedBroker, view = '', { user }: { user?: string } = {}): Promise<Page> {
-    const login = user === undefined ? {} : { extraHTTPHeaders: { authorization: basicLogin(user) } }
-    return this.visit(`${broker.consoleUrl}/#/${view}`, login)
+  async open(broker: EmbeddedBroker, view = '', { user }: { user?: string } = {}): Promise<Page> {
+    const token = user && (await logIn(broker, user))
+    // A tab that has logged out must stay so when it loads the page again.
+    const script = token && `if (!window.name) sessionStorage.token = '${token}'; window.name = 'used'`
+    return this.visit(`${broker.consoleUrl}/#/${view}`, { script })
   }
 
   /** Opens any address in a new tab. */
-  async visit(url: string, options?: BrowserContextOptions): Promise<Page> {
+  async visit(url: string, options?: TabOptions): Promise<Page> {
     const { page, problems } = await openTab(this.#browser, url, options)
     this.own(page.context())
     this.#problems.push(problems)
@@ -103,6 +98,16 @@ export class Site {
     for (const { address } of brokers) this.#withLogins.add(address)
     await grant(this.client(brokers[0]!), users)
   }
+}
+
+async function logIn({ consoleUrl }: EmbeddedBroker, user: string): Promise<string> {
+  const response = await fetch(`${consoleUrl}/api/v1/login`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ user, password: passwordOf(user) }),
+  })
+  if (!response.ok) throw new Error(`${user} cannot log in: ${await response.text()}`)
+  return ((await response.json()) as { token: string }).token
 }
 
 function secured<Options extends WithUsers<Pick<BrokerOptions, 'config'>>>({ users, ...options }: Options) {

@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { weighAssets } from './browser.ts'
 import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
 
 test('the frame names the user and the broker, and fits a phone', async ({ site }) => {
@@ -8,4 +9,34 @@ test('the frame names the user and the broker, and fits a phone', async ({ site 
   expect(await page.getByRole('complementary').textContent()).toContain('annBroker 2')
   await expectAccessible(page)
   await expectFitsPhone(page)
+})
+
+test('a broker that starts without a majority says so, and its console opens with the majority', async ({
+  site,
+}) => {
+  const cluster = await site.cluster()
+  const { consoleUrl } = cluster.node(1)
+  await cluster.kill(1)
+  cluster.cut(1)
+  await cluster.start(1)
+  await expect
+    .poll(() =>
+      fetch(`${consoleUrl}/health/live`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    )
+    .toBe(true)
+  const page = await site.visit(consoleUrl)
+  await page.getByText('this node reaches 1 of 3 voters').waitFor()
+  await expectAccessible(page)
+  cluster.heal()
+  await page.getByRole('navigation', { name: 'Pages' }).waitFor()
+})
+
+test('the first page has at most 80 kB, and all files at most 250 kB, gzipped', async ({ site }) => {
+  const { firstPageBytes, allBytes } = await weighAssets(await site.open(await site.broker()))
+  expect(firstPageBytes).toBeGreaterThan(10_000)
+  expect(firstPageBytes).toBeLessThanOrEqual(80_000)
+  expect(allBytes).toBeLessThanOrEqual(250_000)
 })

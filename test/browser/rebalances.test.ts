@@ -8,13 +8,17 @@ async function brokerOf(site: Site, group: string) {
   const config = { 'group.min.session.timeout.ms': 100 }
   const broker = await site.broker({ topics: [{ name: 'orders', partitions: 4 }], config })
   const join = (clientId: string, sessionTimeoutMs = 4_000) =>
-    site.own(new SteadyMember(broker.address, clientId, { group, topics: ['orders'], sessionTimeoutMs })).join()
+    site
+      .own(new SteadyMember(broker.address, clientId, { group, topics: ['orders'], sessionTimeoutMs }))
+      .join()
   return { broker, join }
 }
 
 const newestOn = (page: Page) => page.getByRole('list', { name: 'Rebalances' }).getByRole('listitem').first()
 
-test('a user stops a consumer, and reads why the group rebalances and whom it waits for', async ({ site }) => {
+test('a user stops a consumer, and reads why the group rebalances and whom it waits for', async ({
+  site,
+}) => {
   const { broker, join } = await brokerOf(site, 'billing')
   const page = await site.open(broker, 'rebalances')
   await page.getByText('No group has rebalanced yet').waitFor()
@@ -25,18 +29,32 @@ test('a user stops a consumer, and reads why the group rebalances and whom it wa
   ann.work = work.promise
   await bob.close()
   await page.getByRole('link', { name: 'billing' }).press('Enter')
-  await newestOn(page).getByRole('heading', { name: /^bob.* sent no heartbeat for 1.5 s$/ }).waitFor()
-  await newestOn(page).getByText(/The group is waiting for ann/).waitFor()
+  await newestOn(page)
+    .getByRole('heading', { name: /^bob.* sent no heartbeat for 1.5 s$/ })
+    .waitFor()
+  await newestOn(page)
+    .getByText(/The group is waiting for ann/)
+    .waitFor()
   work.resolve()
-  await newestOn(page).getByText(/2 → 1 member · 2 partitions moved/).waitFor()
-  const flows = await newestOn(page).getByRole('list', { name: 'Assignment' }).getByRole('listitem').allTextContents()
-  expect(flows.map(text => text.replace(/#\w+/g, ''))).toEqual(['orders 2, 3: from bob to ann', 'orders 0, 1: kept by ann'])
+  await newestOn(page)
+    .getByText(/2 → 1 member · 2 partitions moved/)
+    .waitFor()
+  const flows = await newestOn(page)
+    .getByRole('list', { name: 'Assignment' })
+    .getByRole('listitem')
+    .allTextContents()
+  expect(flows.map(text => text.replace(/#\w+/g, ''))).toEqual([
+    'orders 2, 3: from bob to ann',
+    'orders 0, 1: kept by ann',
+  ])
   const { members } = await describeGroup(site.client(broker), 'billing')
   expect(members.map(({ clientId, assigned }) => [clientId, assigned.length])).toEqual([['ann', 4]])
   await expectAccessible(page)
 })
 
-test('hostile group ids, client ids and reasons are only text, and a poll timeout is named', async ({ site }) => {
+test('hostile group ids, client ids and reasons are only text, and a poll timeout is named', async ({
+  site,
+}) => {
   const group = HOSTILE_TEXTS[3]
   const { broker, join } = await brokerOf(site, group)
   const reason = `poll timeout ${HOSTILE_TEXTS.join(' ')}`

@@ -5,7 +5,7 @@ import type { Failure } from '../../src/services/console/route.ts'
 import type { ROUTES } from '../../src/services/console/routes.ts'
 import { AUTHORIZER, basicLogin, grant, passwordsOf, type Users } from './console-users.ts'
 import type { PortClient, SentHeaders } from './port-client.ts'
-import { SimulatedCluster } from './simulated-cluster.ts'
+import { type ClusterShape, SimulatedCluster } from './simulated-cluster.ts'
 
 export const CONSOLE_PORT = 9644
 
@@ -15,7 +15,7 @@ type Input<Of extends Name> = InferInput<Routes[Of]['input']>
 type Served<Of extends Name> = Awaited<ReturnType<Routes[Of]['serve']>>
 type Output<Of extends Name> = Served<Of> extends AsyncIterable<infer Event> ? Event : Served<Of>
 
-export interface SceneOptions {
+export interface SceneOptions extends Pick<ClusterShape, 'services' | 'logger'> {
   /** Default: 1. */
   brokers?: number
   /** With users, the console demands a login, and the brokers check ACLs. */
@@ -106,7 +106,7 @@ export class ConsoleScene extends Caller {
       ...(users && securityOf(`broker-${nodeId}`, users)),
       ...(typeof settings === 'function' ? settings(nodeId) : settings),
     })
-    return SimulatedCluster.playOn({ brokers, settings: settingsOf }, async cluster => {
+    return SimulatedCluster.playOn({ ...options, brokers, settings: settingsOf }, async cluster => {
       const scene = new ConsoleScene(cluster, users ? { authorization: basicLogin('admin') } : {})
       if (users) await scene.grant(users)
       await story(scene)

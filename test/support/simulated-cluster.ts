@@ -33,6 +33,8 @@ export interface ClusterShape {
   listed?: number
   settings?: Settings
   seed?: number
+  services?: Services
+  logger?: Logger
 }
 
 export class SimulatedCluster {
@@ -95,7 +97,10 @@ export class SimulatedCluster {
     shape: ClusterShape,
     story: (cluster: SimulatedCluster) => Promise<void>,
   ): Promise<void> {
-    await new SimulatedCluster(shape.seed ?? 1, shape.settings, shape.brokers, shape.listed).#play(story)
+    const cluster = new SimulatedCluster(shape.seed ?? 1, shape.settings, shape.brokers, shape.listed)
+    cluster.services = shape.services ?? SERVICES
+    cluster.logger = shape.logger ?? silentLogger
+    await cluster.#play(story)
   }
 
   /**

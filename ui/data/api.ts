@@ -51,8 +51,8 @@ function keptInTab(name: string): Store<string | null> {
   return store
 }
 
-/** Counts the responses with status 401. */
-export const loginRefusals = new Store(0)
+/** Why the broker demands a login. Undefined while it does not. */
+export const loginDemand = new Store<'first' | 'expired' | undefined>(undefined)
 
 /** Counts the changes that this tab has made. Queries and watches start again after each. */
 export const changes = new Store(0)
@@ -128,7 +128,10 @@ async function send(name: string, input: object, signal?: AbortSignal): Promise<
 }
 
 export function errorOf(failure: Failure & { status: number }): ApiError {
-  if (failure.error === 'LOGIN_REQUIRED') loginRefusals.value++
+  if (failure.error === 'LOGIN_REQUIRED') {
+    loginDemand.value ??= token.value === null ? 'first' : 'expired'
+    token.value = null
+  }
   return new ApiError(failure)
 }
 

@@ -30,6 +30,7 @@ const PATHS = {
   upload: 'M10 13.5v-10M6 7l4-4 4 4M4 17h12',
   copy: 'M7 7h9.5v9.5H7zM13 4.5v-1H3.5V13h1',
   trash: 'M3.5 5.5h13M8 5.5v-2h4v2M5 5.5l.8 11h8.4l.8-11',
+  leave: 'M8 3.5H4v13h4M13 6.5l3.5 3.5-3.5 3.5M16.5 10H8',
   theme: 'M16.5 11.5a6.7 6.7 0 01-8-8 6.8 6.8 0 108 8z',
   menu: 'M3 5.5h14M3 10h14M3 14.5h14',
   chevron: 'M8 5l5 5-5 5',

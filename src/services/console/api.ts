@@ -19,8 +19,12 @@ import { authenticate } from './sessions.ts'
 const PREFIX = '/api/v1'
 /** The fields of an input that name what is changed. The others may have passwords or records. */
 const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'key', 'user', 'broker']
+/** With `Basic`, a browser would ask for the password, and send it with the requests of any page. */
+const CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
+/** The interval at which a stream checks its login again. */
+const RECHECK_MS = 1_000
 
-type Caller = Pick<Call, 'principal' | 'request' | 'signal'>
+type Origin = Pick<Call, 'principal' | 'request' | 'signal'>
 
 export class Api {
   readonly #host: Host
@@ -40,7 +44,7 @@ export class Api {
       const route = this.#find(name)
       const isPublic = route.right === 'public'
       const principal = isPublic
-        ? { user: '', host: request.clientHost }
+        ? ({ user: '', host: request.clientHost, proof: 'none' } as const)
         : await authenticate(request, this.#host)
       const isChange = request.method !== 'GET' && !route.isSafe
       if (isChange && this.#host.settings.value('loggerhead.console.mode') === 'read-only')
@@ -59,7 +63,7 @@ export class Api {
       // A client that has gone makes its handler fail in many ways, and none of them is a bug.
       if (request.signal.aborted) throw error
       const { status, ...failure } = failureOf(error, this.#host)
-      return json(status, failure)
+      return json(status, failure, status === 401 ? CHALLENGE : {})
     }
   }
 
@@ -84,14 +88,18 @@ export class Api {
     }
   }
 
-  async #respond(route: Route, input: unknown, caller: Caller): Promise<HttpResponse> {
+  async #respond(route: Route, input: unknown, caller: Origin): Promise<HttpResponse> {
     const { call, end } = this.#begin(caller)
     let isStreamed = false
     try {
       const output = await route.serve(input, call)
       if (!(output instanceof Download) && !isStream(output)) return json(200, output ?? {})
       // A stream that fails at once gets the status of its error.
-      const parts = await started(output instanceof Download ? output.parts : lines(output, call))
+      const guard = <Item>(items: AsyncIterable<Item> | Iterable<Item>) =>
+        this.#guard(items, route, input, caller)
+      const parts = await started(
+        output instanceof Download ? guard(output.parts) : lines(guard(output), call),
+      )
       isStreamed = true
       return { status: 200, headers: headersOf(output), body: write => send(parts, write, call).finally(end) }
     } finally {
@@ -100,7 +108,7 @@ export class Api {
   }
 
   /** Yields the output of a GET route, or each event of its stream. */
-  async *#follow(name: string, given: unknown, caller: Caller): AsyncGenerator<unknown> {
+  async *#follow(name: string, given: unknown, caller: Origin): AsyncGenerator<unknown> {
     const route = this.#find(name)
     if (!name.startsWith('GET ')) throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
     const input = checkInput(given, route)
@@ -109,20 +117,37 @@ export class Api {
     try {
       const output = await route.serve(input, call)
       if (output instanceof Download) throw refusal(400, 'INVALID_REQUEST', `${name} is a download`)
-      for await (const event of isStream(output) ? output : [output]) {
-        // A stream may outlive the right with which it began.
-        this.#authorize(route, input, caller.principal)
-        yield event
-      }
+      yield* this.#guard(isStream(output) ? output : [output], route, input, caller)
     } finally {
       await end()
     }
   }
 
-  #begin(caller: Caller): { call: Call; end(): Promise<void> } {
+  /** Yields the items of a stream, which may outlive the login and the right with which it began. */
+  async *#guard<Item>(
+    items: AsyncIterable<Item> | Iterable<Item>,
+    route: Route,
+    input: unknown,
+    caller: Origin,
+  ) {
+    const { clock } = this.#host
+    let checkedAt = clock.mono()
+    for await (const item of items) {
+      if (route.right !== 'public' && clock.mono() - checkedAt >= RECHECK_MS) {
+        await authenticate(caller.request, this.#host)
+        checkedAt = clock.mono()
+      }
+      this.#authorize(route, input, caller.principal)
+      yield item
+    }
+  }
+
+  #begin(caller: Origin): { call: Call; end(): Promise<void> } {
     const host = this.#host
     let client: Promise<KafkaClient> | undefined
+    let hasEnded = false
     const end = async () => {
+      hasEnded = true
       caller.signal.removeEventListener('abort', end)
       await client?.then(
         one => one.close(),
@@ -136,6 +161,8 @@ export class Api {
       routes: this.#routes,
       async client() {
         caller.signal.throwIfAborted()
+        // A route that has failed may still have work under way, and nobody would close its client.
+        if (hasEnded) throw refusal(503, 'UNAVAILABLE', 'the request has ended')
         client ??= host.client(caller.principal)
         return client
       },
@@ -184,10 +211,7 @@ async function* lines(events: AsyncIterable<unknown>, { host, signal }: Call): A
 }
 
 /** Waits for the first part, and returns it with the others. */
-async function started(parts: Download['parts']) {
-  const rest = (async function* () {
-    yield* parts
-  })()
+async function started(rest: AsyncGenerator<Part, void>) {
   return { first: await rest.next(), rest }
 }
 

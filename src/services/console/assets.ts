@@ -12,14 +12,16 @@ const TYPES: Readonly<Record<string, string>> = {
 const NOT_BUILT =
   'this broker runs from its sources or from the bundle of an application, which lack the page: start it with the command loggerhead, or keep the package out of the bundle'
 
-export async function serveAsset(request: HttpRequest, host: Host): Promise<HttpResponse> {
+export type Assets = Pick<Host, 'readAsset'>
+
+export async function serveAsset(request: HttpRequest, assets: Assets): Promise<HttpResponse> {
   const path = request.url.split('?', 1)[0]!
   if (request.method !== 'GET' && request.method !== 'HEAD')
     throw refusal(405, 'METHOD_NOT_ALLOWED', `${path} supports only GET`)
   const isPage = path === '/'
   const name = isPage ? 'index.html' : /^\/assets\/([\w-]+\.(?:js|css|svg))$/.exec(path)?.[1]
   const takesGzip = /\bgzip\b(?! *; *q=0(?:\.0*)?(?:,|$))/.test(request.header('accept-encoding') ?? '')
-  const body = name && (await host.readAsset(takesGzip ? `${name}.gz` : name))
+  const body = name && (await assets.readAsset(takesGzip ? `${name}.gz` : name))
   if (!name || !body)
     throw isPage ? refusal(503, 'NOT_BUILT', NOT_BUILT) : refusal(404, 'NOT_FOUND', 'there is no such file')
   const headers = {

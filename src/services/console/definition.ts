@@ -10,5 +10,6 @@ export const webConsole = {
   settings,
   httpPaths: (values: ServiceContext<typeof settings>['settings']) =>
     values.value('loggerhead.console.mode') === 'off' ? undefined : /^\/(?:$|assets\/|api\/)/,
+  standIn: async (request, broker) => (await import('./page.ts')).standIn(request, broker),
   load: () => import('./console.ts'),
 } satisfies ServiceDefinition

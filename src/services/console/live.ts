@@ -14,7 +14,6 @@ import * as v from 'valibot'
 import type { Clock } from '../../base/clock.ts'
 import { failureOf } from './failure.ts'
 import { type Call, type Failure, refusal, route } from './route.ts'
-import { authenticate } from './sessions.ts'
 
 const HEARTBEAT_MS = 3_000
 /** Streams hold their connections, and health checks must still find a free one on this port. */
@@ -64,10 +63,9 @@ export const liveRoutes = {
   }),
 }
 
-/** Yields a heartbeat while the caller's login is valid. */
-async function* heartbeats({ host, request, signal }: Call): AsyncGenerator<LiveLine> {
+/** Yields heartbeats. They also give `api` its chances to check the caller's login again. */
+async function* heartbeats({ host, signal }: Call): AsyncGenerator<LiveLine> {
   while (!signal.aborted) {
-    await authenticate(request, host)
     yield {}
     await sleep(host.clock, HEARTBEAT_MS, signal)
   }

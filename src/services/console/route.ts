@@ -11,9 +11,8 @@ import type * as v from 'valibot'
 import { HttpError, type HttpRequest } from '../../base/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
-import type { Principal } from '../../security/authorizer.ts'
 import { json } from '../router.ts'
-import type { ServiceHost } from '../service.ts'
+import type { Caller, ServiceHost } from '../service.ts'
 import type { settings } from './settings.ts'
 
 export type Host = ServiceHost<typeof settings>
@@ -36,7 +35,7 @@ type Right<Input> = 'public' | 'delegated' | 'filtered' | { of(input: Input): re
 /** One request, after its checks. */
 export interface Call {
   readonly host: Host
-  readonly principal: Principal
+  readonly principal: Caller
   readonly request: Pick<HttpRequest, 'header' | 'clientHost'>
   /** Aborted when the caller has gone, or the broker stops. */
   readonly signal: AbortSignal

@@ -1,20 +1,118 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../test/support/console-scene.ts'
+import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'
+import { basicLogin, passwordOf } from '../../../test/support/console-users.ts'
+import { deleteUser, setPassword } from '../../client/admin/users.ts'
+import { LoginTokens } from '../../kv/access/login-tokens.ts'
+import { findCredential } from '../../security/password-logins.ts'
+import { signLogin } from '../../security/signed-login.ts'
 
-test('without logins on the listeners, the caller is ANONYMOUS', () =>
+const HOUR_MS = 3_600_000
+const users = { ann: [] }
+const ENDED = { status: 401, error: 'LOGIN_REQUIRED' }
+
+const holder = (scene: ConsoleScene, token: string, nodeId = 1) =>
+  scene.sending({ authorization: `Bearer ${token}` }, nodeId)
+const logIn = async (scene: ConsoleScene, user: string, password = passwordOf(user)) =>
+  (await scene.sending({}).call('POST /login', { user, password })).token
+const userOf = async (caller: Caller) => (await caller.call('GET /session', {})).user
+
+test('without logins on the listeners, the caller is ANONYMOUS, and gets no token', () =>
   ConsoleScene.play(async scene => {
-    await scene.createTopic('orders', 2)
-    await scene.produce('orders', ['a'], 1)
-    expect(await scene.call('GET /session', {})).toMatchObject({ user: 'ANONYMOUS', nodeId: 1 })
-    for await (const { data } of scene.stream('POST /live', { watches: [{ route: 'GET /session' }] }))
-      if (data) break
+    expect(await userOf(scene)).toBe('ANONYMOUS')
+    expect(await scene.call('GET /login', {})).toEqual({ takesPasswords: false, takesTokens: false })
+    await expect(logIn(scene, 'ANONYMOUS')).rejects.toMatchObject({ status: 403 })
   }))
 
-test('a script logs in with its password on any broker', () =>
+test('every broker accepts a password and its token, until the password changes or the user is deleted', () =>
   ConsoleScene.play(
     async scene => {
-      expect(await scene.as('ann', 2).call('GET /session', {})).toMatchObject({ user: 'ann', nodeId: 2 })
-      await expect(scene.sending({}).call('GET /session', {})).rejects.toMatchObject({ status: 401 })
+      const { cluster } = scene
+      const first = holder(scene, await logIn(scene, 'ann'), 2)
+      expect([await userOf(first), await userOf(scene.as('ann', 3))]).toEqual(['ann', 'ann'])
+
+      await setPassword(cluster.client, 'ann', 'new', cluster.client.random)
+      await cluster.pause(200)
+      await expect(userOf(first)).rejects.toMatchObject(ENDED)
+
+      const second = holder(scene, await logIn(scene, 'ann', 'new'), 2)
+      const stream = second.stream('POST /live', { watches: [] })
+      await stream.next()
+      await deleteUser(cluster.client, { name: 'ann', mechanisms: [1, 2] })
+      await cluster.pause(200)
+      await expect(userOf(second)).rejects.toMatchObject(ENDED)
+      await expect(stream.next()).rejects.toMatchObject(ENDED)
     },
-    { brokers: 3, users: { ann: ['DESCRIBE CLUSTER'] } },
+    { brokers: 3, users },
+  ))
+
+test('a token counts for eight hours, only for its user, and only for the console', () =>
+  ConsoleScene.play(
+    async scene => {
+      const { clock, cluster } = scene.cluster.brokers.get(1)!.context
+      const { credentials } = cluster.metadata
+      const signed = (ageMs: number) =>
+        signLogin('ann', {
+          purpose: 'session of the service console',
+          credential: findCredential(credentials, 'ann')![1],
+          nowMs: clock.wall() - ageMs,
+        })
+      expect(await userOf(holder(scene, signed(8 * HOUR_MS - 1_000)))).toBe('ann')
+
+      const own = await logIn(scene, 'ann')
+      const ofStore = new LoginTokens(credentials, clock, HOUR_MS)
+      const renamed = own.replace(/^[^.]+/, Buffer.from('admin').toString('base64url'))
+      const prolonged = own.replace(/\.\d+\./, `.${clock.wall() + 1}.`)
+      for (const token of [signed(8 * HOUR_MS), signed(-HOUR_MS), renamed, prolonged, ofStore.issue('ann')!])
+        await expect(userOf(holder(scene, token))).rejects.toMatchObject(ENDED)
+      expect(ofStore.userOf(own)).toBeUndefined()
+    },
+    { users },
+  ))
+
+test('a wrong login gets no token, and never makes a browser ask for a password', () =>
+  ConsoleScene.play(
+    async scene => {
+      const stranger = scene.sending({})
+      const responses = [
+        await stranger.fetch('GET /session'),
+        await stranger.fetch('POST /login', { user: 'ann', password: 'guess' }),
+        await stranger.fetch('POST /login', { user: 'nobody', password: 'guess' }),
+        await scene.sending({ authorization: basicLogin('ann', 'guess') }).fetch('GET /session'),
+      ]
+      for (const { status, headers } of responses)
+        expect([status, headers['www-authenticate']]).toEqual([401, 'Bearer realm="loggerhead"'])
+      expect(String(responses[1]!.body)).toBe(String(responses[2]!.body))
+    },
+    { users },
+  ))
+
+test('a user of sasl.jaas.config logs in on all brokers that have the same password for her', () =>
+  ConsoleScene.play(
+    async scene => {
+      await expect(logIn(scene, 'eve', 'other')).rejects.toMatchObject(ENDED)
+      const token = await logIn(scene, 'eve', 'same')
+      expect(await userOf(holder(scene, token, 2))).toBe('eve')
+      expect(await userOf(scene.sending({ authorization: basicLogin('eve', 'same') }))).toBe('eve')
+      await expect(userOf(holder(scene, token, 3))).rejects.toMatchObject(ENDED)
+    },
+    {
+      brokers: 3,
+      users,
+      settings: nodeId => ({
+        'sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required user_eve="${nodeId < 3 ? 'same' : 'other'}";`,
+      }),
+    },
+  ))
+
+test('a token is worthless on a broker whose listeners would not take the password', () =>
+  ConsoleScene.play(
+    async scene => {
+      await expect(userOf(holder(scene, await logIn(scene, 'ann'), 2))).rejects.toMatchObject({ status: 403 })
+    },
+    {
+      brokers: 2,
+      users,
+      settings: nodeId =>
+        nodeId === 1 ? {} : { listeners: 'SASL_PLAINTEXT://localhost:9092,CONTROLLER://broker-2:9093' },
+    },
   ))

@@ -1,14 +1,45 @@
-/** Finds out who uses the console. */
+/**
+ * Finds out who uses the console. A script sends its password or its OAuth token with each request. The page
+ * exchanges the password for the token of a session, and never keeps the password.
+ */
 import * as v from 'valibot'
-import type { Principal } from '../../security/authorizer.ts'
+import type { Caller } from '../service.ts'
 import { type Call, type Host, route } from './route.ts'
 
+const SESSION_MS = 8 * 3_600_000
+
 /** Returns the caller. Throws an `HttpError` with status 401, 403 or 429. */
-export function authenticate(request: Call['request'], host: Host): Promise<Principal> {
-  return host.authenticate(request)
+export function authenticate(request: Call['request'], host: Host): Promise<Caller> {
+  return host.sessions.authenticate(request, SESSION_MS)
 }
 
 export const sessionRoutes = {
+  'GET /login': route({
+    summary: 'Returns how the caller can log in.',
+    input: v.strictObject({}),
+    right: 'public',
+    serve: (_, { host, request }) => host.sessions.methodsFor(request.clientHost),
+  }),
+
+  'POST /login': route({
+    summary: 'Returns a bearer token for a name and password. All brokers accept it for eight hours.',
+    input: v.strictObject({ user: v.pipe(v.string(), v.nonEmpty()), password: v.string() }),
+    right: 'public',
+    isSafe: true,
+    bodyBytesMax: 4 << 10,
+    async serve(login, { host, request: { clientHost } }) {
+      const token = await host.sessions.open(login, clientHost)
+      const fields = { event: 'login', service: 'console', user: login.user, client: clientHost }
+      host.logger.limited(
+        `console-login ${clientHost} ${login.user}`,
+        fields,
+        'a user has logged in to the console',
+        'info',
+      )
+      return { token }
+    },
+  }),
+
   'GET /session': route({
     summary: 'Returns the caller, this broker, and the routes that it has.',
     input: v.strictObject({}),

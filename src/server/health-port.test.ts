@@ -1,0 +1,97 @@
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
+import { CONSOLE_PORT, ConsoleScene } from '../../test/support/console-scene.ts'
+import { AUTHORIZER } from '../../test/support/console-users.ts'
+import { loggedLines } from '../../test/support/logged-lines.ts'
+import { createBroker } from '../index.ts'
+import { webConsole } from '../services/console/definition.ts'
+
+const statusOf = async ({ cluster }: ConsoleScene, line: string, headers = {}) =>
+  (await cluster.portOf(1, CONSOLE_PORT).fetch(line, '', headers)).status
+
+test('another site can link to the page, but cannot frame it or reach the API', () =>
+  ConsoleScene.play(async scene => {
+    const from = (dest: string) => ({ 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': dest })
+    expect(await statusOf(scene, 'GET /', from('document'))).not.toBe(403)
+    expect(await statusOf(scene, 'GET /', from('iframe'))).toBe(403)
+    expect(await statusOf(scene, 'GET /api/v1/session', from('document'))).toBe(403)
+    expect(await statusOf(scene, 'GET /api/v1/session', { 'sec-fetch-site': 'same-site' })).toBe(403)
+    expect(await statusOf(scene, 'POST /api/v1/live', { origin: 'http://evil.example' })).toBe(403)
+  }))
+
+test.each([
+  ['on all addresses', { settings: { 'loggerhead.http.host': '0.0.0.0' } }, 403],
+  ['with ACLs but without logins', { settings: AUTHORIZER }, 403],
+  ['with that name', { settings: { 'loggerhead.http.names': 'a.example' } }, 200],
+  ['with logins', { users: {} }, 401],
+])('a port %s answers the name of a web site with the right status', (_, options, status) =>
+  ConsoleScene.play(async scene => {
+    const host = { ':authority': 'a.example:9644' }
+    expect(await statusOf(scene, 'GET /api/v1/session', host)).toBe(status)
+    expect(await statusOf(scene, 'GET /health/live', host)).toBe(200)
+  }, options),
+)
+
+test.each([
+  [{}, true],
+  [{ 'loggerhead.console.mode': 'off' }, false],
+  [{ listeners: 'PLAINTEXT://localhost:9092,CONTROLLER://broker-1:9093' }, false],
+])('with %j, the notice of the open port names the console: %s', async (settings, isNamed) => {
+  const { logger, lines } = loggedLines()
+  await ConsoleScene.play(async () => {}, { settings, logger })
+  expect(lines.find(line => line.includes('http-open'))!.includes('console')).toBe(isNamed)
+})
+
+test('health and metrics do not load the console', () => {
+  let loads = 0
+  const load = () => {
+    loads++
+    return webConsole.load()
+  }
+  return ConsoleScene.play(
+    async scene => {
+      for (const path of ['/health/live', '/health/ready', '/metrics', '/other'])
+        await statusOf(scene, `GET ${path}`)
+      expect(loads).toBe(0)
+      await scene.call('GET /session', {})
+      expect(loads).toBe(1)
+    },
+    { services: [{ ...webConsole, load }] },
+  )
+})
+
+const post = (path: string, body: string, length = body.length) =>
+  `POST /api/v1/${path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${body}`
+
+async function hold(url: string, words: string): Promise<Socket> {
+  const { hostname: host, port } = new URL(url)
+  const socket = connect({ host, port: Number(port) }).on('error', () => {})
+  onTestFinished(() => void socket.destroy())
+  await once(socket, 'connect')
+  socket.write(words)
+  return socket
+}
+
+test.each([
+  ['send nothing', ''],
+  ['keep an idle connection', 'GET /api/v1/session HTTP/1.1\r\nHost: x\r\n\r\n'],
+  ['never finish their bodies', post('live', '{', 60_000)],
+  ['ask for streams, and read nothing', post('live', '{"watches":[]}')],
+])('health is served while 120 clients %s', async (_, words) => {
+  await using broker = await createBroker({ httpPort: 0 })
+  for (let count = 0; count < 120; count++) await hold(broker.httpAddress!, words)
+  expect((await fetch(`${broker.httpAddress}/health/live`)).status).toBe(200)
+})
+
+test('idle connections give way before the stream of a tab', async () => {
+  await using broker = await createBroker({ httpPort: 0 })
+  const tab = await hold(broker.httpAddress!, post('live', '{"watches":[]}'))
+  await once(tab, 'data')
+  const idle = []
+  for (let count = 0; count < 100; count++) idle.push(await hold(broker.httpAddress!, ''))
+  const closed = [tab, ...idle].map(
+    (socket, index) => new Promise(resolve => socket.resume().on('close', () => resolve(index))),
+  )
+  expect(await Promise.race(closed)).toBe(1)
+})
