@@ -74,7 +74,7 @@ function refuseOtherFormat(bytes: Buffer, fromOffset: number): void {
   throw new KafkaError('UNSUPPORTED_FOR_MESSAGE_FORMAT', text)
 }
 
-function requireWhole(bytes: Buffer, at: number): void {
+export function requireWhole(bytes: Buffer, at: number): void {
   const damage = findDamage(bytes, at, bytes.length)
   if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
 }
@@ -102,7 +102,7 @@ function readBatch(bytes: Buffer, at: number, fromOffset: number): FetchedRecord
 }
 
 /** Tracks which producers are within an aborted transaction. */
-class OpenAborts {
+export class OpenAborts {
   readonly #coming: AbortedTransaction[]
   readonly #producers = new Set<number>()
 

@@ -18,7 +18,8 @@ export type Outcome<Response> = Response | KafkaError
  * items.
  *
  * `ask` sends the items of one leader in one request. It returns a map with an outcome for each partition.
- * The keys of the map are the results of `keyOf`.
+ * The keys of the map are the results of `keyOf`. With `trustsView`, the first attempt uses the leaders that
+ * the client already knows.
  */
 export async function askLeaders<Item extends TopicPartition, Response>(
   client: KafkaClient,
@@ -27,11 +28,12 @@ export async function askLeaders<Item extends TopicPartition, Response>(
     connection: BrokerConnection,
     items: readonly Item[],
   ) => Promise<ReadonlyMap<string, Outcome<Response>>>,
+  { trustsView = false } = {},
 ): Promise<Outcome<Response>[]> {
   const outcomes = new Map<Item, Outcome<Response> | ConnectionError>()
   const pauses = client.pauses()
   for (let open = items; ; ) {
-    await client.refresh([...new Set(open.map(({ topic }) => topic))])
+    if (!trustsView || open !== items) await client.refresh([...new Set(open.map(({ topic }) => topic))])
     await Promise.all(
       [...byLeader(client, open, outcomes)].map(([leader, part]) =>
         askOne(client, leader, part, ask, outcomes),

@@ -135,6 +135,21 @@ export class RecordCursor {
     return this.#position === this.#end
   }
 
+  /** The bytes in which the cursor moves. */
+  get bytes(): Buffer {
+    return this.#bytes
+  }
+
+  /** Position at which the records end in the bytes. */
+  get end(): number {
+    return this.#end
+  }
+
+  /** Position after the last record that was read. */
+  get position(): number {
+    return this.#position
+  }
+
   /** Position of the key in the bytes. */
   get keyAt(): number {
     return this.#keyAt

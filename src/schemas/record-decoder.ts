@@ -50,7 +50,7 @@ export function decodeTagged<As extends 'decode' | 'toJson'>(
   { type, schema }: { type: SchemaType; schema: Schema },
   { id, header, bytes }: TaggedPayload,
   as: As,
-  limits = DEFAULT_LIMITS,
+  budget = budgetFor(bytes),
 ): ReturnType<Schema[As]> {
   let fault: string | undefined
   // The serializer of kafkajs writes Protobuf without indexes.
@@ -59,7 +59,7 @@ export function decodeTagged<As extends 'decode' | 'toJson'>(
       const prefix = readIndexes(header ?? bytes, hasIndexes)
       if (!prefix) throw new SchemaError('the indexes of its message are malformed')
       const payload = header ? bytes : bytes.subarray(prefix.end)
-      return schema[as](payload, prefix.indexes, budgetFor(payload, limits)) as ReturnType<Schema[As]>
+      return schema[as](payload, prefix.indexes, budget) as ReturnType<Schema[As]>
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
       fault ??= error.message

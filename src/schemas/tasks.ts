@@ -21,7 +21,7 @@ import {
   type SchemaSource,
 } from './format.ts'
 import { loadFormat } from './formats.ts'
-import { budgetFor, decodeTagged, type TaggedPayload } from './record-decoder.ts'
+import { budgetFor } from './record-decoder.ts'
 import { writePrefix } from './wire-format.ts'
 
 /** A `SchemaError` as plain data. */
@@ -40,10 +40,18 @@ export interface KeyedSource extends SchemaSource {
   readonly key: string
 }
 
+/** A schema, or the end of a sentence about a record that names it: "has the schema 7, which is…". */
+export type SchemaLookup = KeyedSource | { readonly fault: string }
+
 /** The parsed schemas. What they compile on first use has its own limit, in `compiled-cache.ts`. */
 const cache = new LRUCache<string, Schema>({ maxSize: 128 << 20 })
 
-async function parse(source: KeyedSource, { limits }: Job, checks: Checks = 'stored'): Promise<Schema> {
+/** Returns a parsed schema, from the cache of this thread if it is there. */
+export async function parse(
+  source: KeyedSource,
+  { limits }: Job,
+  checks: Checks = 'stored',
+): Promise<Schema> {
   const key = `${source.key} ${checks} ${limits.depthMax} ${limits.stepsMax}`
   const known = cache.get(key)
   if (known) return known
@@ -194,29 +202,6 @@ export const checkPayloads = task(
   },
 )
 
-/** A few bytes can mean a long text, for example an array of records with long field names. */
-const JSON_LENGTH_MAX = 16 << 20
-
-/** Returns payloads of one schema as JSON, or for each the reason why it cannot be decoded. */
-export const decodePayloads = task(
-  'decode-payloads',
-  async (job: Job & { source: KeyedSource; payloads: readonly TaggedPayload[] }) => {
-    const { type } = job.source
-    const schema = await parse(job.source, job)
-    let length = 0
-    return job.payloads.map(payload => {
-      try {
-        const json =
-          length > JSON_LENGTH_MAX ? '' : decodeTagged({ type, schema }, payload, 'toJson', job.limits)
-        length += json.length
-        return length > JSON_LENGTH_MAX ? { fault: 'is too large as JSON' } : { type, json }
-      } catch (error) {
-        return { fault: faultOf(error).fault }
-      }
-    })
-  },
-)
-
 /** Returns the key or the value for a text in JSON, with the id of its schema in front. */
 export const encodePayload = task(
   'encode-payload',
@@ -250,7 +235,6 @@ export const SCHEMA_TASKS: readonly Task<never, unknown>[] = [
   nameRecord,
   compareSchemas,
   checkPayloads,
-  decodePayloads,
   encodePayload,
   parseBody,
 ]

@@ -6,14 +6,7 @@
  * - Only a change creates the topic `_schemas`.
  * - No schema and no payload is parsed on the event loop.
  */
-import type { SchemaType } from '../schemas/format.ts'
-import type { RecordPart, TaggedRecord } from '../schemas/wire-format.ts'
-
-/** A payload as JSON, or the end of a sentence that says why not: "does not fit its schema 7: …". */
-export type DecodedPayload = { readonly id: number | string } & (
-  | { readonly type: SchemaType; readonly json: string }
-  | { readonly fault: string }
-)
+import type { SchemaLookup } from '../schemas/tasks.ts'
 
 /** Its methods reject with an `HttpError` that has `{"error":"SUBJECT_NOT_FOUND","message":"…"}`. */
 export interface SchemaAccess {
@@ -24,15 +17,8 @@ export interface SchemaAccess {
    * GET requests then ask no leader. So they are quick, and work without a majority.
    */
   catchUp(): Promise<boolean>
-  /**
-   * Decodes the keys or the values of records of a topic. One that names no schema yields undefined. A thread
-   * gets a copy of the payloads, so they should have at most about a mebibyte together.
-   */
-  toJson(
-    topic: string,
-    part: RecordPart,
-    records: readonly TaggedRecord[],
-  ): Promise<(DecodedPayload | undefined)[]>
+  /** Returns the schemas with the ids or GUIDs that records name. `subject` is that of their topic. */
+  findSources(ids: readonly (number | string)[], subject: string): Promise<SchemaLookup[]>
   /**
    * Encodes JSON by the latest schema of a subject, and puts its id in front. In Protobuf,
    * `message` names the message. The default is the first one.

@@ -2,27 +2,13 @@
  * Prints the records of the coordinators' topics as JSON. The folder of a log tells its topic.
  */
 import { basename, dirname, resolve } from 'node:path'
-import {
-  groupRecords,
-  type RecordTypes,
-  readRecordKey,
-  readRecordValue,
-  shareStateRecords,
-  transactionRecords,
-} from '../../protocol/internal/coordinator-records.ts'
-import { messageToJson } from '../../protocol/json.ts'
-import { DecodeError } from '../../protocol/reader.ts'
-
-const typesByTopic = new Map<string, RecordTypes>([
-  ['__consumer_offsets', groupRecords],
-  ['__transaction_state', transactionRecords],
-  ['__share_group_state', shareStateRecords],
-])
+import { coordinatorRecordJson, RECORD_TYPES_BY_TOPIC } from '../../protocol/internal/coordinator-json.ts'
+import type { RecordTypes } from '../../protocol/internal/coordinator-records.ts'
 
 /** Returns the types of the records in a log, or undefined if it is not the log of a coordinator. */
 export function recordTypesOf(path: string): RecordTypes | undefined {
   const folder = basename(dirname(resolve(path)))
-  return typesByTopic.get(folder.replace(/-\d+(?:\.[\w-]+-(?:delete|future|stray))?$/, ''))
+  return RECORD_TYPES_BY_TOPIC.get(folder.replace(/-\d+(?:\.[\w-]+-(?:delete|future|stray))?$/, ''))
 }
 
 /** Returns the type, key and value of a record as text, or undefined if this version cannot decode them. */
@@ -31,16 +17,6 @@ export function coordinatorRecordText(
   key: Buffer | null,
   value: Buffer | null,
 ): string | undefined {
-  try {
-    const read = key && readRecordKey(types, key)
-    if (!read) return undefined
-    const type = types[read.type]!
-    const decoded = value && readRecordValue(type, value)
-    const keyJson = messageToJson(type.key, 0, read.key)
-    const valueJson = decoded && messageToJson(type.value, value.readInt16BE(0), decoded)
-    return `${read.type} key ${JSON.stringify(keyJson)} value ${JSON.stringify(valueJson)}`
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined
-    throw error
-  }
+  const json = coordinatorRecordJson(types, key, value)
+  return json && `${json.type} key ${JSON.stringify(json.key)} value ${JSON.stringify(json.value)}`
 }

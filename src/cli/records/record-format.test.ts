@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
+import { recordJson } from '../../client/records/record-json.ts'
 import { UsageError } from '../failure.ts'
 import { compileFormat } from './record-format.ts'
 import { RecordInput } from './record-input.ts'
-import { recordJson } from './record-json.ts'
 
 const record = {
   topic: 't',

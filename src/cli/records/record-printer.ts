@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { ReadBatch, ReadPosition } from '../../client/reader.ts'
+import { type DecodedParts, recordJson, withDecodedParts } from '../../client/records/record-json.ts'
 import { keyOf } from '../../client/topic-partition.ts'
 import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
 import { Progress } from '../output/progress.ts'
@@ -11,7 +12,6 @@ import { recordsText } from '../output/table.ts'
 import type { DecodePart } from '../schemas/record-schemas.ts'
 import type { Terminal } from '../terminal.ts'
 import { bytesOf, type RecordFormat, type ShownRecord } from './record-format.ts'
-import { type DecodedParts, recordJson, withDecodedParts } from './record-json.ts'
 
 /** The output for each record: JSON, or text according to a format. */
 export type RecordStyle =

@@ -3,10 +3,9 @@ import { type Clock, withinTime } from '../../base/clock.ts'
 import { HttpError } from '../../base/http.ts'
 import { NO_BODY } from '../../base/http-exchange.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { decodePayloads, encodePayload, type KeyedSource } from '../../schemas/tasks.ts'
-import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
+import { encodePayload, type KeyedSource, type SchemaLookup } from '../../schemas/tasks.ts'
 import { json } from '../router.ts'
-import type { DecodedPayload, SchemaAccess } from '../schema-access.ts'
+import type { SchemaAccess } from '../schema-access.ts'
 import type { ThreadedAnalyzer } from './analyzer.ts'
 import { callRoute, registryErrorOf } from './http/api.ts'
 import type { Parts } from './http/call.ts'
@@ -64,26 +63,6 @@ export class RegistryAccess implements SchemaAccess {
     }
   }
 
-  toJson(topic: string, part: RecordPart, records: readonly TaggedRecord[]) {
-    const { analyzer, signal } = this.#options
-    const tagged = records.flatMap((record, index) => {
-      const tag = findSchemaTag(record, part)
-      return tag ? [{ ...tag, index, bytes: record[part]! }] : []
-    })
-    const groups = Map.groupBy(tagged, ({ id }) => id)
-    return this.#explaining(async () => {
-      const decoded = records.map((): DecodedPayload | undefined => undefined)
-      for (const [id, source] of await this.#findSources([...groups.keys()], `${topic}-${part}`)) {
-        const payloads = groups.get(id)!
-        const results =
-          'fault' in source ? source : await analyzer.runFor(signal, decodePayloads, { source, payloads })
-        for (const [at, { index }] of payloads.entries())
-          decoded[index] = { id, ...('fault' in results ? { fault: results.fault } : results[at]!) }
-      }
-      return decoded
-    })
-  }
-
   fromJson(subject: string, text: string, message?: string): Promise<Buffer> {
     const { parts, analyzer, rights, signal } = this.#options
     return this.#explaining(async () => {
@@ -103,21 +82,21 @@ export class RegistryAccess implements SchemaAccess {
   }
 
   /** Asks the leader at most once, and not at all for the ids that the subject itself is known to have. */
-  async #findSources(ids: readonly SchemaId[], subject: string) {
+  findSources(ids: readonly SchemaId[], subject: string): Promise<SchemaLookup[]> {
     const { store } = this.#options.parts
     const look = (view: View) =>
-      ids.map((id): [SchemaId, KeyedSource | { fault: string }] => {
+      ids.map((id): SchemaLookup => {
         const schema = findByTag(view.state, id, subject)?.schema
-        if (!schema) return [id, { fault: `has the schema ${id}, which is not registered` }]
+        if (!schema) return { fault: `has the schema ${id}, which is not registered` }
         try {
-          return [id, this.#sourceOf(view, schema)]
+          return this.#sourceOf(view, schema)
         } catch (error) {
           if (!(error instanceof RegistryError)) throw error
-          return [id, { fault: `has the schema ${id}, which cannot be used: ${error.message}` }]
+          return { fault: `has the schema ${id}, which cannot be used: ${error.message}` }
         }
       })
     const areKnown = ids.every(id => store.peek(state => findByTag(state, id, subject))?.subject === subject)
-    return areKnown ? look(store.view) : store.read(look)
+    return this.#explaining(async () => (areKnown ? look(store.view) : store.read(look)))
   }
 
   /** Returns a schema for a thread, if the caller may see it and all to which it refers. */

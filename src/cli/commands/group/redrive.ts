@@ -22,7 +22,7 @@ import { printResult } from '../../output/results.ts'
 import { namesText, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requirePartitions } from '../../topic-names.ts'
-import { type DeadLetter, deadLetterOf, Originals } from './dead-letters.ts'
+import { letterOfGroup, Originals, type PlacedLetter } from './dead-letters.ts'
 
 interface RedriveOptions extends ClusterOptions {
   to?: string
@@ -103,7 +103,7 @@ class Redrive {
   /** Resolves when the records of these letters are stored. */
   async send({ records }: ReadBatch): Promise<void> {
     const { group, topics, to } = this.#task
-    const letters = records.flatMap(record => deadLetterOf(record, group) ?? [])
+    const letters = records.flatMap(record => letterOfGroup(record, group) ?? [])
     for (const { topic } of letters) if (topics.has(topic)) await this.#check(to ?? topic)
     for (const letter of letters) {
       const { topic, partition, offset } = letter
@@ -122,7 +122,7 @@ class Redrive {
   }
 
   /** Returns the reason if the letter cannot be sent. */
-  async #sendOne(letter: DeadLetter): Promise<string | undefined> {
+  async #sendOne(letter: PlacedLetter): Promise<string | undefined> {
     const { group, topics, to, dry } = this.#task
     // Anybody who may write to the dead-letter topic chooses what a letter says.
     if (!topics.has(letter.topic)) return `${group} does not read this topic`

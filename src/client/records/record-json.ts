@@ -4,7 +4,16 @@
  */
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import type { Decoded } from '../../schemas/record-decoder.ts'
-import { bytesOf, type ShownRecord } from './record-format.ts'
+import type { TopicPartition } from '../topic-partition.ts'
+
+export interface PlacedRecord extends TopicPartition {
+  readonly offset: number
+  readonly timestamp: number
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly headers: readonly HeaderInput[]
+  readonly deliveryCount?: number
+}
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
@@ -12,7 +21,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
  * Returns the JSON object for a record. If `metaOnly` is true, the object has the size of the value instead
  * of the value.
  */
-export function recordJson(record: ShownRecord, { metaOnly = false } = {}): Record<string, unknown> {
+export function recordJson(record: PlacedRecord, { metaOnly = false } = {}): Record<string, unknown> {
   const { topic, partition, offset, timestamp, key, value, headers, deliveryCount } = record
   return {
     topic,
@@ -44,14 +53,20 @@ export function withDecodedParts(fields: Record<string, unknown>, decoded: Decod
 }
 
 function headerJson({ key, value }: HeaderInput): Record<string, unknown> {
-  return { ...named('key', bytesOf(key)), ...named('value', value === null ? null : bytesOf(value)) }
+  return { ...named('key', key), ...named('value', value) }
 }
 
-function named(name: string, bytes: Buffer | null): Record<string, string | null> {
-  if (bytes === null) return { [name]: null }
+function named(name: string, bytes: Buffer | string | null): Record<string, string | null> {
+  if (bytes === null || typeof bytes === 'string') return { [name]: bytes }
+  const text = utf8Of(bytes)
+  return text === undefined ? { [`${name}Base64`]: bytes.toString('base64') } : { [name]: text }
+}
+
+/** Returns undefined if the bytes are not valid UTF-8. */
+export function utf8Of(bytes: Buffer): string | undefined {
   try {
-    return { [name]: decoder.decode(bytes) }
+    return decoder.decode(bytes)
   } catch {
-    return { [`${name}Base64`]: bytes.toString('base64') }
+    return undefined
   }
 }

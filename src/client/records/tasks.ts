@@ -1,0 +1,44 @@
+/**
+ * The work on the contents of records, as tasks for a worker thread. Any producer chooses these contents, and
+ * a small batch may take seconds to inflate and decode. So the event loop of a broker never looks into them.
+ *
+ * A task loads its code when it first runs, because the threads of the schema registry never need it.
+ */
+import type { Task } from '../../base/threads/thread.ts'
+import type { DecodingJob, Outcome, RecordCodec } from './record-codec.ts'
+
+let loading: Promise<typeof import('./work.ts')> | undefined
+
+export function loadWork() {
+  loading ??= import('./work.ts')
+  return loading
+}
+
+export type RecordTask<Job, Output> = Task<Job & DecodingJob, Outcome<Output>>
+
+function task<Job, Output>(
+  name: string,
+  pick: (work: typeof import('./work.ts')) => (job: Job, codec: RecordCodec) => Output | Promise<Output>,
+): RecordTask<Job, Output> {
+  return {
+    name,
+    async run(job) {
+      const work = await loadWork()
+      return work.withCodec(job, codec => pick(work)(job, codec))
+    },
+  }
+}
+
+export const findTask = task('find-records', ({ findRecords }) => findRecords)
+export const showTask = task('show-records', ({ showRecords }) => showRecords)
+export const copyTask = task('copy-records', ({ copyRecords }) => copyRecords)
+export const exportTask = task('export-records', ({ exportRecords }) => exportRecords)
+export const importTask = task('import-records', ({ importRecords }) => importRecords)
+
+export const RECORD_TASKS: readonly Task<never, unknown>[] = [
+  findTask,
+  showTask,
+  copyTask,
+  exportTask,
+  importTask,
+]

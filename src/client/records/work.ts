@@ -1,0 +1,119 @@
+/**
+ * Implements the tasks on records. The output of each is bounded, because the event loop must copy it. A task
+ * that reads batches says at which offset the next one must go on.
+ */
+import type { BatchRecord } from '../../protocol/record.ts'
+import type { RecordPart } from '../../schemas/wire-format.ts'
+import { type DecodingJob, type Outcome, RecordCodec, RecordError } from './record-codec.ts'
+import { csvLine, type ImportedRecord, parseRecordLine } from './record-files.ts'
+import { recordJson } from './record-json.ts'
+import { type Chunk, HEADERS_MAX, type Hit, Scan, type Selection } from './scan.ts'
+import { type Format, type ShownRecord, showRecord } from './shown-record.ts'
+
+type Job = Chunk & Selection
+
+/** The number of records and headers in one import. */
+const IMPORTED_MAX = 20_000
+
+export async function withCodec<Output>(
+  job: DecodingJob,
+  work: (codec: RecordCodec) => Output | Promise<Output>,
+): Promise<Outcome<Output>> {
+  const codec = await RecordCodec.open(job)
+  try {
+    return { output: await work(codec), missing: [...codec.missing.values()] }
+  } catch (error) {
+    if (!(error instanceof RecordError)) throw error
+    return { fault: error.message, missing: [...codec.missing.values()] }
+  }
+}
+
+/** Returns the places of the first or the last `limit` records that a search selects. */
+export async function findRecords(job: Job & { limit: number; keeps: 'first' | 'last' }, codec: RecordCodec) {
+  const scan = await Scan.open(job, codec)
+  let hits: Hit[] = []
+  for (const hit of scan.hits()) {
+    if (hits.push(hit) === job.limit && job.keeps === 'first') break
+    if (hits.length > 2 * job.limit) hits = hits.slice(-job.limit)
+  }
+  const { nextOffset, firstTimestamp, lastTimestamp, failures } = scan
+  return { hits: hits.slice(-job.limit), nextOffset, firstTimestamp, lastTimestamp, failures }
+}
+
+export async function showRecords(job: Job & { formats: Record<RecordPart, Format> }, codec: RecordCodec) {
+  const scan = await Scan.open(job, codec)
+  const records: ShownRecord[] = []
+  for (const hit of scan.hits()) {
+    const shown = showRecord({ ...scan.recordOf(hit), partition: job.partition }, job.formats, codec)
+    codec.steps +=
+      (shown.key?.text.length ?? 0) + (shown.value?.text.length ?? 0) + 500 * shown.headers.length
+    records.push(shown)
+  }
+  return { records, nextOffset: scan.nextOffset }
+}
+
+/** Returns whole records. A part with JSON in `edits` is encoded again, with the schema that it names. */
+export async function copyRecords(
+  job: Job & { edits?: Partial<Record<RecordPart, string | undefined>> },
+  codec: RecordCodec,
+) {
+  const scan = await Scan.open(job, codec)
+  const records: BatchRecord[] = []
+  for (const hit of scan.hits()) {
+    const record = requireHeaders(scan.recordOf(hit))
+    const bytesOf = (part: RecordPart) => {
+      const json = job.edits?.[part]
+      codec.steps += record[part]?.length ?? 0
+      return json === undefined ? record[part] : codec.encodeLike(record, part, json)
+    }
+    codec.steps += 500 * record.headers.length
+    records.push({ ...record, key: bytesOf('key'), value: bytesOf('value') })
+  }
+  return { records, nextOffset: scan.nextOffset }
+}
+
+export async function exportRecords(job: Job & { topic: string; form: 'jsonl' | 'csv' }, codec: RecordCodec) {
+  const scan = await Scan.open(job, codec)
+  const lines: string[] = []
+  for (const hit of scan.hits()) {
+    const record = { ...requireHeaders(scan.recordOf(hit)), topic: job.topic, partition: job.partition }
+    lines.push(job.form === 'csv' ? csvLine(record, codec) : `${JSON.stringify(recordJson(record))}\n`)
+    codec.steps += lines.at(-1)!.length / 4
+  }
+  // A file must not seem whole if it is not.
+  if (scan.damage) throw new RecordError(scan.damage)
+  return { lines: Buffer.from(lines.join('')), nextOffset: scan.nextOffset }
+}
+
+/** Returns the records of JSON lines. `firstLine` is the number of the first one in its file. */
+export function importRecords(
+  { lines, firstLine }: { lines: string; firstLine: number },
+  codec: RecordCodec,
+) {
+  const records: ImportedRecord[] = []
+  let count = 0
+  for (const [index, line] of lines.split('\n').entries()) {
+    if (line.trim() === '') continue
+    try {
+      records.push(parseRecordLine(line, codec))
+    } catch (error) {
+      throw error instanceof RecordError
+        ? new RecordError(`line ${firstLine + index}: ${error.message}`)
+        : error
+    }
+    count += 1 + records.at(-1)!.headers.length
+    if (count > IMPORTED_MAX)
+      throw new RecordError(
+        `the lines have more than ${IMPORTED_MAX} records and headers: send them in parts`,
+      )
+  }
+  return records
+}
+
+function requireHeaders({ headerCount, ...record }: BatchRecord & { headerCount: number }): BatchRecord {
+  if (headerCount <= HEADERS_MAX) return record
+  const remedy = 'read it with loggerhead consume'
+  throw new RecordError(
+    `the record at offset ${record.offset} has more than ${HEADERS_MAX} headers: ${remedy}`,
+  )
+}

@@ -1,0 +1,39 @@
+/** Converts the records of the coordinators' topics to JSON that people can read. */
+import { type Json, messageToJson } from '../json.ts'
+import { DecodeError } from '../reader.ts'
+import {
+  groupRecords,
+  type RecordTypes,
+  readRecordKey,
+  readRecordValue,
+  shareStateRecords,
+  transactionRecords,
+} from './coordinator-records.ts'
+
+export const RECORD_TYPES_BY_TOPIC: ReadonlyMap<string, RecordTypes> = new Map<string, RecordTypes>([
+  ['__consumer_offsets', groupRecords],
+  ['__transaction_state', transactionRecords],
+  ['__share_group_state', shareStateRecords],
+])
+
+/** Returns the type, key and value of a record, or undefined if this version cannot decode them. */
+export function coordinatorRecordJson(
+  types: RecordTypes,
+  key: Buffer | null,
+  value: Buffer | null,
+): { type: string; key: Json; value: Json } | undefined {
+  try {
+    const read = key && readRecordKey(types, key)
+    if (!read) return undefined
+    const type = types[read.type]!
+    const decoded = value && readRecordValue(type, value)
+    return {
+      type: read.type,
+      key: messageToJson(type.key, 0, read.key),
+      value: decoded && messageToJson(type.value, value.readInt16BE(0), decoded),
+    }
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined
+    throw error
+  }
+}
