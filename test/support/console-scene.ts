@@ -1,11 +1,15 @@
 /** Brokers with the console in virtual time, and callers of its API, with the types of its routes. */
 import type { InferInput } from 'valibot'
 import { Producer } from '../../src/client/producer.ts'
+import { loadWork } from '../../src/client/records/tasks.ts'
 import type { Failure } from '../../src/services/console/route.ts'
 import type { ROUTES } from '../../src/services/console/routes.ts'
 import { AUTHORIZER, basicLogin, grant, passwordsOf, type Users } from './console-users.ts'
 import type { PortClient, SentHeaders } from './port-client.ts'
 import { type ClusterShape, SimulatedCluster } from './simulated-cluster.ts'
+
+// Virtual time would pass while a module loads.
+await loadWork()
 
 export const CONSOLE_PORT = 9644
 

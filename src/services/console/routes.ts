@@ -8,6 +8,8 @@ import { accessRoutes } from './operations/access.ts'
 import { clientRoutes } from './operations/clients.ts'
 import { clusterRoutes } from './operations/cluster.ts'
 import { refusalRoutes } from './operations/refusals.ts'
+import { readingRoutes } from './records/reading.ts'
+import { sendingRoutes } from './records/sending.ts'
 import { raftRoutes } from './replicas/raft.ts'
 import { storageRoutes } from './replicas/storage.ts'
 import { schemaRoutes } from './schemas.ts'
@@ -27,7 +29,8 @@ export const ROUTES = {
   ...rebalanceRoutes,
   ...recordWayRoutes,
   ...raftRoutes,
-  ...sessionRoutes,
+  ...readingRoutes,
+  ...sendingRoutes,
   ...storageRoutes,
   ...schemaRoutes,
   ...sessionRoutes,

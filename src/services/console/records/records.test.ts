@@ -1,0 +1,291 @@
+import { describe, expect, test } from 'vitest'
+import { type Caller, ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { createTransactionTopics, PLACE, startProducer } from '../../../../test/support/transaction-scenes.ts'
+import { commitOffsets } from '../../../client/group-offsets.ts'
+import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
+import { loadCel } from '../../../client/records/scan.ts'
+import { trimPartitions } from '../../../client/topics.ts'
+
+await loadCel()
+
+type Search = Parameters<typeof Caller.prototype.stream<'POST /records/search'>>[1]
+
+const numbers = (count: number, first = 0) =>
+  Array.from({ length: count }, (_, index) => String(first + index))
+const text = (text: string) => ({ as: 'text', text }) as const
+
+async function search(caller: Caller, input: Search) {
+  const events = await Array.fromAsync(caller.stream('POST /records/search', input))
+  const records = events.flatMap(({ record }) => record ?? [])
+  return { records, values: records.map(({ value }) => value?.text), ...events.at(-1)!.progress! }
+}
+
+/** Returns the values of all pages. */
+async function readAll(caller: Caller, input: Search, cursor: number[] = []): Promise<unknown[]> {
+  const page = await search(caller, { ...input, cursor })
+  return page.remaining === 0 ? page.values : [...page.values, ...(await readAll(caller, input, page.cursor))]
+}
+
+async function produce(
+  { cluster: { client } }: ConsoleScene,
+  topic: string,
+  records: Partial<OutgoingRecord>[],
+  batchBytes = 500,
+) {
+  await client.requireTopic(topic)
+  const producer = new Producer(client, { batchBytes })
+  const usual = { key: null, value: null, headers: [], partition: 0, timestamp: client.clock.wall() }
+  for (const record of records) await producer.send(topic, { ...usual, ...record })
+  await producer.flush()
+}
+
+describe('a search', () => {
+  test('merges the partitions by time, and its pages neither repeat nor miss a record', () =>
+    ConsoleScene.play(async scene => {
+      await scene.createTopic('t', 4)
+      const now = scene.cluster.client.clock.wall()
+      const all = numbers(120)
+      // Partition 0 has most records, and partition 3 has none.
+      const partitionOf = (n: number) => (n % 17 === 0 ? 2 : n < 40 && n % 3 === 0 ? 1 : 0)
+      await produce(
+        scene,
+        't',
+        all.map((value, n) => ({ value: Buffer.from(value), timestamp: now + n, partition: partitionOf(n) })),
+      )
+      expect(await readAll(scene, { topic: 't', limit: 25 })).toEqual(all.toReversed())
+      expect(await readAll(scene, { topic: 't', limit: 25, from: 'oldest' })).toEqual(all)
+      const sevens = all.filter(value => value.includes('7'))
+      expect(await readAll(scene, { topic: 't', limit: 4, text: '7' })).toEqual(sevens.toReversed())
+      expect(await readAll(scene, { topic: 't', from: 'time', at: now + 101 })).toEqual(numbers(19, 101))
+      expect(await readAll(scene, { topic: 't', from: 'time', at: now + 500 })).toEqual([])
+      expect(await readAll(scene, { topic: 't', partition: 2, from: 'offset', at: 6 })).toEqual([
+        '102',
+        '119',
+      ])
+      expect(await readAll(scene, { topic: 't', filter: 'int(value) % 50 == 0' })).toEqual(['100', '50', '0'])
+      const { cursor } = await search(scene, { topic: 't', partition: 2, limit: 2 })
+      await trimPartitions(scene.cluster.client, [{ topic: 't', partition: 2, offset: 4 }])
+      expect(await readAll(scene, { topic: 't', partition: 2 }, cursor)).toEqual(['85', '68'])
+      await expect(search(scene, { topic: 't', partition: 4 })).rejects.toMatchObject({ status: 404 })
+      await expect(search(scene, { topic: 't', partition: 3, filter: '1 +' })).rejects.toMatchObject({
+        status: 400,
+      })
+    }))
+
+  test('reads large batches of several partitions, and only the end of a long one', () =>
+    ConsoleScene.play(async scene => {
+      await scene.createTopic('t', 2)
+      const now = scene.cluster.client.clock.wall()
+      const large = (n: number) => ({
+        key: Buffer.from(`${n}`),
+        value: Buffer.alloc(70_000, 'x'),
+        timestamp: now + n,
+        partition: n % 2,
+      })
+      await produce(scene, 't', numbers(40).map(Number).map(large))
+      const { records, bytes } = await search(scene, { topic: 't', limit: 3 })
+      expect(records.map(({ key, value }) => [key!.text, value!.isCut])).toEqual(
+        ['39', '38', '37'].map(key => [key, true]),
+      )
+      expect(bytes).toBeLessThan(500_000)
+      const { body } = await scene.fetch('GET /record/bytes', {
+        topic: 't',
+        partition: 1,
+        offset: 0,
+        part: 'value',
+      })
+      expect(body.equals(large(1).value)).toBe(true)
+    }))
+
+  test('hides or marks aborted records, passes gaps, and decodes the topics of coordinators', () =>
+    ConsoleScene.play(async scene => {
+      await createTransactionTopics(scene.cluster, { coordinator: [1], records: [1] })
+      const producer = await startProducer(scene.cluster, 'new')
+      const send = (values: string[]) =>
+        producer.send(
+          PLACE,
+          values.map(value => Buffer.from(value)),
+        )
+      await scene.produce('t', ['first'])
+      for (const value of numbers(4)) {
+        await send([value, value])
+        await producer.end(value === '1')
+      }
+      await send(['open'])
+      expect(await search(scene, { topic: 't', limit: 2 })).toMatchObject({ values: ['1', '1'], heldBack: 1 })
+      expect(await readAll(scene, { topic: 't', from: 'oldest' })).toEqual(['first', '1', '1'])
+      const { records } = await search(scene, { topic: 't', showsAborted: true, limit: 5 })
+      expect(records.map(({ isAborted }) => isAborted)).toEqual([true, true, true, true, false])
+      const { body } = await scene.fetch('POST /records/export', { topic: 't' })
+      expect(
+        String(body)
+          .trim()
+          .split('\n')
+          .map(line => JSON.parse(line).offset),
+      ).toEqual([0, 4, 5])
+      await expect(scene.call('GET /record', { ...PLACE, offset: 3 })).rejects.toMatchObject({
+        error: 'RECORD_NOT_FOUND',
+      })
+      await commitOffsets(scene.cluster.client, 'billing', [{ ...PLACE, offset: 7 }])
+      const filter = 'key.type == "offsetCommit" && value.offset == 7'
+      const [commit] = (
+        await search(scene, { topic: '__consumer_offsets', text: '"group":"billing"', filter })
+      ).records
+      expect(commit).toMatchObject({
+        key: { format: 'json' },
+        value: { text: expect.stringContaining('"offset":7') },
+      })
+    }))
+
+  test('names the partition of a frozen broker, and shows the others', () =>
+    ConsoleScene.play(
+      async scene => {
+        await scene.cluster.createTopic('t', [[1], [3]])
+        await scene.cluster.pause(200)
+        await scene.produce('t', ['a'])
+        scene.cluster.hosts.get(3)!.clock.pause()
+        expect(await search(scene, { topic: 't' })).toMatchObject({
+          values: ['a'],
+          unavailable: [{ partitions: [1] }],
+        })
+        expect((await scene.fetch('POST /records/export', { topic: 't' })).status).toBe(503)
+        scene.cluster.hosts.get(3)!.clock.resume()
+      },
+      { brokers: 3 },
+    ))
+})
+
+test('a tail sends what is new, and skips ahead if that is too much', () =>
+  ConsoleScene.play(async scene => {
+    await scene.createTopic('t')
+    await scene.produce('t', ['old'])
+    const tail = scene.stream('GET /records/tail', { topic: 't' })
+    const next = async () => {
+      const values: string[] = []
+      for (;;) {
+        const { record, progress } = (await tail.next()).value!
+        if (progress) return { values, skipped: progress.remaining }
+        values.push(record.value!.text)
+      }
+    }
+    expect(await next()).toEqual({ values: [], skipped: 0 })
+    await scene.produce('t', ['a', 'b'])
+    expect(await next()).toEqual({ values: ['a', 'b'], skipped: 0 })
+    await scene.produce('t', numbers(1_000))
+    expect(await next()).toEqual({ values: numbers(100, 900), skipped: 900 })
+    expect(await next()).toEqual({ values: [], skipped: 0 })
+    await tail.return()
+  }))
+
+test('records with a schema are sent, searched, edited and imported as JSON', () =>
+  ConsoleScene.play(
+    async scene => {
+      await scene.createTopic('t')
+      const schema =
+        'syntax = "proto3"; message Other { bool b = 1; } message Order { int64 id = 1; string item = 2; }'
+      const registered = await scene.cluster
+        .portOf(1, 8081)
+        .fetch('POST /subjects/t-value/versions', JSON.stringify({ schemaType: 'PROTOBUF', schema }), {
+          'content-type': 'application/json',
+        })
+      expect(registered.status).toBe(200)
+      const order = (item: string) => `{"id":"9223372036854775807","item":"${item}"}`
+      const original = await scene.call('POST /records', {
+        topic: 't',
+        value: { as: 'schema', text: order('tea'), message: 'Order' },
+      })
+      await scene.call('POST /records', {
+        topic: 't',
+        original,
+        value: { as: 'schema', text: order('milk') },
+      })
+      await scene.call('POST /records/import', { topic: 't', lines: '{"value":{"b":true},"valueSchema":1}' })
+      await scene.produce('t', [Buffer.of(0, 0, 0, 0, 9, 1)])
+      const { records, values } = await search(scene, { topic: 't', from: 'oldest' })
+      expect(values).toEqual([order('tea'), order('milk'), '{"b":true}', '000000000901'])
+      expect(records[0]!.value!.schema).toEqual({ type: 'PROTOBUF', id: 1 })
+      expect(records[3]!.value!.problem).toBe('the value has the schema 9, which is not registered')
+      expect((await search(scene, { topic: 't', text: '"item":"m' })).values).toEqual([order('milk')])
+      const { record } = await scene.call('GET /record', { ...original, offset: 2, valueFormat: 'hex' })
+      expect(record.value!.text).toBe('0000000001000801')
+      const unfit = scene.call('POST /records', {
+        topic: 't',
+        original,
+        value: { as: 'schema', text: '{"no":1}' },
+      })
+      await expect(unfit).rejects.toMatchObject({
+        status: 400,
+        message: expect.stringContaining('does not fit its schema 1'),
+      })
+    },
+    { settings: { 'loggerhead.schemas.listeners': 'http://broker-1:8081' } },
+  ))
+
+test('a user reads, copies and sends back only what Kafka allows', () =>
+  ConsoleScene.play(
+    async scene => {
+      for (const topic of ['orders', 'secret', 'letters']) await scene.createTopic(topic, 2)
+      const [ann, refused] = [scene.as('ann'), { status: 403 }]
+      const secret = await scene.call('POST /records', { topic: 'secret', value: text('x') })
+      await expect(search(ann, { topic: 'secret' })).rejects.toMatchObject(refused)
+      await expect(ann.call('GET /record', secret)).rejects.toMatchObject(refused)
+      await expect(ann.call('POST /records', { topic: 'orders', original: secret })).rejects.toMatchObject(
+        refused,
+      )
+      await expect(ann.call('POST /records/import', { topic: 'letters', lines: '' })).rejects.toMatchObject(
+        refused,
+      )
+      const headers = [{ key: text('own'), value: { as: 'hex', text: 'ff 00' } as const }]
+      await ann.call('POST /records', {
+        topic: 'orders',
+        partition: 1,
+        key: text('k'),
+        value: text('kafka'),
+        headers,
+      })
+      const letter = (value: string | null, headers: Record<string, string | Buffer>) => ({
+        value: value === null ? null : Buffer.from(value),
+        headers: Object.entries(headers).map(([key, value]) => ({ key, value })),
+      })
+      await produce(scene, 'letters', [
+        letter(null, {
+          '__dlq.errors.topic': 'orders',
+          '__dlq.errors.partition': '1',
+          '__dlq.errors.offset': '0',
+        }),
+        letter('hostile', { '__connect.errors.topic': 'secret' }),
+        letter('connect', {
+          '__connect.errors.topic': 'orders',
+          '__connect.errors.partition': '1',
+          own: 'c',
+        }),
+        letter('spring', {
+          'kafka_dlt-original-topic': 'orders',
+          'kafka_dlt-original-partition': Buffer.of(0, 0, 0, 1),
+        }),
+        letter('plain', {}),
+      ])
+      const letters = numbers(6).map(offset => ({ partition: 0, offset: Number(offset) }))
+      expect(await ann.call('POST /records/send-back', { topic: 'letters', letters })).toMatchObject({
+        sent: 3,
+        unsent: [
+          { offset: 1, reason: expect.stringContaining('secret') },
+          { offset: 4, reason: 'no header names a topic' },
+          { offset: 5, reason: 'the letter is no longer in its topic' },
+        ],
+      })
+      expect(
+        (await search(ann, { topic: 'orders', partition: 1, from: 'offset', at: 1 })).records,
+      ).toMatchObject([
+        { key: { text: 'k' }, value: { text: 'kafka' }, headers: [{ value: { text: 'ff00' } }] },
+        { value: { text: 'connect' }, headers: [{ key: { text: 'own' } }] },
+        { value: { text: 'spring' }, headers: [] },
+      ])
+      expect((await search(scene, { topic: 'secret' })).values).toEqual(['x'])
+    },
+    {
+      users: {
+        ann: ['READ TOPIC letters', 'READ TOPIC orders', 'WRITE TOPIC orders', 'DESCRIBE TOPIC secret'],
+      },
+    },
+  ))

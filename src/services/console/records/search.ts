@@ -1,0 +1,276 @@
+/**
+ * Finds the records of a topic that a search selects, newest or oldest first. It merges the partitions by
+ * time, and reads only those whose next record could be the next one of the result.
+ *
+ * Kafka's protocol reads only forwards. So "newest first" reads windows, each before the last and larger:
+ *
+ *     start                                                end
+ *       │◄──────────── 3 ────────────►│◄──── 2 ────►│◄─ 1 ─►│
+ *
+ * Invariants:
+ * - The records of a partition come in the order of their offsets, whatever their timestamps are.
+ * - Nothing is computed from the distance of offsets, which have gaps.
+ * - A search that goes on from `cursor` neither repeats nor misses a record.
+ */
+import { forEachConcurrently } from '../../../base/semaphore.ts'
+import { Place } from '../../../client/offsets.ts'
+import type { Failures, Hit, Selection } from '../../../client/records/scan.ts'
+import type { Format, ShownRecord } from '../../../client/records/shown-record.ts'
+import { findTask, showTask } from '../../../client/records/tasks.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { baseOffsetOf } from '../../../protocol/record-batch.ts'
+import { FETCH_BYTES_MAX, type Fetched, type TopicReader } from './topic-reader.ts'
+
+export interface Origin {
+  readonly partition?: number | undefined
+  readonly from: 'newest' | 'oldest' | 'offset' | 'time'
+  /** The offset, or the time in milliseconds. */
+  readonly at?: number | undefined
+}
+
+export interface Query extends Omit<Selection, 'offsets'> {
+  readonly keyFormat: Format
+  readonly valueFormat: Format
+  readonly limit: number
+}
+
+/** The offsets of a partition from `start` up to `end`. */
+export interface Range {
+  readonly partition: number
+  start: number
+  end: number
+}
+
+export interface Bounds {
+  readonly ranges: readonly Range[]
+  /** The number of offsets after the ranges, which an open transaction holds back. */
+  readonly heldBack: number
+  /** The partitions that cannot be read. */
+  readonly failed: Map<number, KafkaError>
+}
+
+/** An offset for each partition, by its number. −1 means that the search has not begun there. */
+export type Cursor = number[]
+
+/** A partition. Its range is what has not been scanned. */
+interface Lane extends Range {
+  /** The hits that were not taken yet, in the order of the result. */
+  hits: Hit[]
+  /** The timestamp of the record before which, or after which, the scan goes on. */
+  timestamp: number | undefined
+  fetchBytes: number
+  windowOffsets: number
+  window?:
+    | { start: number; next: number; hits: Hit[]; bytes: number; timestamp?: number | undefined }
+    | undefined
+}
+
+const FIRST_FETCH_BYTES = 32 << 10
+const GROWTH = 4
+/** Hits wait until their window has been read to its end. So a window of this size grows no further. */
+const WINDOW_BYTES = 8 << 20
+
+/** Returns the committed offsets of the partitions, from an origin on. */
+export async function findBounds(reader: TopicReader, { partition, from, at = 0 }: Origin): Promise<Bounds> {
+  const partitions = reader.partitions(partition)
+  const answers = await Promise.all([
+    reader.offsets(partitions, from === 'time' ? at : Place.START, 'read-committed'),
+    reader.offsets(partitions, Place.END, 'read-committed'),
+    reader.offsets(partitions, Place.END, 'read-uncommitted'),
+  ])
+  const bounds = { ranges: [] as Range[], heldBack: 0, failed: new Map<number, KafkaError>() }
+  for (const partition of partitions) {
+    const outcomes = answers.map(answer => answer.get(partition)!)
+    const error = outcomes.find(outcome => outcome instanceof KafkaError)
+    if (error) bounds.failed.set(partition, error)
+    else {
+      const [first, end, highWatermark] = outcomes as [number, number, number]
+      const start = first < 0 ? end : Math.max(first, from === 'offset' ? at : 0)
+      bounds.ranges.push({ partition, start, end: Math.max(start, end) })
+      bounds.heldBack += Math.max(0, highWatermark - end)
+    }
+  }
+  return bounds
+}
+
+export class Search {
+  /** The bytes of the batches that were scanned. */
+  bytes = 0
+  readonly failures: Failures = { count: 0, first: undefined }
+  readonly #reader: TopicReader
+  readonly #query: Query
+  readonly #isBackwards: boolean
+  readonly #failed: Bounds['failed']
+  readonly #lanes: readonly Lane[]
+  #wanted: number
+
+  constructor(
+    reader: TopicReader,
+    { ranges, failed }: Bounds,
+    query: Query,
+    direction: 'forwards' | 'backwards',
+  ) {
+    this.#reader = reader
+    this.#query = query
+    this.#isBackwards = direction === 'backwards'
+    this.#failed = failed
+    this.#wanted = query.limit
+    const windowOffsets = Math.ceil((2 * query.limit) / ranges.length)
+    const fetchBytes = FIRST_FETCH_BYTES
+    this.#lanes = ranges.map(range => ({
+      ...range,
+      hits: [],
+      timestamp: undefined,
+      fetchBytes,
+      windowOffsets,
+    }))
+  }
+
+  get isDone(): boolean {
+    return this.#wanted === 0 || this.#open().length === 0
+  }
+
+  /** The number of offsets after the cursor, in the partitions that can be read. */
+  get remaining(): number {
+    const rest = (lane: Lane) =>
+      this.#isBackwards ? this.#placeOf(lane) - lane.start : lane.end - this.#placeOf(lane)
+    return this.#open().reduce((sum, lane) => sum + Math.max(0, rest(lane)), 0)
+  }
+
+  /** Returns a cursor that has advanced to the place of this search. */
+  advance(cursor: Cursor): Cursor {
+    const next = Array.from(
+      { length: this.#reader.partitionCount },
+      (_, partition) => cursor[partition] ?? -1,
+    )
+    for (const lane of this.#lanes) next[lane.partition] = this.#placeOf(lane)
+    return next
+  }
+
+  /** Scans one round of batches, from the partitions whose next records come first. */
+  async scan(): Promise<void> {
+    let bytes = 0
+    const lanes = this.#open()
+      .filter(({ hits }) => hits.length === 0)
+      .sort((a, b) => this.#rankOf(a) - this.#rankOf(b))
+      .filter(({ fetchBytes }) => {
+        bytes += fetchBytes
+        return bytes <= FETCH_BYTES_MAX
+      })
+    const wanted = lanes.map(lane => ({
+      partition: lane.partition,
+      offset: this.#nextOffsetOf(lane),
+      bytesMax: lane.fetchBytes,
+    }))
+    await this.#reader.inTurn(async () => {
+      const answers = await this.#reader.fetch(wanted, 'read-committed')
+      await forEachConcurrently(4, lanes, async lane => {
+        const fetched = answers.get(lane.partition)!
+        if (fetched instanceof KafkaError) this.#failed.set(lane.partition, fetched)
+        else await this.#scanLane(lane, fetched)
+      })
+    })
+  }
+
+  /** Returns the records that are known to come next. With `isLast`, it waits for no other partition. */
+  async take({ isLast = false } = {}): Promise<ShownRecord[]> {
+    const taken: (Hit & { partition: number })[] = []
+    for (; this.#wanted > 0; this.#wanted--) {
+      const lanes = this.#open().filter(({ hits }) => !isLast || hits.length > 0)
+      const first = lanes.reduce((a, b) => (this.#precedes(b, a!) ? b : a), lanes[0])
+      if (!first?.hits.length) break
+      taken.push({ ...first.hits.shift()!, partition: first.partition })
+    }
+    const formats = { key: this.#query.keyFormat, value: this.#query.valueFormat }
+    const shown = new Map<string, ShownRecord>()
+    await forEachConcurrently(
+      2,
+      Map.groupBy(taken, hit => hit.partition),
+      async ([partition, hits]) => {
+        const offsets = hits.map(({ offset }) => offset)
+        for await (const record of this.#reader.records(showTask, { partition, offsets, formats }))
+          shown.set(`${partition} ${record.offset}`, record)
+      },
+    )
+    return taken.flatMap(({ partition, offset, isAborted }) => {
+      const record = shown.get(`${partition} ${offset}`)
+      return record ? { ...record, isAborted } : []
+    })
+  }
+
+  #open(): Lane[] {
+    return this.#lanes.filter(
+      ({ partition, hits, start, end }) => (hits.length > 0 || start < end) && !this.#failed.has(partition),
+    )
+  }
+
+  #placeOf({ hits: [hit], start, end }: Lane): number {
+    if (this.#isBackwards) return hit ? hit.offset + 1 : end
+    return hit ? hit.offset : start
+  }
+
+  /** Returns a number that is lower for the lane whose next record may come earlier in the result. */
+  #rankOf({ hits: [hit], timestamp }: Lane): number {
+    const next = hit?.timestamp ?? timestamp
+    return next === undefined ? -Number.MAX_VALUE : this.#isBackwards ? -next : next
+  }
+
+  #precedes(a: Lane, b: Lane): boolean {
+    const difference = this.#rankOf(a) - this.#rankOf(b)
+    return difference < 0 || (difference === 0 && b.hits.length === 0)
+  }
+
+  #nextOffsetOf(lane: Lane): number {
+    if (!this.#isBackwards) return lane.start
+    const start = Math.max(lane.start, lane.end - lane.windowOffsets)
+    lane.window ??= { start, next: start, hits: [], bytes: 0 }
+    return lane.window.next
+  }
+
+  async #scanLane(lane: Lane, fetched: Fetched): Promise<void> {
+    const { window } = lane
+    const { bytes } = fetched
+    lane.fetchBytes = Math.min(FETCH_BYTES_MAX, GROWTH * lane.fetchBytes)
+    // The first batch of a window may begin before it. The next window would fetch that batch again.
+    if (window?.bytes === 0 && bytes.length > 0)
+      window.start = window.next = Math.max(lane.start, Math.min(window.start, baseOffsetOf(bytes, 0)))
+    const found = await this.#find(lane, fetched, window?.next ?? lane.start)
+    if (!window) {
+      lane.start = Math.min(lane.end, found.nextOffset)
+      lane.hits = found.hits
+      lane.timestamp = found.lastTimestamp ?? lane.timestamp
+      return
+    }
+    window.next = found.nextOffset
+    window.hits = [...window.hits, ...found.hits].slice(-this.#wanted)
+    window.bytes += bytes.length
+    window.timestamp ??= found.firstTimestamp
+    if (window.next < lane.end) return
+    // Earlier hits of a full window were dropped, so the next page must scan their offsets again.
+    lane.end = window.hits.length === this.#wanted ? window.hits[0]!.offset : window.start
+    lane.hits = window.hits.reverse()
+    lane.timestamp = window.timestamp ?? lane.timestamp
+    if (window.bytes < WINDOW_BYTES) lane.windowOffsets *= GROWTH
+    lane.window = undefined
+  }
+
+  async #find({ partition, end }: Lane, { bytes, aborted, nextOffset }: Fetched, from: number) {
+    if (bytes.length === 0)
+      return { hits: [], nextOffset, firstTimestamp: undefined, lastTimestamp: undefined }
+    const { text, filter, showsAborted } = this.#query
+    const chunk = { partition, bytes, aborted, from, to: end }
+    const keeps = this.#isBackwards ? 'last' : 'first'
+    const found = await this.#reader.run(findTask, {
+      ...chunk,
+      text,
+      filter,
+      showsAborted,
+      limit: this.#wanted,
+      keeps,
+    })
+    this.bytes += bytes.length
+    this.failures.count += found.failures.count
+    this.failures.first ??= found.failures.first
+    return found
+  }
+}

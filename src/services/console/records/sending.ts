@@ -1,0 +1,232 @@
+/**
+ * The routes that write records: send, import, and send dead letters back.
+ *
+ * What a user has not edited is copied from the log, and never from the page. So it keeps its bytes, also if
+ * the page has shown it cut or decoded.
+ */
+import * as v from 'valibot'
+import { Producer } from '../../../client/producer.ts'
+import { type DeadLetter, deadLetterOf, isRecordOf } from '../../../client/records/dead-letter.ts'
+import { copyTask, importTask } from '../../../client/records/tasks.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
+import type { RecordPart } from '../../../schemas/wire-format.ts'
+import { Operation } from '../../../security/acl.ts'
+import { statusOf } from '../../router.ts'
+import { failureOf } from '../failure.ts'
+import { type Call, onTopic, refusal, route } from '../route.ts'
+import { integer, PLACE, type Place, requireRecord, topicName } from './places.ts'
+import { TopicReader } from './topic-reader.ts'
+
+/** A record of 1 MiB fits, even if JSON escapes most of its bytes. */
+const BODY_BYTES_MAX = 8 << 20
+
+const plain = [
+  v.strictObject({ as: v.literal('text'), text: v.string() }),
+  v.strictObject({ as: v.literal('hex'), text: v.string() }),
+] as const
+const bytes = v.variant('as', plain)
+/** Without a subject, `schema` means the schema of the original. */
+const contents = v.optional(
+  v.nullable(
+    v.variant('as', [
+      ...plain,
+      v.strictObject({
+        as: v.literal('schema'),
+        text: v.string(),
+        subject: v.optional(v.string()),
+        message: v.optional(v.string()),
+      }),
+    ]),
+  ),
+)
+/** A part that is left out is that of the original, if there is one. */
+const draft = v.strictObject({
+  topic: topicName,
+  partition: v.optional(integer),
+  key: contents,
+  value: contents,
+  headers: v.optional(
+    v.pipe(v.array(v.strictObject({ key: bytes, value: v.nullable(bytes) })), v.maxLength(1_000)),
+  ),
+  original: v.optional(v.strictObject(PLACE)),
+})
+type Draft = v.InferOutput<typeof draft>
+
+const mayWrite = ({ topic }: { topic: string }) => [onTopic(topic, Operation.WRITE)]
+
+export const sendingRoutes = {
+  'POST /records': route({
+    summary: 'Sends a record, which may be an edited copy of another one.',
+    input: draft,
+    right: input => [
+      ...mayWrite(input),
+      ...(input.original ? [onTopic(input.original.topic, Operation.READ)] : []),
+    ],
+    bodyBytesMax: BODY_BYTES_MAX,
+    async serve(input, call) {
+      const { topic, partition } = input
+      const original = input.original && (await readOriginal(input.original, input, call))
+      const headers = input.headers?.map(({ key, value }) => ({
+        key: bytesOf(key),
+        value: value && bytesOf(value),
+      }))
+      const record = {
+        key: await contentsOf(input, 'key', original, call),
+        value: await contentsOf(input, 'value', original, call),
+        headers: headers ?? original?.headers ?? [],
+        timestamp: call.host.clock.wall(),
+        partition,
+      }
+      await TopicReader.open(call, topic)
+      let place!: Place
+      const producer = new Producer(await call.client(), {
+        delivered: ({ partition, baseOffset }) => (place = { topic, partition, offset: baseOffset }),
+      })
+      await producer.send(topic, record)
+      await producer.flush()
+      return place
+    },
+  }),
+
+  'POST /records/import': route({
+    summary: 'Sends the records in JSON lines. If a line is invalid, it sends none.',
+    input: v.strictObject({
+      topic: topicName,
+      lines: v.string(),
+      firstLine: v.optional(integer, 1),
+      keepsPartitions: v.optional(v.boolean(), true),
+      keepsTimestamps: v.optional(v.boolean(), true),
+    }),
+    right: mayWrite,
+    bodyBytesMax: BODY_BYTES_MAX,
+    async serve({ topic, lines, firstLine, keepsPartitions, keepsTimestamps }, call) {
+      const reader = await TopicReader.open(call, topic)
+      const records = await reader.inTurn(() => reader.run(importTask, { lines, firstLine }))
+      if (keepsPartitions) for (const { partition = 0 } of records) reader.partitions(partition)
+      const producer = new Producer(await call.client())
+      const now = call.host.clock.wall()
+      for (const { partition, timestamp = now, ...record } of records)
+        await producer.send(topic, {
+          ...record,
+          timestamp: keepsTimestamps ? timestamp : now,
+          partition: keepsPartitions ? partition : undefined,
+        })
+      await producer.flush()
+      return { count: records.length }
+    },
+  }),
+
+  'POST /records/send-back': route({
+    summary: 'Sends dead letters back to the topics that their headers name, and says which it has not sent.',
+    input: v.strictObject({
+      topic: topicName,
+      letters: v.pipe(v.array(v.strictObject({ partition: integer, offset: integer })), v.maxLength(500)),
+    }),
+    right: ({ topic }) => [onTopic(topic, Operation.READ)],
+    async serve({ topic, letters }, call) {
+      const reader = await TopicReader.open(call, topic)
+      const sender = new LetterSender(call)
+      const unsent: { partition: number; offset: number; reason: string }[] = []
+      let sent = 0
+      for (const [partition, some] of Map.groupBy(letters, letter => letter.partition)) {
+        const reasons = new Map(some.map(({ offset }) => [offset, 'the letter is no longer in its topic']))
+        try {
+          for await (const record of reader.records(copyTask, { partition, offsets: [...reasons.keys()] })) {
+            const reason = await sender.send(record)
+            if (reason) reasons.set(record.offset, reason)
+            else sent += Number(reasons.delete(record.offset))
+          }
+        } catch (error) {
+          // The caller must learn which letters were sent before.
+          const { message } = failureOf(error, call.host)
+          for (const offset of reasons.keys()) reasons.set(offset, message)
+        }
+        for (const [offset, reason] of reasons) unsent.push({ partition, offset, reason })
+      }
+      return { sent, unsent }
+    },
+  }),
+}
+
+function bytesOf({ as, text }: v.InferOutput<typeof bytes>): Buffer {
+  if (as === 'text') return Buffer.from(text)
+  const digits = text.replace(/\s+/g, '')
+  const decoded = Buffer.from(digits, 'hex')
+  if (2 * decoded.length === digits.length) return decoded
+  throw refusal(400, 'INVALID_REQUEST', 'hex needs two digits from 0 to f for each byte')
+}
+
+async function readOriginal(place: Place, { key, value }: Draft, call: Call): Promise<BatchRecord> {
+  const editOf = (part: Draft[RecordPart]) =>
+    part?.as === 'schema' && part.subject === undefined ? part.text : undefined
+  const job = {
+    partition: place.partition,
+    offsets: [place.offset],
+    edits: { key: editOf(key), value: editOf(value) },
+  }
+  return requireRecord(place, (await TopicReader.open(call, place.topic)).records(copyTask, job))
+}
+
+async function contentsOf(input: Draft, part: RecordPart, original: BatchRecord | undefined, call: Call) {
+  const given = input[part]
+  if (given === undefined) return original?.[part] ?? null
+  if (given?.as !== 'schema') return given && bytesOf(given)
+  if (original && given.subject === undefined) return original[part]
+  const schemas = await call.host.schemas(call.principal, call.signal)
+  return schemas.fromJson(given.subject ?? `${input.topic}-${part}`, given.text, given.message)
+}
+
+/** Sends one letter after another, so that a refusal concerns only its own letter. */
+class LetterSender {
+  readonly #call: Call
+  readonly #topics = new Map<string, Promise<TopicReader>>()
+  #producer: Producer | undefined
+
+  constructor(call: Call) {
+    this.#call = call
+  }
+
+  /** Returns the reason if the letter was not sent. */
+  async send(record: BatchRecord): Promise<string | undefined> {
+    const letter = deadLetterOf(record)
+    if (!letter) return 'no header names a topic'
+    const { topic } = letter
+    if (!v.is(topicName, topic)) return 'its header has no name of a topic'
+    try {
+      if (!this.#topics.has(topic)) this.#topics.set(topic, TopicReader.open(this.#call, topic))
+      const reader = await this.#topics.get(topic)!
+      const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
+      const failed = (await this.#originalOf({ ...letter, partition }, reader)) ?? letter.copy
+      if (!failed) return 'the record is no longer in its topic, and the letter has no copy'
+      this.#producer ??= new Producer(await this.#call.client())
+      const { key, value, headers } = failed
+      await this.#producer.send(topic, {
+        key,
+        value,
+        headers,
+        timestamp: this.#call.host.clock.wall(),
+        partition,
+      })
+      await this.#producer.flush()
+      return undefined
+    } catch (error) {
+      // An outage would make each of the other letters wait as long.
+      if (!(error instanceof KafkaError) || statusOf(error) === 503) throw error
+      // The first error of a producer is final.
+      this.#producer = undefined
+      return error.message
+    }
+  }
+
+  /** Returns the record of a share group's letter, whose copy may be missing or lack the headers. */
+  async #originalOf(letter: DeadLetter, reader: TopicReader): Promise<BatchRecord | undefined> {
+    const { writer, topic, partition, offset, copy } = letter
+    if (writer !== 'Kafka' || partition === undefined || offset === undefined) return undefined
+    const { host, principal } = this.#call
+    if (copy && !host.allows(principal, Operation.READ, onTopic(topic).resource)) return undefined
+    for await (const record of reader.records(copyTask, { partition, offsets: [offset] }))
+      if (isRecordOf(letter, record)) return record
+    return undefined
+  }
+}

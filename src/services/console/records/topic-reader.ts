@@ -1,0 +1,260 @@
+/**
+ * Reads one topic for one caller. It fetches batches, and hands them unopened to a thread.
+ *
+ * Invariants:
+ * - It joins no group and commits nothing. Only writes fill the tail cache, so no read displaces it.
+ * - At most two readers of a broker hold fetched batches at a time. The others wait for their turn, and none
+ *   keeps its turn while it waits for its browser.
+ * - A leader that does not answer makes only its own partitions fail.
+ */
+import { withinTime } from '../../../base/clock.ts'
+import { HttpError } from '../../../base/http.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
+import type { Thread } from '../../../base/threads/thread.ts'
+import type { BrokerConnection } from '../../../client/broker-connection.ts'
+import { ConnectionError } from '../../../client/connection-error.ts'
+import { errorOf, topicErrorOf } from '../../../client/error-response.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { askLeaders, type Outcome } from '../../../client/leader-requests.ts'
+import {
+  findOffsets,
+  type Isolation,
+  isolationLevel,
+  Place,
+  requireOffsets,
+} from '../../../client/offsets.ts'
+import type { DecodingJob, SchemaName } from '../../../client/records/record-codec.ts'
+import type { Chunk, Selection } from '../../../client/records/scan.ts'
+import type { RecordTask } from '../../../client/records/tasks.ts'
+import { keyOf } from '../../../client/topic-partition.ts'
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { Fetch } from '../../../protocol/messages/fetch.ts'
+import { lengthOf, type SchemaLookup } from '../../../schemas/tasks.ts'
+import { failureOf } from '../failure.ts'
+import { type Call, type Host, refusal } from '../route.ts'
+
+/** The bytes of one Fetch request. The event loop copies them in less than 5 ms. */
+export const FETCH_BYTES_MAX = 2 << 20
+const READERS_MAX = 2
+const OFFSETS_TIMEOUT_MS = 3_000
+const FETCH_TIMEOUT_MS = 8_000
+/** Each task gets a copy of all schemas that its reader has met. */
+const SCHEMAS_MAX = 200
+const SCHEMA_BYTES_MAX = 4 << 20
+
+export interface Wanted {
+  readonly partition: number
+  readonly offset: number
+  readonly bytesMax: number
+}
+
+export interface Fetched extends Pick<Chunk, 'bytes' | 'aborted'> {
+  /** The offset at which to go on if there are no bytes. It is the wanted one if its batch did not fit. */
+  readonly nextOffset: number
+}
+
+/** The parts that all readers of a broker share. */
+class Shared {
+  readonly thread: Thread
+  readonly turns = new Semaphore(READERS_MAX)
+
+  constructor(host: Host) {
+    this.thread = host.openThread()
+  }
+
+  close(): void {
+    this.thread.close()
+  }
+}
+
+export class TopicReader {
+  readonly topic: string
+  readonly partitionCount: number
+  readonly #call: Call
+  readonly #client: KafkaClient
+  readonly #schemas: DecodingJob['schemas'][number][] = []
+  #schemaBytes = 0
+
+  private constructor(call: Call, client: KafkaClient, topic: string) {
+    this.#call = call
+    this.#client = client
+    this.topic = topic
+    this.partitionCount = client.view.topics.get(topic)!.partitions.length
+  }
+
+  /** Throws if the topic is missing. Its partitions need no leaders. */
+  static async open(call: Call, topic: string): Promise<TopicReader> {
+    const client = await call.client()
+    const [found] = await client.refresh([topic])
+    const error = topicErrorOf(topic, found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    if (error) throw error
+    return new TopicReader(call, client, topic)
+  }
+
+  /** Returns one partition or all. Throws if it does not exist. */
+  partitions(only: number | undefined): number[] {
+    if (only === undefined) return Array.from({ length: this.partitionCount }, (_, partition) => partition)
+    if (only < this.partitionCount) return [only]
+    throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${this.topic} has no partition ${only}`)
+  }
+
+  inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#call.singleton(Shared).turns.run(() => {
+      this.#call.signal.throwIfAborted()
+      return work()
+    })
+  }
+
+  offsets(partitions: readonly number[], timestamp: number, isolation?: Isolation) {
+    const questions = partitions.map(partition => ({ topic: this.topic, partition, timestamp }))
+    return this.#askEachLeader(questions, OFFSETS_TIMEOUT_MS, some =>
+      findOffsets(this.#client, some, isolation),
+    )
+  }
+
+  fetch(wanted: readonly Wanted[], isolation: Isolation): Promise<Map<number, Outcome<Fetched>>> {
+    const items = wanted.map(one => ({ ...one, topic: this.topic }))
+    return this.#askEachLeader(items, FETCH_TIMEOUT_MS, some =>
+      askLeaders(this.#client, some, (leader, asked) => this.#fetchFrom(leader, asked, isolation), {
+        trustsView: true,
+      }),
+    )
+  }
+
+  /** Runs a task with the schemas that it needs. Refuses the request if the task finds a fault in its job. */
+  async run<Job, Output>(task: RecordTask<Job, Output>, job: Omit<Job, 'topic'>): Promise<Output> {
+    for (;;) {
+      const input = { ...(job as Job), topic: this.topic, schemas: [...this.#schemas] }
+      const outcome = await this.#call.singleton(Shared).thread.run(task, input)
+      const hasRoom = input.schemas.length < SCHEMAS_MAX && this.#schemaBytes < SCHEMA_BYTES_MAX
+      if (outcome.missing.length > 0 && hasRoom) await this.#lookUp(outcome.missing)
+      else if (outcome.missing.length > 0 && input.schemas.length < this.#schemas.length) continue
+      else if ('fault' in outcome) throw refusal(400, 'INVALID_REQUEST', outcome.fault)
+      else return outcome.output
+    }
+  }
+
+  /** Yields the outputs of a task for a range of a partition, or only for the `offsets` in its job. */
+  async *read<Job extends Chunk & Selection, Output extends { nextOffset: number }>(
+    task: RecordTask<Job, Output>,
+    job: Omit<Job, 'topic' | 'bytes' | 'aborted'>,
+  ): AsyncGenerator<Output> {
+    const { partition, offsets, to } = job as Job
+    // A record that is asked for by its offset may be in a transaction that is open or aborted.
+    const isolation = offsets ? 'read-uncommitted' : 'read-committed'
+    for (let from = (job as Job).from; from < to; ) {
+      const bytesMax = offsets
+        ? Math.min(FETCH_BYTES_MAX, 1 + (offsets.filter(one => one > from).length << 14))
+        : FETCH_BYTES_MAX
+      const { output, nextOffset } = await this.inTurn(async () => {
+        const fetched = (await this.fetch([{ partition, offset: from, bytesMax }], isolation)).get(partition)!
+        if (fetched instanceof KafkaError) throw fetched
+        if (fetched.bytes.length === 0) return { nextOffset: fetched.nextOffset }
+        const output = await this.run(task, { ...(job as Job), ...fetched, from })
+        return { output, nextOffset: output.nextOffset }
+      })
+      if (output) yield output
+      from = offsets ? Math.min(...offsets.filter(one => one >= nextOffset)) : nextOffset
+    }
+  }
+
+  /** Yields the records at some offsets of a partition, in their order. Those that are gone are left out. */
+  async *records<Job extends Chunk & Selection, Item>(
+    task: RecordTask<Job, { records: Item[]; nextOffset: number }>,
+    job: Omit<Job, 'topic' | 'bytes' | 'aborted' | 'from' | 'to'> & { offsets: readonly number[] },
+  ): AsyncGenerator<Item> {
+    const range = { from: Math.min(...job.offsets), to: Math.max(...job.offsets) + 1 }
+    for await (const { records } of this.read(task, { ...(job as unknown as Job), ...range })) yield* records
+  }
+
+  async #askEachLeader<Item extends { partition: number }, Answer>(
+    items: readonly Item[],
+    timeoutMs: number,
+    ask: (items: readonly Item[]) => Promise<Outcome<Answer>[]>,
+  ): Promise<Map<number, Outcome<Answer>>> {
+    const { clock, view } = this.#client
+    const byLeader = Map.groupBy(
+      items,
+      ({ partition }) => view.findPartition(this.topic, partition)?.leader ?? -1,
+    )
+    const outcomes = new Map<number, Outcome<Answer>>()
+    const askOne = async ([leader, some]: [number, Item[]]) => {
+      const reason = leader < 0 ? 'there is no leader' : `the leader, broker ${leader}, does not answer`
+      const silence = () => new KafkaError('LEADER_NOT_AVAILABLE', reason)
+      const asking = leader < 0 ? Promise.reject(silence()) : ask(some)
+      const answers = await withinTime(clock, timeoutMs, asking, silence, 'console').catch(error => {
+        if (!(error instanceof KafkaError || error instanceof ConnectionError)) throw error
+        return some.map(silence)
+      })
+      for (const [index, { partition }] of some.entries()) outcomes.set(partition, answers[index]!)
+    }
+    await Promise.all([...byLeader].map(askOne))
+    this.#call.signal.throwIfAborted()
+    return outcomes
+  }
+
+  async #fetchFrom(leader: BrokerConnection, wanted: readonly Wanted[], isolation: Isolation) {
+    const { topic } = this
+    const partitions = wanted.map(({ partition, offset, bytesMax }) => ({
+      partition,
+      fetchOffset: offset,
+      partitionMaxBytes: bytesMax,
+    }))
+    const { errorCode, responses, throttleTimeMs } = await leader.request(Fetch, {
+      maxWaitMs: 0,
+      minBytes: 0,
+      maxBytes: FETCH_BYTES_MAX,
+      isolationLevel: isolationLevel(isolation),
+      topics: [{ topic, topicId: this.#client.view.topicIdOf(topic), partitions }],
+    })
+    const parts = new Map(responses[0]?.partitions.map(part => [part.partitionIndex, part]))
+    // A leader sends at least one batch of any size, if there is one and the quota allows it.
+    const isAtEnd = throttleTimeMs === 0 && parts.values().every(({ records }) => !records?.length)
+    const outcomes = new Map<string, Outcome<Fetched>>()
+    for (const { partition, offset } of wanted) {
+      const part = parts.get(partition)
+      const code = part?.errorCode ?? errorCode
+      const isOutside = code === ErrorCode.OFFSET_OUT_OF_RANGE
+      const [start = offset] = isOutside
+        ? await requireOffsets(this.#client, [{ topic, partition }], Place.START)
+        : []
+      const fetched = {
+        bytes: part?.records ?? Buffer.alloc(0),
+        aborted: part?.abortedTransactions ?? [],
+        nextOffset: start > offset ? start : isOutside || isAtEnd ? Infinity : offset,
+      }
+      outcomes.set(
+        keyOf({ topic, partition }),
+        (!isOutside && errorOf(code, `${topic}-${partition}`)) || fetched,
+      )
+    }
+    return outcomes
+  }
+
+  /** Looks schemas up as the caller. Without the registry, records are still shown as bytes. */
+  async #lookUp(names: readonly SchemaName[]): Promise<void> {
+    const { host, principal, signal } = this.#call
+    for (const [part, some] of Map.groupBy(names, name => name.part)) {
+      const ids = some.map(({ id }) => id)
+      const find = async () =>
+        (await host.schemas(principal, signal)).findSources(ids, `${this.topic}-${part}`)
+      const late = () => refusal(503, 'UNAVAILABLE', 'the schema registry does not answer')
+      const lookups = await withinTime(host.clock, OFFSETS_TIMEOUT_MS, find(), late, 'console').catch(
+        error => {
+          if (!(error instanceof HttpError || error instanceof KafkaError)) throw error
+          const { message } = failureOf(error, host)
+          return ids.map(
+            (id): SchemaLookup => ({ fault: `has the schema ${id}, which cannot be read: ${message}` }),
+          )
+        },
+      )
+      for (const [index, found] of lookups.entries()) {
+        // The tasks of several partitions may miss the same schema.
+        if (this.#schemas.some(known => known.part === part && known.id === ids[index])) continue
+        if (this.#schemaBytes >= SCHEMA_BYTES_MAX) return
+        this.#schemas.push({ part, id: ids[index]!, found })
+        this.#schemaBytes += 'fault' in found ? 0 : lengthOf(found)
+      }
+    }
+  }
+}
