@@ -121,6 +121,7 @@ export interface Extensions {
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
   onReplica(topic: string): void
   readonly recordChecks: RecordChecks
+  health(): readonly HealthCheck[]
 }
 
 export interface StartOptions extends World {
@@ -262,6 +263,10 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const open = await listen(start, storage, context)
   await internalTopics.start()
   const metrics = registerMetrics(start, storage, cluster, context, open)
+  const health = () => [
+    ...healthOf({ ...open, readiness, ...context }),
+    ...(start.extensions?.health() ?? []),
+  ]
   return {
     listeners: open.server.addresses,
     clusterId: context.cluster.clusterId,
@@ -272,12 +277,13 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     logins: open.logins,
     insight: new Insight({
       context,
+      health,
       server: open.server,
       engines: cluster.engines,
       housekeeping: cluster.housekeeping,
     }),
     metrics: () => metrics.text(),
-    health: () => healthOf({ server: open.server, readiness, ...context }),
+    health,
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
     close,
   }

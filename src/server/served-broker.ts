@@ -84,6 +84,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     onReplica(topic) {
       for (const service of services) service.noteReplica(topic)
     },
+    health: () => services.flatMap(service => service.health()),
     recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
   }
   const closeServices = () => Promise.all(services.map(service => service.close()))
@@ -176,10 +177,7 @@ class Phase implements Sources {
   health(): HealthReport {
     const reason = this.#waitsFor()
     const ofStart = reason === undefined ? [] : [{ name: 'cluster', ok: false, reason }]
-    const checks = [
-      ...(this.#broker?.health() ?? ofStart),
-      ...this.#services.flatMap(service => service.health()),
-    ]
+    const checks = this.#broker?.health() ?? ofStart
     const isReady = this.#isRunning && checks.every(({ ok }) => ok)
     return { status: this.#status(isReady), isLive: !this.#hasFailed, isReady, checks }
   }

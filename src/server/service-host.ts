@@ -31,6 +31,7 @@ export function serviceHostOf(
     metrics: broker.registry,
     membership: membershipOf(broker, port),
     insight: broker.insight,
+    turnBudget: context.turnBudget,
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: request => authenticateAsListener(request, authenticator),
     sessions: sessionsOf(name, authenticator),

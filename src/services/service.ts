@@ -9,6 +9,7 @@
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
 
+import type { TurnBudget } from '../base/clock.ts'
 import type { HttpRequest, HttpResponse } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
@@ -139,6 +140,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
   readonly insight: Pick<Insight, 'ask' | 'askAll'>
   readonly pastTopics: PastTopics
+  /** The time in a turn of the event loop that all long loops of the broker share. */
+  readonly turnBudget: TurnBudget
   /** Whether `authenticate` takes nobody for ANONYMOUS. */
   readonly needsLogin: boolean
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */

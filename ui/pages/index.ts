@@ -18,8 +18,18 @@ export interface PageDefinition {
 export const PAGES: Readonly<Record<string, PageDefinition>> = {
   '': {
     menu: { section: 'Data', title: 'Overview', icon: 'overview' },
-    load: () => import('./overview.tsx'),
+    load: () => import('./overview/overview.tsx'),
   },
+  topics: {
+    menu: { section: 'Data', title: 'Topics', icon: 'topics' },
+    load: () => import('./topics/list.tsx'),
+  },
+  topic: { under: 'topics', identity: ['name'], load: () => import('./topics/topic.tsx') },
+  groups: {
+    menu: { section: 'Data', title: 'Groups', icon: 'groups' },
+    load: () => import('./groups/list.tsx'),
+  },
+  group: { under: 'groups', identity: ['name'], load: () => import('./groups/group.tsx') },
   schemas: {
     menu: { section: 'Data', title: 'Schemas', icon: 'schemas' },
     load: () => import('./schemas/subjects.tsx'),

@@ -1,12 +1,18 @@
 /** A chart of values over time, drawn by uPlot. Only the pages that have a chart load it. */
-import { useLayoutEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import UPlot from 'uplot'
 import { useStore } from '../data/store.ts'
 import { theme } from '../data/theme.ts'
+import { formatBytes } from './format.ts'
 
 const KEPT_MS = 15 * 60_000
 /** A young chart shows this much time, so that its first points do not fill its width. */
-const SHOWN_MS_MIN = 60_000
+const SHOWN_MS_MIN = 30_000
+/** After a longer pause, nobody knows what has happened in between, so the line breaks. */
+const PAUSE_MS_MAX = 15_000
+const HEIGHT = 168
+/** The steps of an axis whose labels are round in KiB and MiB. */
+const BINARY_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power)
 
 /** A time in milliseconds, and one value for each series. Null is a gap. */
 export type Point = readonly [timeMs: number, ...values: (number | null)[]]
@@ -16,88 +22,111 @@ const histories = new Map<string, Point[]>()
 /** Adds a point to the history with a name, if it is new. Returns the last 15 minutes since the first visit. */
 export function remember(name: string, point: Point | undefined): readonly Point[] {
   const points = histories.get(name) ?? []
-  if (!point || point[0] <= (points.at(-1)?.[0] ?? 0)) return points
-  const kept = [...points.filter(([timeMs]) => timeMs > point[0] - KEPT_MS), point]
+  const lastMs = points.at(-1)?.[0] ?? 0
+  if (!point || point[0] <= lastMs) return points
+  const gap: Point[] = point[0] - lastMs > PAUSE_MS_MAX ? [[lastMs + 1]] : []
+  const kept = [...points, ...gap, point].filter(([timeMs]) => timeMs > point[0] - KEPT_MS)
   histories.set(name, kept)
   return kept
 }
 
-export function Chart(props: {
+interface ChartProps {
   label: string
   series: readonly string[]
   points: readonly Point[]
   format(value: number | null): string
-  height?: number
-}) {
-  const { label, series, points, format, height = 170 } = props
+}
+
+/** Its caption has the latest values, or those under the pointer. */
+export function Chart(props: ChartProps) {
+  const { label, series, points, format } = props
   const box = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot>(null)
-  const columns = [
-    points.map(([timeMs]) => timeMs),
-    ...series.map((_, at) => points.map(point => point[at + 1] ?? null)),
-  ]
+  const [hovered, setHovered] = useState<number | null>(null)
+  const columns = ['time', ...series].map((_, at) => points.map(point => point[at] ?? null))
   useLayoutEffect(() => {
     const element = box.current!
-    const chart = new UPlot(optionsOf(element, series, format, height), columns as UPlot.AlignedData, element)
-    const observer = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height }))
+    const hooks = { setLegend: [({ cursor }: UPlot) => setHovered(cursor.idx ?? null)] }
+    const chart = new UPlot({ ...optionsOf(element, props), hooks }, columns as UPlot.AlignedData, element)
+    const observer = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height: HEIGHT }))
     observer.observe(element)
     plot.current = chart
     return () => {
       observer.disconnect()
       chart.destroy()
     }
-  }, [series.join(), height, useStore(theme)])
+  }, [series.join(), useStore(theme)])
   useLayoutEffect(() => plot.current!.setData(columns as UPlot.AlignedData), [points])
+  const shown = points.at(hovered ?? -1)
   return (
-    <figure class="chart" aria-label={label}>
+    <figure class="chart">
+      <figcaption>
+        <h2>{label}</h2>
+        {hovered !== null && shown && <span class="muted">{clockOf(shown[0])}</span>}
+        {series.map((name, at) => (
+          <span key={name}>
+            <i style={{ background: `var(--series-${at + 1})` }} />
+            <span class="muted">{name}</span> <strong>{format(shown?.[at + 1] ?? null)}</strong>
+          </span>
+        ))}
+      </figcaption>
       <div ref={box} />
     </figure>
   )
 }
 
-function optionsOf(
-  element: HTMLElement,
-  series: readonly string[],
-  format: (value: number | null) => string,
-  height: number,
-): UPlot.Options {
+function clockOf(ms: number): string {
+  return new Date(ms).toLocaleTimeString('en-GB')
+}
+
+function optionsOf(element: HTMLElement, { series, format }: ChartProps): UPlot.Options {
   // A canvas cannot read the variables of CSS.
   const style = getComputedStyle(element)
   const color = (name: string) => style.getPropertyValue(`--${name}`)
   const axis = { stroke: color('muted'), font: `11px ${style.fontFamily}`, ticks: { show: false } }
-  const clock = (ms: number) => new Date(ms).toLocaleTimeString('en-GB')
+  const timeRange = (from: number | null, to: number): [number, number] => [
+    Math.min(from ?? to, to - SHOWN_MS_MIN),
+    to,
+  ]
   return {
     width: element.clientWidth,
-    height,
+    height: HEIGHT,
     ms: 1,
-    padding: [10, 24, 0, 0],
-    cursor: { y: false, drag: { x: false } },
-    legend: { markers: { width: 0, fill: (_, at) => color(`series-${at}`) } },
+    padding: [8, 24, 0, 0],
+    cursor: { y: false, drag: { x: false }, points: { size: 7 } },
+    legend: { show: false },
     scales: {
-      x: { range: (_, from, to) => (to == null ? [null, null] : [Math.min(from, to - SHOWN_MS_MIN), to]) },
-      y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : 1] },
+      x: { range: (_, from, to) => timeRange(from, to ?? Date.now()) },
+      y: { range: (_, __, max) => [0, Math.max(4, (max ?? 0) * 1.2)] },
     },
     axes: [
-      { ...axis, size: 28, space: 90, grid: { show: false }, values: (_, times) => times.map(clock) },
       {
         ...axis,
-        size: 72,
-        space: 36,
+        size: 26,
+        gap: 9,
+        space: 90,
+        grid: { show: false },
+        values: (_, times) => times.map(clockOf),
+      },
+      {
+        ...axis,
+        ...(format === formatBytes && { incrs: BINARY_STEPS }),
+        size: 56,
+        space: 30,
         grid: { stroke: color('line'), width: 1 },
         values: (_, all) => all.map(format),
       },
     ],
-    series: [
-      { value: (_, ms) => (ms == null ? 'now' : clock(ms)) },
-      ...series.map((label, at) => ({
-        label,
-        width: 1.75,
-        stroke: color(`series-${at + 1}`),
-        fill: `${color(`series-${at + 1}`)}18`,
-        points: { show: false },
-        value: (chart: UPlot, value: number | null, index: number, hovered: number | null) =>
-          format(hovered === null ? (chart.data[index]!.at(-1) ?? null) : value),
-      })),
-    ],
+    series: [{}, ...series.map((_, at) => lineOf(color(`series-${at + 1}`)))],
   }
+}
+
+function lineOf(color: string): UPlot.Series {
+  const fill = ({ ctx, bbox }: UPlot) => {
+    const gradient = ctx.createLinearGradient(0, 0, 0, (bbox.top || 0) + (bbox.height || 0))
+    gradient.addColorStop(0, `${color}48`)
+    gradient.addColorStop(1, `${color}04`)
+    return gradient
+  }
+  return { width: 2, stroke: color, fill, paths: UPlot.paths.spline!(), points: { show: false } }
 }

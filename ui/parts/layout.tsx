@@ -110,6 +110,16 @@ export function Meter({ value, max, tone = 'accent' }: { value: number; max: num
   )
 }
 
+/** A figure in a table, with a bar that compares it with those of the other rows. */
+export function MeteredFigure({ children, ...meter }: Children & Parameters<typeof Meter>[0]) {
+  return (
+    <span class="metered">
+      <Meter {...meter} />
+      <span>{children}</span>
+    </span>
+  )
+}
+
 export function Notice({ tone = 'plain', children }: Children & { tone?: Tone }) {
   return (
     <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>

@@ -3,11 +3,14 @@ import type { Server } from '../connections/server.ts'
 import type { BrokerContext } from '../context.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
 import type { Housekeeping } from '../housekeeping.ts'
+import type { HealthCheck } from '../metrics/health.ts'
 
 /** The parts of the broker that views look at. */
 export interface Parts {
   readonly context: BrokerContext
   readonly server: Server
+  /** Returns the checks of `/health/ready`. */
+  health(): readonly HealthCheck[]
   readonly engines: StateEngines
   readonly housekeeping: Housekeeping
 }

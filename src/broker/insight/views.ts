@@ -7,18 +7,28 @@
 
 import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'
+import { groupList, groupOffsets } from './group-lists.ts'
 import { rebalancedGroups, rebalances } from './rebalances.ts'
 import { recordCopy, replicaNodes } from './record-copy.ts'
 import { partitionReaders } from './record-readers.ts'
 import { decision, refusals } from './refusals.ts'
 import { partition, partitions, raft, replicas } from './replicas.ts'
 import { engines, segments } from './storage.ts'
+import { summary } from './summary.ts'
+import { batchTime, partitionRanges, topicList, topicLoads } from './topic-lists.ts'
 import type { View } from './view.ts'
 import { watchers } from './watchers.ts'
 
 export const VIEWS = {
   /** Shows that the broker answers. */
   ping: () => null,
+  summary,
+  topicList,
+  topicLoads,
+  partitionRanges,
+  batchTime,
+  groupList,
+  groupOffsets,
   rebalances,
   rebalancedGroups,
   recordCopy,

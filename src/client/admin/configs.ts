@@ -52,7 +52,7 @@ export interface ConfigValue {
   readonly isDefault: boolean
   readonly isReadOnly: boolean
   readonly isSensitive: boolean
-  /** What the setting does. Only `documentConfigs` asks for it. */
+  /** The purpose of the setting. Only `documentConfigs` asks for it. */
   readonly documentation?: string
 }
 

@@ -22,7 +22,7 @@ export function pageOf<Row>(
   all: readonly Row[],
   { filter, skip, limit }: { filter: string; skip: number; limit: number },
   nameOf: (row: Row) => string,
-  compare = (a: Row, b: Row) => (nameOf(a) < nameOf(b) ? -1 : nameOf(a) > nameOf(b) ? 1 : 0),
+  compare = (a: Row, b: Row): number => (nameOf(a) < nameOf(b) ? -1 : nameOf(a) > nameOf(b) ? 1 : 0),
 ): { rows: Row[]; total: number } {
   const wanted = filter.toLowerCase()
   const found = all.filter(row => wanted === '' || nameOf(row).toLowerCase().includes(wanted))

@@ -1,5 +1,9 @@
 /** The list of all routes under `/api/v1`. The page imports its type. */
 import { configRoutes } from './admin/configs.ts'
+import { groupRoutes } from './admin/groups.ts'
+import { overviewRoutes } from './admin/overview.ts'
+import { resetRoutes } from './admin/resets.ts'
+import { topicRoutes } from './admin/topics.ts'
 import { keyRoutes } from './keys/keys.ts'
 import { storeRoutes } from './keys/store-state.ts'
 import { liveRoutes } from './live.ts'
@@ -18,6 +22,10 @@ import { rebalanceRoutes } from './why/rebalances.ts'
 import { recordWayRoutes } from './why/record.ts'
 
 export const ROUTES = {
+  ...overviewRoutes,
+  ...topicRoutes,
+  ...groupRoutes,
+  ...resetRoutes,
   ...configRoutes,
   ...keyRoutes,
   ...accessRoutes,

@@ -1,0 +1,76 @@
+/**
+ * The views of topics and their partitions. Only its leader reports the contents of a partition, so the sum
+ * over all brokers counts each one once.
+ */
+import { nodesOf } from '../../cluster/metadata/metadata.ts'
+import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import { batchPositions, isControl, maxTimestampOf } from '../../protocol/record-batch.ts'
+import { sliceOf } from './slice.ts'
+import type { Parts } from './view.ts'
+
+/** Enough for some transaction markers, and the batch after them if it is small. */
+const PROBE_BYTES = 4 << 10
+
+/** Lists all topics of the cluster, as far as this broker knows them. */
+export function topicList({ context }: Parts, { skip }: { skip: number }) {
+  const { cluster, internalTopics } = context
+  return sliceOf(context, cluster.metadata.topics, skip, topic => {
+    const counts = { partitions: topic.partitions.length, replicas: 0, leaderless: 0, underReplicated: 0 }
+    for (const [index, image] of topic.partitions.entries()) {
+      const { leaderId, inSync } = cluster.leadershipForClients(topic, index)
+      const replicas = nodesOf(image).length
+      counts.replicas = Math.max(counts.replicas, replicas)
+      if (leaderId < 0) counts.leaderless++
+      else if (inSync.length < replicas) counts.underReplicated++
+    }
+    return { name: topic.name, isInternal: internalTopics.isInternal(topic.name), ...counts }
+  })
+}
+
+/** Lists what this broker leads of each topic, and its counters of what clients have written and read. */
+export function topicLoads({ context }: Parts, { skip }: { skip: number }) {
+  const { partitions } = context.cluster
+  return sliceOf(context, partitions.traffic, skip, ([name, { messagesIn, bytesIn, bytesOut }]) => {
+    let [bytes, records] = [0, 0]
+    for (const { log, highWatermark, logStartOffset } of partitions.ofTopic(name).filter(isLed)) {
+      bytes += log.sizeBytes
+      records += highWatermark - logStartOffset
+    }
+    return { name, bytes, records, recordsIn: messagesIn, bytesIn, bytesOut, atMs: context.clock.mono() }
+  })
+}
+
+/** Lists the offsets and sizes of the partitions that this broker leads, of some topics or of all. */
+export function partitionRanges({ context }: Parts, input: { topics?: string[] | undefined; skip: number }) {
+  const { partitions } = context.cluster
+  const wanted = input.topics?.flatMap(topic => partitions.ofTopic(topic)) ?? partitions
+  return sliceOf(context, wanted, input.skip, one => {
+    if (!isLed(one)) return undefined
+    const { topic, index: partition, logStartOffset: start, highWatermark: end, log } = one
+    return { topic, partition, start, end, bytes: log.sizeBytes }
+  })
+}
+
+/**
+ * Returns the latest timestamp in the first batch of records at or after an offset. It decodes no record.
+ * Returns null if there is no such batch nearby, or if it has no timestamp.
+ */
+export async function batchTime(
+  { context }: Parts,
+  { topic, partition, offset }: { topic: string; partition: number; offset: number },
+): Promise<number | null> {
+  const led = context.cluster.partitions.require(topic, partition)
+  const { parts, refs } = await led.read(offset, PROBE_BYTES, IsolationLevel.READ_UNCOMMITTED, true)
+  try {
+    for (const part of parts)
+      for (const at of batchPositions(part))
+        if (!isControl(part, at)) return maxTimestampOf(part, at) < 0 ? null : maxTimestampOf(part, at)
+    return null
+  } finally {
+    for (const ref of refs) ref.release()
+  }
+}
+
+function isLed({ replica }: Partition): boolean {
+  return replica.isServing
+}

@@ -1,0 +1,60 @@
+/**
+ * Describes the cluster at a glance. Every user gets the brokers, the health of this one as `/health/ready`
+ * shows it, and the sums over the topics that they may describe. The rest needs DESCRIBE on the cluster.
+ */
+import * as v from 'valibot'
+import type { ViewOutput } from '../../../broker/insight/insight.ts'
+import { onCluster, route } from '../route.ts'
+import { type Rates, visibleTopics } from './topic-census.ts'
+
+export const overviewRoutes = {
+  'GET /overview': route({
+    summary: 'Returns the brokers with their health and disks, and the sums over all topics.',
+    input: v.strictObject({}),
+    right: 'filtered',
+    async serve(_, call) {
+      const { insight, membership } = call.host
+      const { operation, resource } = onCluster()
+      const seesCluster = call.host.allows(call.principal, operation, resource)
+      const [answers, { topics, total, loads }] = await Promise.all([
+        insight.askAll('summary', undefined),
+        visibleTopics(call),
+      ])
+      const own = answers.find(({ nodeId }) => nodeId === membership.nodeId)
+      const sum = (count: 'partitions' | 'leaderless' | 'underReplicated') =>
+        topics.reduce(
+          (sum, topic) => sum + (topic.isInternal && count === 'partitions' ? 0 : topic[count]),
+          0,
+        )
+      return {
+        seesCluster,
+        controllerId: own && !own.silence ? own.value.controllerId : -1,
+        brokers: answers.map(answer => {
+          if (answer.silence) return answer
+          const { nodeId, value } = answer
+          const shown = seesCluster ? whole(value, loads.byBroker.get(nodeId)) : open(value, answer === own)
+          return { nodeId, ...shown, silence: undefined }
+        }),
+        topics: topics.filter(({ isInternal }) => !isInternal).length,
+        partitions: sum('partitions'),
+        leaderless: sum('leaderless'),
+        underReplicated: sum('underReplicated'),
+        load: total,
+        ratesAtMs: loads.ratesAtMs,
+      }
+    },
+  }),
+}
+
+function whole({ listeners, checks, controllerId: _, ...held }: ViewOutput<'summary'>, rates?: Rates) {
+  return {
+    listeners,
+    checks,
+    details: { ...held, bytesIn: rates?.bytesIn ?? 0, bytesOut: rates?.bytesOut ?? 0 },
+  }
+}
+
+/** Returns what Kafka's Metadata and this broker's own port tell everybody. */
+function open({ listeners, checks }: ViewOutput<'summary'>, isOwn: boolean) {
+  return { listeners: listeners.slice(0, 1), checks: isOwn ? checks : [], details: undefined }
+}

@@ -1,0 +1,157 @@
+/** Lists, describes and changes topics. Reading needs no controller, and waits for no silent broker. */
+import * as v from 'valibot'
+import type { TopicView } from '../../../client/cluster-view.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { keyOf } from '../../../client/topic-partition.ts'
+import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { Operation } from '../../../security/acl.ts'
+import { kafkaString, LISTING, natural, pageOf } from '../listing.ts'
+import { type Call, onTopic, route } from '../route.ts'
+import { orderOf, sortsOf } from './gather.ts'
+import { rangesOf } from './lags.ts'
+import { TopicCensus, visibleTopics } from './topic-census.ts'
+
+type Topic = Awaited<ReturnType<typeof visibleTopics>>['topics'][number]
+
+const KEYS = {
+  name: (topic: Topic) => topic.name,
+  partitions: (topic: Topic) => topic.partitions,
+  records: (topic: Topic) => topic.load.records,
+  size: (topic: Topic) => topic.load.bytes,
+  in: (topic: Topic) => topic.load.bytesIn,
+  out: (topic: Topic) => topic.load.bytesOut,
+}
+const upTo = (max: number) => v.pipe(natural, v.minValue(1), v.maxValue(max))
+
+export const topicRoutes = {
+  'GET /topics': route({
+    summary: 'Lists the topics that the caller may describe, with their sizes and rates.',
+    input: v.strictObject({
+      ...LISTING,
+      sort: v.optional(v.picklist(sortsOf(KEYS)), 'name'),
+      internal: v.optional(v.boolean(), false),
+    }),
+    right: 'filtered',
+    async serve({ sort, internal, ...listing }, call) {
+      const { topics, loads } = await visibleTopics(call)
+      const wanted = topics.filter(({ isInternal }) => internal || !isInternal)
+      const page = pageOf(wanted, listing, KEYS.name, orderOf(sort, KEYS))
+      return { ...page, silent: loads.silent }
+    },
+  }),
+
+  'GET /topic': route({
+    summary: 'Describes a topic, and one page of its partitions.',
+    input: v.strictObject({ name: kafkaString, skip: LISTING.skip, limit: LISTING.limit }),
+    right: ({ name }) => [onTopic(name)],
+    async serve({ name, skip, limit }, call) {
+      const [{ isInternal, partitions }, ranges, loads] = await Promise.all([
+        call.client().then(client => findTopic(client, name)),
+        rangesOf(call.host, [name]),
+        call.singleton(TopicCensus).loads.read(),
+      ])
+      const all = partitions.map(({ partition, leader, replicas, inSync }) => {
+        const { start = null, end = null, bytes = null } = ranges.get(keyOf({ topic: name, partition })) ?? {}
+        return { partition, leader, replicas, inSync, start, end, bytes }
+      })
+      const { recordsIn = 0, bytesIn = 0, bytesOut = 0 } = loads.byTopic.get(name) ?? {}
+      return {
+        isInternal,
+        partitions: all.length,
+        replicas: all.reduce((most, { replicas }) => Math.max(most, replicas.length), 0),
+        leaderless: all.filter(({ leader }) => leader < 0).length,
+        underReplicated: all.filter(one => one.leader >= 0 && one.inSync.length < one.replicas.length).length,
+        load: {
+          bytes: all.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
+          records: all.reduce((sum, { start, end }) => sum + (end ?? 0) - (start ?? 0), 0),
+          ...{ recordsIn, bytesIn, bytesOut },
+        },
+        ratesAtMs: loads.ratesAtMs,
+        rows: all.slice(skip, skip + limit),
+        silent: loads.silent,
+      }
+    },
+  }),
+
+  'POST /topics': route({
+    summary: 'Creates a topic. A missing number means the default of the brokers.',
+    input: v.strictObject({
+      name: kafkaString,
+      partitions: v.optional(upTo(2 ** 31 - 1)),
+      replicas: v.optional(upTo(2 ** 15 - 1)),
+      configs: v.optional(v.array(v.strictObject({ name: kafkaString, value: kafkaString })), []),
+    }),
+    right: 'delegated',
+    serve({ name, partitions = -1, replicas: replicationFactor = -1, configs: pairs }, call) {
+      const configs = new Map(pairs.map(({ name, value }) => [name, value]))
+      return changeTopic(call, client =>
+        createTopics(client, [{ name, partitions, replicationFactor, configs }]),
+      )
+    },
+  }),
+
+  'PATCH /topic': route({
+    summary: 'Adds partitions to a topic, until it has this many.',
+    input: v.strictObject({ name: kafkaString, partitions: upTo(2 ** 31 - 1) }),
+    right: ({ name }) => [onTopic(name, Operation.ALTER)],
+    serve: ({ name, partitions }, call) =>
+      changeTopic(call, client => growTopics(client, new Map([[name, partitions]]))),
+  }),
+
+  'DELETE /topic': route({
+    summary: 'Deletes a topic with all its records.',
+    input: v.strictObject({ name: kafkaString }),
+    right: 'delegated',
+    serve: ({ name }, call) => changeTopic(call, client => deleteTopics(client, [name])),
+  }),
+
+  'DELETE /topic/records': route({
+    summary: 'Deletes all records of a topic or of one partition, or those before an offset.',
+    input: v.strictObject({ name: kafkaString, partition: v.optional(natural), before: v.optional(natural) }),
+    right: ({ name }) => [onTopic(name, Operation.DELETE)],
+    async serve({ name: topic, partition, before: offset = -1 }, call) {
+      if (offset >= 0 && partition === undefined)
+        throw new KafkaError(
+          'INVALID_REQUEST',
+          'an offset belongs to one partition: choose the partition too',
+        )
+      const client = await call.client()
+      const { partitions } = await findTopic(client, topic)
+      const numbers = partition === undefined ? partitions.map(one => one.partition) : [partition]
+      const trims = numbers.map(partition => ({ topic, partition, offset }))
+      const outcomes = await trimPartitions(client, trims)
+      const failed = outcomes.findIndex(outcome => outcome instanceof KafkaError)
+      if (failed < 0) return
+      const { error } = outcomes[failed] as KafkaError
+      const done = outcomes.filter(outcome => typeof outcome === 'number').length
+      const others = done > 0 ? `; the records of ${done} other partitions are deleted` : ''
+      throw new KafkaError(error, `partition ${numbers[failed]}: ${TRIM_FAULTS[error] ?? error}${others}`)
+    },
+  }),
+}
+
+/** The response to DeleteRecords has no messages. */
+const TRIM_FAULTS: Readonly<Record<string, string>> = {
+  OFFSET_OUT_OF_RANGE: 'the offset is beyond its end',
+  POLICY_VIOLATION: 'its records cannot be deleted, because cleanup.policy lacks "delete"',
+}
+
+/** Returns a topic at once, even if its partitions have no leaders. */
+export async function findTopic(client: KafkaClient, name: string): Promise<TopicView> {
+  const [topic] = await client.refresh([name])
+  if (topic && topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `access to ${name} is denied`)
+  if (!topic?.partitions.length)
+    throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  return topic
+}
+
+async function changeTopic(
+  call: Call,
+  change: (client: KafkaClient) => Promise<readonly { error: KafkaError | undefined }[]>,
+): Promise<void> {
+  const [outcome] = await change(await call.client())
+  call.singleton(TopicCensus).topics.forget()
+  if (outcome?.error) throw outcome.error
+}

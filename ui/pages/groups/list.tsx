@@ -1,0 +1,38 @@
+/** The list of the groups of all types. */
+import { useLive } from '../../data/hooks.ts'
+import { useView } from '../../data/view.ts'
+import { plural } from '../../parts/format.ts'
+import { Card, Code, Empty, Notice, Page } from '../../parts/layout.tsx'
+import { SilentBrokers } from '../../parts/silent.tsx'
+import { Filter, useListing } from '../../parts/table.tsx'
+import { GroupList } from './columns.tsx'
+
+export default function Groups() {
+  const listing = useListing()
+  const query = useLive('GET /groups', { ...listing, sort: useView().parameters.sort })
+  const { total, silent = [], isIncomplete } = query.data ?? {}
+  return (
+    <Page title="Groups">
+      <SilentBrokers silent={silent} />
+      {isIncomplete && (
+        <Notice tone="bad">Some groups have no coordinator now, and are not in this list.</Notice>
+      )}
+      <Card
+        title={total === undefined ? 'Groups' : plural(total, 'group')}
+        actions={<Filter label="Filter groups" />}
+      >
+        <GroupList query={query}>
+          {listing.filter ? (
+            <Empty icon="search" title="No group has this name" />
+          ) : (
+            <Empty icon="groups" title="There is no group that you may see">
+              The consumers of a group share the partitions of their topics. The group remembers how far they
+              have read.
+              <Code>npx loggerhead consume greetings --group readers</Code>
+            </Empty>
+          )}
+        </GroupList>
+      </Card>
+    </Page>
+  )
+}
