@@ -125,22 +125,27 @@ function stateOf({ nodeId, hasOthers }: Cluster, replica: Replica) {
 function summarize(cluster: Cluster, topic: TopicImage, partition: number): PartitionSummary {
   const image = topic.partitions[partition]!
   const { leaderId, inSync } = cluster.leadershipForClients(topic, partition)
-  const name = { topic: topic.name, partition }
-  if (!cluster.hasOthers) return { ...name, ...alone(cluster), leaderId }
+  if (!cluster.hasOthers) return alone(cluster, topic.name, partition, leaderId)
   const voters = image.voters.map(({ nodeId }) => nodeId)
-  const others = new Set([...nodesOf(image), ...image.observers.map(({ nodeId }) => nodeId)])
-  return { ...name, leaderId, inSync, voters, learners: [...others].filter(id => !voters.includes(id)) }
+  const nodes = nodesOf(image).concat(image.observers.map(({ nodeId }) => nodeId))
+  const learners = nodes.filter((id, index) => !voters.includes(id) && nodes.indexOf(id) === index)
+  return { topic: topic.name, partition, leaderId, inSync, voters, learners }
 }
 
 function summarizeMetadata(cluster: Cluster): PartitionSummary {
-  const name = { topic: METADATA_TOPIC, partition: 0 }
-  if (!cluster.quorum) return { ...name, ...alone(cluster) }
+  if (!cluster.quorum) return alone(cluster, METADATA_TOPIC, 0, cluster.nodeId)
   const { identity, voters } = cluster.metadataLog.replica
   const claim = cluster.quorum.replicas.leaders.find(identity)
   const members = { voters: voters.members.map(nodeOf), learners: voters.learners.map(nodeOf) }
-  return { ...name, ...members, leaderId: claim?.nodeId ?? -1, inSync: claim?.inSync ?? [] }
+  return {
+    topic: METADATA_TOPIC,
+    partition: 0,
+    ...members,
+    leaderId: claim?.nodeId ?? -1,
+    inSync: claim?.inSync ?? [],
+  }
 }
 
-function alone({ nodeId }: Cluster) {
-  return { leaderId: nodeId, voters: [nodeId], learners: [], inSync: [nodeId] }
+function alone({ nodeId }: Cluster, topic: string, partition: number, leaderId: number): PartitionSummary {
+  return { topic, partition, leaderId, inSync: [nodeId], voters: [nodeId], learners: [] }
 }
