@@ -134,8 +134,7 @@ function Bar({ state, scale: { from, unit } }: { state: State | undefined; scale
     placeOf(terms[index + 1]?.startOffset ?? Infinity) - placeOf(terms[index]!.startOffset) > 9
   return (
     <div class="raft-bar" aria-hidden="true">
-      {/* With a new scale, the bars begin again. Otherwise they would seem to shrink. */}
-      <div class="raft-cells" key={`${from} ${unit}`}>
+      <div class="raft-cells">
         {state &&
           (['appended', 'synced', 'committed'] as const).map(kind => (
             <span key={kind} class={kind} style={{ width: `${placeOf(state[`${kind}End`])}%` }} />

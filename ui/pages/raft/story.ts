@@ -80,7 +80,7 @@ export function storyOf(group: Group): { tone: Tone; headline: string; text: str
   }
   const election = group.elections.find(({ term }) => term === states[0]!.term)
   const won = election
-    ? `It won at ${formatTime(election.at)}, after ${formatDuration(election.durationMs)}.`
+    ? `Its election at ${formatTime(election.at)} took ${formatDuration(election.durationMs)}.`
     : ''
   if (missing.length === 0) return { tone: 'accent', headline, text: `${won} ${rule}` }
   if (missing.includes(leaderId))

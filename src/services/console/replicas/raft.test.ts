@@ -47,6 +47,26 @@ test('elections name their causes, outlive their winners, and a broker that retu
     expect(await elections()).toMatchObject([{ term: 2, cause: 'transfer', formerLeaderId: 2 }, lost, {}])
   }))
 
+test('a frozen leader delays one sample, and is shown as silent while the others replace it', () =>
+  playOnThree(async scene => {
+    const { cluster } = scene
+    cluster.hosts.get(1)!.clock.pause()
+    const delays: number[] = []
+    for (let sample = 0; sample < 12; sample++) {
+      const start = cluster.client.clock.mono()
+      expect((await scene.on(3).call('GET /raft', ORDERS)).replicas[0]).toHaveProperty('silence')
+      delays.push(cluster.client.clock.mono() - start)
+      await cluster.pause(250)
+    }
+    expect(delays.filter(ms => ms > 50)).toHaveLength(1)
+    cluster.hosts.get(1)!.clock.resume()
+    await cluster.pause(2_000)
+    expect(await scene.on(3).call('GET /raft', ORDERS)).toMatchObject({
+      replicas: [{ value: { role: 'follower', term: 1 } }, { value: { role: 'leader' } }, {}],
+      elections: [{ term: 1, cause: 'lost', formerLeaderId: 1 }, { term: 0 }],
+    })
+  }))
+
 test('without a majority, the last broker shows its own log, and why it no longer leads', () =>
   playOnThree(async scene => {
     const { cluster } = scene
