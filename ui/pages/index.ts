@@ -25,6 +25,11 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     load: () => import('./topics/list.tsx'),
   },
   topic: { under: 'topics', identity: ['name'], load: () => import('./topics/topic.tsx') },
+  records: {
+    menu: { section: 'Data', title: 'Records', icon: 'records' },
+    identity: ['topic'],
+    load: () => import('./records/index.tsx'),
+  },
   groups: {
     menu: { section: 'Data', title: 'Groups', icon: 'groups' },
     load: () => import('./groups/list.tsx'),

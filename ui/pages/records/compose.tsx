@@ -1,0 +1,234 @@
+/**
+ * The dialog that sends a record: a new one, or a copy of another. It sends only the parts that the user has
+ * edited, and the broker copies the others from the log.
+ */
+import { useState } from 'preact/hooks'
+import { change, type Input, type Output } from '../../data/api.ts'
+import { Dialog, Field, type Values } from '../../parts/forms.tsx'
+import { Icon } from '../../parts/icon.tsx'
+import { indentJson } from '../../parts/json-tokens.ts'
+import { Choice } from './controls.tsx'
+import type { Bytes, Shown } from './view.ts'
+
+interface Draft {
+  readonly as: 'text' | 'hex' | 'schema' | 'null' | 'unchanged'
+  readonly text: string
+}
+
+interface HeaderDraft {
+  readonly key: Draft
+  readonly value: Draft
+}
+
+const BLANK: Draft = { as: 'text', text: '' }
+const NULL: Draft = { as: 'null', text: '' }
+const PLAIN = { text: 'Text', hex: 'Hex', null: 'Null' }
+
+export function Compose(props: {
+  topic: string
+  original?: Shown | undefined
+  onSent(place: Output<'POST /records'>): void
+  onClose(): void
+}) {
+  const { topic, original, onSent, onClose } = props
+  const [first] = useState(() => draftsOf(original))
+  const [drafts, setDrafts] = useState(first)
+  const submit = async (values: Values) => {
+    const target = values('topic')
+    const contentsOf = (part: 'key' | 'value'): Input<'POST /records'>['key'] => {
+      const { as, text } = drafts[part]
+      if (as === 'unchanged' || (original && drafts[part] === first[part])) return undefined
+      if (as !== 'schema') return plainOf(drafts[part])
+      const usual = original?.[part]?.schema ? undefined : `${target}-${part}`
+      return {
+        as,
+        text,
+        subject: values(`${part}-subject`) || usual,
+        message: values(`${part}-message`) || undefined,
+      }
+    }
+    const headers = drafts.headers === first.headers ? undefined : drafts.headers
+    const place = await change('POST /records', {
+      topic: target,
+      partition: values('partition') === '' ? undefined : Number(values('partition')),
+      key: contentsOf('key'),
+      value: contentsOf('value'),
+      headers: headers?.map(({ key, value }) => ({ key: plainOf(key)!, value: plainOf(value) })),
+      original: original && { topic, partition: original.partition, offset: original.offset },
+    })
+    onSent(place)
+  }
+  return (
+    <Dialog
+      isWide
+      title={original ? 'Edit and resend' : 'Send a record'}
+      submit="Send"
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      <div class="fields">
+        <Field label="To the topic">
+          <input name="topic" defaultValue={topic} required spellcheck={false} />
+        </Field>
+        <Field label="To the partition">
+          <input name="partition" type="number" min={0} placeholder="Chosen by the key" />
+        </Field>
+      </div>
+      {(['key', 'value'] as const).map(part => (
+        <PartEditor
+          key={part}
+          {...{ topic, part }}
+          was={original?.[part]}
+          draft={drafts[part]}
+          onChange={draft => setDrafts({ ...drafts, [part]: draft })}
+        />
+      ))}
+      <HeadersEditor headers={drafts.headers} onChange={headers => setDrafts({ ...drafts, headers })} />
+    </Dialog>
+  )
+}
+
+function draftsOf(original: Shown | undefined): {
+  key: Draft
+  value: Draft
+  headers: readonly HeaderDraft[] | undefined
+} {
+  if (!original) return { key: NULL, value: BLANK, headers: [] }
+  const headers = original.headers.map(({ key, value }) => ({ key: draftOf(key), value: draftOf(value) }))
+  const isWhole =
+    headers.length === original.headerCount &&
+    headers.every(({ key, value }) => key.as === 'text' && value.as !== 'unchanged')
+  return {
+    key: draftOf(original.key),
+    value: draftOf(original.value),
+    headers: isWhole ? headers : undefined,
+  }
+}
+
+function draftOf(bytes: Bytes | null): Draft {
+  if (!bytes) return NULL
+  if (bytes.isCut) return { as: 'unchanged', text: '' }
+  if (bytes.schema) return { as: 'schema', text: indentJson(bytes.text) }
+  return { as: bytes.format === 'hex' ? 'hex' : 'text', text: bytes.text }
+}
+
+function plainOf({ as, text }: Draft) {
+  return as === 'text' || as === 'hex' ? { as, text } : null
+}
+
+/** Typing into a part that has no text makes it a text. */
+function typed({ as }: Draft, text: string): Draft {
+  return { as: as === 'null' || as === 'unchanged' ? 'text' : as, text }
+}
+
+function chosen({ text }: Draft, as: Draft['as']): Draft {
+  return { as, text: as === 'null' || as === 'unchanged' ? '' : text }
+}
+
+function PartEditor(props: {
+  topic: string
+  part: 'key' | 'value'
+  was: Bytes | null | undefined
+  draft: Draft
+  onChange(draft: Draft): void
+}) {
+  const { topic, part, was, draft, onChange } = props
+  const title = part === 'key' ? 'Key' : 'Value'
+  const options = { ...(was?.isCut && { unchanged: 'Unchanged' }), ...PLAIN, schema: 'JSON, by a schema' }
+  const placeholders: Partial<Record<Draft['as'], string>> = {
+    null: part === 'key' ? 'null' : 'null: a tombstone, which deletes its key in a compacted topic',
+    unchanged: `The ${part} is too large for this field, and is sent as it is.`,
+  }
+  return (
+    <div class="records-editor">
+      <Field label={title}>
+        <textarea
+          rows={part === 'key' ? 1 : 9}
+          value={draft.text}
+          placeholder={placeholders[draft.as]}
+          spellcheck={false}
+          onInput={event => onChange(typed(draft, event.currentTarget.value))}
+        />
+      </Field>
+      <Choice
+        label={`Format of the ${part}`}
+        value={draft.as}
+        options={options}
+        onChange={as => onChange(chosen(draft, as))}
+      />
+      {draft.as === 'schema' && (
+        <div class="fields">
+          <Field label={`Subject of the ${part}`}>
+            <input
+              name={`${part}-subject`}
+              placeholder={was?.schema ? `Schema ${was.schema.id}, as before` : `${topic}-${part}`}
+            />
+          </Field>
+          <Field label="Protobuf message">
+            <input name={`${part}-message`} placeholder={was?.schema ? 'As before' : 'The first one'} />
+          </Field>
+        </div>
+      )}
+    </div>
+  )
+}
+
+function HeadersEditor({
+  headers,
+  onChange,
+}: {
+  headers: readonly HeaderDraft[] | undefined
+  onChange(headers: readonly HeaderDraft[]): void
+}) {
+  if (!headers) return <p class="muted">The headers cannot be edited here, and are sent as they are.</p>
+  return (
+    <div class="records-part">
+      {headers.length > 0 && <h3>Headers</h3>}
+      {headers.map(({ key, value }, index) => {
+        const set = (header: Partial<HeaderDraft>) => onChange(headers.with(index, { key, value, ...header }))
+        const name = `header ${index + 1}`
+        return (
+          <div key={index} class="records-header">
+            <input
+              class="mono"
+              aria-label={`Name of ${name}`}
+              placeholder="Name"
+              value={key.text}
+              onInput={event => set({ key: typed(key, event.currentTarget.value) })}
+            />
+            <input
+              class="mono"
+              aria-label={`Value of ${name}`}
+              value={value.text}
+              onInput={event => set({ value: typed(value, event.currentTarget.value) })}
+            />
+            <Choice
+              label={`Format of ${name}`}
+              value={value.as}
+              options={PLAIN}
+              onChange={as => set({ value: chosen(value, as) })}
+            />
+            <button
+              type="button"
+              class="quiet"
+              aria-label={`Remove ${name}`}
+              onClick={() => onChange(headers.toSpliced(index, 1))}
+            >
+              <Icon name="close" />
+            </button>
+          </div>
+        )
+      })}
+      <div>
+        <button
+          type="button"
+          class="quiet"
+          onClick={() => onChange([...headers, { key: BLANK, value: BLANK }])}
+        >
+          <Icon name="plus" />
+          Add a header
+        </button>
+      </div>
+    </div>
+  )
+}
