@@ -45,6 +45,8 @@ export interface ConnectionOptions {
 export interface RequestOptions {
   timeoutMs?: number
   version?: number
+  /** Returns a buffer of exactly this size for a large response. The decoded bytes are slices of it. */
+  allocate?: ((bytes: number) => Buffer) | undefined
 }
 
 /** The name and version of this client. Brokers show them in their metrics (KIP-511). */
@@ -58,7 +60,7 @@ const TLS_ALERT = 0x15
 /** The part of a session after which the client logs in again. */
 const SESSION_PART = 0.85
 
-interface Waiting {
+interface Waiting extends Pick<RequestOptions, 'allocate'> {
   resolve(frame: Buffer): void
   reject(error: Error): void
   timer: Timer
@@ -176,9 +178,9 @@ export class BrokerConnection {
   async #request<Request extends Fields, Response extends Fields>(
     api: Api<Request, Response>,
     body: Encodable<Request>,
-    { version = this.versionFor(api), timeoutMs }: RequestOptions = {},
+    { version = this.versionFor(api), ...options }: RequestOptions = {},
   ): Promise<Decoded<Response>> {
-    const frame = await this.#exchange(api, version, body, timeoutMs)
+    const frame = await this.#exchange(api, version, body, options)
     const reader = new Reader(frame, 0, frame.length, RESPONSE_LIMITS)
     readResponseHeader(reader, api as AnyApi, version)
     return decodeFrom(reader, api.response, version)
@@ -234,6 +236,8 @@ export class BrokerConnection {
       frameBytesMax: ANSWER_BYTES_MAX,
       frameBytesMin: ANSWER_BYTES_MIN,
       deliver: frame => this.#deliver(frame),
+      // Responses come in the order of their requests.
+      allocate: bytes => (this.#waiting.values().next().value?.allocate ?? Buffer.allocUnsafeSlow)(bytes),
       keep: (chunk, start) => Buffer.from(chunk.subarray(start)),
     })
     let isFirst = true
@@ -299,7 +303,7 @@ export class BrokerConnection {
     api: Api<Request, Response>,
     version: number,
     body: Encodable<Request>,
-    timeoutMs = this.#options.timeoutMs,
+    { timeoutMs = this.#options.timeoutMs, allocate }: RequestOptions = {},
   ): Promise<Buffer> {
     if (this.#failure) return Promise.reject(this.#failure)
     const correlationId = this.#nextId()
@@ -313,7 +317,7 @@ export class BrokerConnection {
         this.#fail(new ConnectionError(this.address, reason, { isTemporary: true }))
       }
       const timer = this.#options.world.clock.after(timeoutMs, expire, 'client-request')
-      this.#waiting.set(correlationId, { resolve, reject, timer })
+      this.#waiting.set(correlationId, { resolve, reject, timer, allocate })
       this.#connection!.send(parts)
     })
   }

@@ -131,7 +131,13 @@ export class TunnelEnd implements Connection {
     this.destroy()
   }
 
+  /** Returns the next bytes. They may be those of the sender, and are valid until the receipt. */
   #takeChunk(): Buffer {
+    const first = this.#unsent.peek()!
+    if (first.length > CHUNK_BYTES) {
+      this.#unsent.replace(0, first.subarray(CHUNK_BYTES))
+      return Buffer.from(first.buffer, first.byteOffset, CHUNK_BYTES)
+    }
     const chunk = Buffer.allocUnsafe(Math.min(this.pendingBytes, CHUNK_BYTES))
     for (let at = 0; at < chunk.length; ) {
       const part = this.#unsent.peek()!

@@ -82,19 +82,22 @@ export class Tunnels {
   /** Passes a message to its end on this broker, and returns the receipt. */
   async serve({ nodeId, client, body }: PeerRequest<true>): Promise<Buffer> {
     const { id, isFromClient, kind, chunk } = decode(TunnelMessage, 0, body)
-    const tunnel = { id, nodeId, client, isClientEnd: !isFromClient }
-    if (kind === Kind.OPEN) {
-      const end = this.#add(tunnel, () => false)
-      end.events = this.#options.accept(end, client.user)
-    }
-    const end = this.#ends.get(keyOf(tunnel))?.end
-    if (kind === Kind.CLOSE) end?.close()
-    return Buffer.of(end ? await end.receive(chunk) : Receipt.CLOSED)
+    return Buffer.of(await this.#receive({ id, nodeId, client, isClientEnd: !isFromClient }, kind, chunk))
   }
 
   /** Closes all tunnels. The other brokers notice it when the peer links close. */
   close(): void {
     for (const { end } of this.#ends.values()) end.close()
+  }
+
+  async #receive(tunnel: Tunnel, kind: number, chunk: Buffer): Promise<number> {
+    if (kind === Kind.OPEN) {
+      const end = this.#add(tunnel, () => false)
+      end.events = this.#options.accept(end, tunnel.client.user)
+    }
+    const end = this.#ends.get(keyOf(tunnel))?.end
+    if (kind === Kind.CLOSE) end?.close()
+    return end ? end.receive(chunk) : Receipt.CLOSED
   }
 
   #add(tunnel: Tunnel, isRevoked: () => boolean): TunnelEnd {
@@ -123,12 +126,26 @@ export class Tunnels {
     return end
   }
 
-  async #send({ id, nodeId, client, isClientEnd }: Tunnel, kind: number, chunk: Buffer): Promise<number> {
+  async #send(tunnel: Tunnel, kind: number, chunk: Buffer): Promise<number> {
+    const { id, nodeId, client, isClientEnd } = tunnel
     const { clock, peers } = this.#options
+    if (nodeId === this.#options.nodeId && kind === Kind.DATA && !isClientEnd)
+      return this.#handOver(tunnel, chunk)
     const body = encode(TunnelMessage, 0, { id, isFromClient: isClientEnd, kind, chunk })
     // Without this, all chunks of a large response would pass in one turn of the event loop.
     if (nodeId === this.#options.nodeId) await nextTurn(clock)
     return (await peers.call(nodeId, PeerMethod.SERVE_CLIENT, body, RECEIPT_MS, client)).readUInt8()
+  }
+
+  /**
+   * Passes a part of a response to a client of this broker. A client copies what it keeps, so it needs no
+   * message. With a copy for each, the garbage collector took most of the time of a search.
+   */
+  async #handOver(tunnel: Tunnel, chunk: Buffer): Promise<number> {
+    await nextTurn(this.#options.clock)
+    // An end that has closed has released its buffers.
+    if (!this.#ends.has(keyOf(tunnel))) return Receipt.CLOSED
+    return this.#receive({ ...tunnel, isClientEnd: true }, Kind.DATA, chunk)
   }
 
   #limitOf(nodeId: number, chunk: Buffer): Semaphore {

@@ -18,7 +18,7 @@ import type { Failures, Hit, Selection } from '../../../client/records/scan.ts'
 import type { Format, ShownRecord } from '../../../client/records/shown-record.ts'
 import { findTask, showTask } from '../../../client/records/tasks.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { baseOffsetOf } from '../../../protocol/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, batchPositions, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { FETCH_BYTES_MAX, type Fetched, type TopicReader } from './topic-reader.ts'
 
 export interface Origin {
@@ -59,6 +59,8 @@ interface Lane extends Range {
   /** The timestamp of the record before which, or after which, the scan goes on. */
   timestamp: number | undefined
   fetchBytes: number
+  /** The mean size of the batches that were fetched last. */
+  sample?: { bytes: number; offsets: number } | undefined
   windowOffsets: number
   window?:
     | { start: number; next: number; hits: Hit[]; bytes: number; timestamp?: number | undefined }
@@ -153,23 +155,22 @@ export class Search {
     const lanes = this.#open()
       .filter(({ hits }) => hits.length === 0)
       .sort((a, b) => this.#rankOf(a) - this.#rankOf(b))
-      .filter(({ fetchBytes }) => {
-        bytes += fetchBytes
+      .filter(lane => {
+        bytes += this.#bytesToFetch(lane)
         return bytes <= FETCH_BYTES_MAX
       })
     const wanted = lanes.map(lane => ({
       partition: lane.partition,
       offset: this.#nextOffsetOf(lane),
-      bytesMax: lane.fetchBytes,
+      bytesMax: this.#bytesToFetch(lane),
     }))
-    await this.#reader.inTurn(async () => {
-      const answers = await this.#reader.fetch(wanted, 'read-committed')
-      await forEachConcurrently(4, lanes, async lane => {
+    await this.#reader.lend(wanted, answers =>
+      forEachConcurrently(4, lanes, async lane => {
         const fetched = answers.get(lane.partition)!
         if (fetched instanceof KafkaError) this.#failed.set(lane.partition, fetched)
         else await this.#scanLane(lane, fetched)
-      })
-    })
+      }),
+    )
   }
 
   /** Returns the records that are known to come next. With `isLast`, it waits for no other partition. */
@@ -227,9 +228,18 @@ export class Search {
     return lane.window.next
   }
 
+  /** Asks for little more than the rest of a window, because the batches after it were scanned before. */
+  #bytesToFetch(lane: Lane): number {
+    const { end, sample, fetchBytes } = lane
+    if (!sample) return fetchBytes
+    const batches = Math.ceil((end - this.#nextOffsetOf(lane)) / sample.offsets) + 0.5
+    return Math.min(fetchBytes, Math.ceil(batches * sample.bytes))
+  }
+
   async #scanLane(lane: Lane, fetched: Fetched): Promise<void> {
     const { window } = lane
     const { bytes } = fetched
+    lane.sample = bytes.length > 0 ? sampleOf(bytes) : undefined
     lane.fetchBytes = Math.min(FETCH_BYTES_MAX, GROWTH * lane.fetchBytes)
     // The first batch of a window may begin before it. The next window would fetch that batch again.
     if (window?.bytes === 0 && bytes.length > 0)
@@ -272,5 +282,16 @@ export class Search {
     this.failures.count += found.failures.count
     this.failures.first ??= found.failures.first
     return found
+  }
+}
+
+function sampleOf(batches: Buffer): Lane['sample'] {
+  const positions = [...batchPositions(batches).take(100)]
+  const last = positions.at(-1)
+  if (last === undefined) return undefined
+  const offsets = lastOffsetOf(batches, last) + 1 - baseOffsetOf(batches, 0)
+  return {
+    bytes: (last + batchBytesOf(batches, last)) / positions.length,
+    offsets: offsets / positions.length,
   }
 }

@@ -11,7 +11,7 @@ import { withinTime } from '../../../base/clock.ts'
 import { HttpError } from '../../../base/http.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { Thread } from '../../../base/threads/thread.ts'
-import type { BrokerConnection } from '../../../client/broker-connection.ts'
+import type { BrokerConnection, RequestOptions } from '../../../client/broker-connection.ts'
 import { ConnectionError } from '../../../client/connection-error.ts'
 import { errorOf, topicErrorOf } from '../../../client/error-response.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -36,6 +36,9 @@ import { type Call, type Host, refusal } from '../route.ts'
 /** The bytes of one Fetch request. The event loop copies them in less than 5 ms. */
 export const FETCH_BYTES_MAX = 2 << 20
 const READERS_MAX = 2
+/** The buffers that are kept for responses. V8 collects its whole heap after every 64 MB of new ones. */
+const SPARE_MAX = 4
+const SPARE_BYTES = FETCH_BYTES_MAX + (64 << 10)
 const OFFSETS_TIMEOUT_MS = 3_000
 const FETCH_TIMEOUT_MS = 8_000
 /** Each task gets a copy of all schemas that its reader has met. */
@@ -57,6 +60,7 @@ export interface Fetched extends Pick<Chunk, 'bytes' | 'aborted'> {
 class Shared {
   readonly thread: Thread
   readonly turns = new Semaphore(READERS_MAX)
+  readonly spare: Buffer[] = []
 
   constructor(host: Host) {
     this.thread = host.openThread()
@@ -112,13 +116,25 @@ export class TopicReader {
     )
   }
 
-  fetch(wanted: readonly Wanted[], isolation: Isolation): Promise<Map<number, Outcome<Fetched>>> {
-    const items = wanted.map(one => ({ ...one, topic: this.topic }))
-    return this.#askEachLeader(items, FETCH_TIMEOUT_MS, some =>
-      askLeaders(this.#client, some, (leader, asked) => this.#fetchFrom(leader, asked, isolation), {
-        trustsView: true,
-      }),
-    )
+  /** Fetches committed batches in one turn, and lends them to `use`. Their memory is then used again. */
+  lend(
+    wanted: readonly Wanted[],
+    use: (answers: Map<number, Outcome<Fetched>>) => Promise<void>,
+  ): Promise<void> {
+    const { spare } = this.#call.singleton(Shared)
+    const taken: Buffer[] = []
+    const allocate = (bytes: number) => {
+      if (bytes < SPARE_BYTES / 16 || bytes > SPARE_BYTES) return Buffer.allocUnsafeSlow(bytes)
+      taken.push(spare.pop() ?? Buffer.allocUnsafeSlow(SPARE_BYTES))
+      return taken.at(-1)!.subarray(0, bytes)
+    }
+    return this.inTurn(async () => {
+      const answers = await this.#fetch(wanted, 'read-committed', allocate)
+      await use(answers)
+      // After a timeout, a response may still be arriving in its buffer.
+      if (answers.values().some(answer => answer instanceof KafkaError)) return
+      spare.push(...taken.slice(0, SPARE_MAX - spare.length))
+    })
   }
 
   /** Runs a task with the schemas that it needs. Refuses the request if the task finds a fault in its job. */
@@ -147,7 +163,9 @@ export class TopicReader {
         ? Math.min(FETCH_BYTES_MAX, 1 + (offsets.filter(one => one > from).length << 14))
         : FETCH_BYTES_MAX
       const { output, nextOffset } = await this.inTurn(async () => {
-        const fetched = (await this.fetch([{ partition, offset: from, bytesMax }], isolation)).get(partition)!
+        const fetched = (await this.#fetch([{ partition, offset: from, bytesMax }], isolation)).get(
+          partition,
+        )!
         if (fetched instanceof KafkaError) throw fetched
         if (fetched.bytes.length === 0) return { nextOffset: fetched.nextOffset }
         const output = await this.run(task, { ...(job as Job), ...fetched, from })
@@ -193,20 +211,35 @@ export class TopicReader {
     return outcomes
   }
 
-  async #fetchFrom(leader: BrokerConnection, wanted: readonly Wanted[], isolation: Isolation) {
+  #fetch(wanted: readonly Wanted[], isolation: Isolation, allocate?: RequestOptions['allocate']) {
+    const items = wanted.map(one => ({ ...one, topic: this.topic }))
+    return this.#askEachLeader(items, FETCH_TIMEOUT_MS, some =>
+      askLeaders(this.#client, some, (leader, asked) => this.#fetchFrom(leader, asked, isolation, allocate), {
+        trustsView: true,
+      }),
+    )
+  }
+
+  async #fetchFrom(
+    leader: BrokerConnection,
+    wanted: readonly Wanted[],
+    isolation: Isolation,
+    allocate: RequestOptions['allocate'],
+  ) {
     const { topic } = this
     const partitions = wanted.map(({ partition, offset, bytesMax }) => ({
       partition,
       fetchOffset: offset,
       partitionMaxBytes: bytesMax,
     }))
-    const { errorCode, responses, throttleTimeMs } = await leader.request(Fetch, {
+    const request = {
       maxWaitMs: 0,
       minBytes: 0,
       maxBytes: FETCH_BYTES_MAX,
       isolationLevel: isolationLevel(isolation),
       topics: [{ topic, topicId: this.#client.view.topicIdOf(topic), partitions }],
-    })
+    }
+    const { errorCode, responses, throttleTimeMs } = await leader.request(Fetch, request, { allocate })
     const parts = new Map(responses[0]?.partitions.map(part => [part.partitionIndex, part]))
     // A leader sends at least one batch of any size, if there is one and the quota allows it.
     const isAtEnd = throttleTimeMs === 0 && parts.values().every(({ records }) => !records?.length)
