@@ -73,6 +73,10 @@ test('every limit with a metric is reached by a test', () => {
 test('fixed limits have the values of the source', () => {
   const places: Record<string, [path: string, text: string]> = {
     'length of a topic name': ['src/storage/log/segment-names.ts', 'TOPIC_LENGTH_MAX = 249'],
+    'searches of the console that read at a time': [
+      'src/services/console/records/topic-reader.ts',
+      'READERS_MAX = 2',
+    ],
     'length of the value of a setting': ['src/broker/settings/alter.ts', 'VALUE_LENGTH_MAX = 32_767'],
     'characters in all settings of one topic or other resource': [
       'src/cluster/controller/controller.ts',
