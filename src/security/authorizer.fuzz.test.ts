@@ -72,6 +72,9 @@ test(`removing a rule never affects another one (LOGGERHEAD_SEED=${seed})`, () =
       const answer = authorizer.allows(client, operation, ResourceType.TOPIC, name)
       if (answer !== isAllowed(rules, client, operation, name))
         expect.fail(`${JSON.stringify({ client, operation, name, rules })} gets ${answer}`)
+      const { reason } = authorizer.explain({ ...client, operation, resourceType: ResourceType.TOPIC, name })
+      if (answer !== (reason === 'allow'))
+        expect.fail(`${JSON.stringify({ client, operation, name, rules })} has the reason ${reason}`)
     }
     if (acls.count !== rules.length) expect.fail(`${acls.count} rules instead of ${rules.length}`)
   }

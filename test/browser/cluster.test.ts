@@ -30,7 +30,7 @@ test('an operator moves a partition, elects its leader, and sees that a killed b
 
   await page.getByRole('link', { name: 'Brokers' }).click()
   await cluster.kill(3)
-  await page.getByText('Broker 3: dead for 2 brokers.').waitFor()
+  await page.getByText('Broker 3: 2 brokers see it as dead.').waitFor()
   await page
     .getByRole('table', { name: 'Brokers' })
     .getByRole('row', { name: /^3 Unreachable/ })

@@ -164,6 +164,21 @@ test('a full disk loses a few replicas to one with room, and does not get them a
   expect(spreadOf(onOneDisk.flat(), withoutRacks(3))).toBe(0)
 })
 
+test('each move names the reason for which it was first planned', () => {
+  const reasonsOf = (partitions: PlacedPartition[], brokers: Broker[]) => {
+    const steps = plan(partitions, { brokers })
+    for (;;) {
+      const step = steps.next()
+      if (step.done) return step.value.map(({ reason }) => reason)
+    }
+  }
+  const [a, b, c] = withoutRacks(3) as [Broker, Broker, Broker]
+  expect(reasonsOf(topic('t', [1], [1], [1], [9]), [a, b])).toEqual(['factor', 'replicas'])
+  expect(reasonsOf(topic('t', [1, 2]), [{ ...a, host: 'x' }, { ...b, host: 'x' }, c])).toEqual(['spread'])
+  expect(reasonsOf(topic('t', [1]), [{ ...a, diskShare: 0.85 }, b])).toEqual(['disk'])
+  expect(reasonsOf(topic('t', [1, 2], [1, 2]), [a, b])).toEqual(['leaders'])
+})
+
 test('racks are no reason to fill a disk', () => {
   const withDisk = (diskShare: number) =>
     withoutRacks(3).map(one => (one.id === 3 ? { ...one, rack: 'b', diskShare } : { ...one, rack: 'a' }))

@@ -147,9 +147,9 @@ const DIR_COLUMNS: Column<LogDir>[] = [
     ),
   },
   { title: 'Replicas', kind: 'number', cell: ({ replicas }) => formatCount(replicas) },
-  { title: 'Records', kind: 'number', cell: ({ bytes }) => formatBytes(bytes) },
+  { title: 'Size', kind: 'number', cell: ({ bytes }) => formatBytes(bytes) },
   {
-    title: 'Disk',
+    title: 'Disk in use',
     cell: ({ freeBytes: free, totalBytes: total }) =>
       free === null || !total ? (
         '–'
@@ -160,7 +160,7 @@ const DIR_COLUMNS: Column<LogDir>[] = [
             max={total}
             tone={free < total / 10 ? 'bad' : free < total / 5 ? 'warn' : 'accent'}
           />{' '}
-          {formatBytes(free)} <span class="muted">free of {formatBytes(total)}</span>
+          {Math.round(100 * (1 - free / total))} % <span class="muted">of {formatBytes(total)}</span>
         </>
       ),
   },

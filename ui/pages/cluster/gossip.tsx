@@ -9,7 +9,7 @@ import type { Broker } from './cluster.tsx'
 /** Each state has a sign too, for those who cannot tell the colours apart. */
 const STATES = {
   alive: { tone: 'good', sign: '✓', word: 'alive', text: 'alive' },
-  relayed: { tone: 'warn', sign: '~', word: 'no link', text: 'alive, but only others reach it' },
+  relayed: { tone: 'warn', sign: '~', word: 'cut off', text: 'alive, but only others reach it' },
   suspect: { tone: 'warn', sign: '?', word: 'suspect', text: 'suspect: it has missed a probe' },
   dead: { tone: 'bad', sign: '✕', word: 'dead', text: 'dead' },
   left: { tone: 'plain', sign: '–', word: 'left', text: 'left: it has stopped on purpose' },
@@ -108,11 +108,11 @@ function Findings({ brokers, doubted }: { brokers: readonly Broker[]; doubted: r
     )
   const opinionsOf = (nodeId: number) => {
     const states = observers.filter(one => one.nodeId !== nodeId).map(one => stateOf(one, nodeId))
-    const counts = Array.from(
-      new Set(states),
-      state => `${STATES[state].word} for ${plural(states.filter(one => one === state).length, 'broker')}`,
-    )
-    return counts.join(', ')
+    const opinion = (state: State) => {
+      const count = states.filter(one => one === state).length
+      return `${plural(count, 'broker sees', 'brokers see')} it as ${STATES[state].word}`
+    }
+    return Array.from(new Set(states), opinion).join(', and ')
   }
   return (
     <div>

@@ -130,9 +130,15 @@ function Reason({ user, operation, resourceType, name, verdict }: Judged) {
         } as const)
       : undefined
   const rule = verdict.rule ?? missing
+  // Clients ask for metadata first, so this is often not the right that they really need.
+  const isImplied = operation === 'DESCRIBE' && (resourceType === 'TOPIC' || resourceType === 'GROUP')
   return (
     <div class={`refusals-reason ${missing ? 'refusals-missing' : ''}`}>
-      <span>{REASONS[verdict.reason]}</span>
+      <span>
+        {missing && isImplied
+          ? `No rule allows it. This one would, or one for ${resourceType === 'TOPIC' ? 'READ or WRITE' : 'READ'}:`
+          : REASONS[verdict.reason]}
+      </span>
       {rule && <RuleLine rule={rule} />}
     </div>
   )

@@ -35,6 +35,19 @@ test('a move to a dead broker is listed and undone, and the last broker still sh
     { brokers: 3 },
   ))
 
+test('a frozen broker holds up the list of transactions only briefly, and is named', () =>
+  ConsoleScene.play(
+    async scene => {
+      const { client, hosts } = scene.cluster
+      hosts.get(3)!.clock.pause()
+      const start = client.clock.mono()
+      expect((await scene.call('GET /transactions', {})).silent).toMatchObject([{ nodeId: 3 }])
+      expect(client.clock.mono() - start).toBeLessThan(2_000)
+      hosts.get(3)!.clock.resume()
+    },
+    { brokers: 3 },
+  ))
+
 test('the balancer says why it has moved a partition', () =>
   ConsoleScene.play(
     async scene => {
