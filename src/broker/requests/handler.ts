@@ -4,13 +4,17 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { decodeLeading, encode } from '../../protocol/codec.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
-import { respond } from '../connections/respond.ts'
+import { Writer } from '../../protocol/writer.ts'
 import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '../context.ts'
 import { hasRules } from './access.ts'
 import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
+import { shapeOf } from './refuse-all.ts'
+import { findFailed, topicOf } from './response-shape.ts'
 import type { ApiWithRight } from './rights.ts'
 
 /** The handler of one API. */
@@ -165,4 +169,29 @@ function serveTimed<Request extends Fields, Response extends Fields>(
 function withThrottleTime<R extends { throttleTimeMs?: unknown }>(response: R, throttleTimeMs: number): R {
   const own = typeof response.throttleTimeMs === 'number' ? response.throttleTimeMs : 0
   return throttleTimeMs > own ? { ...response, throttleTimeMs } : response
+}
+
+/**
+ * Encodes a response, and notes its first error for the console's list of clients.
+ *
+ * Hot path: the encoder visits every error code anyway, so a success is not searched for errors.
+ */
+function respond<Request extends Fields, Response extends Fields>(
+  api: Api<Request, Response>,
+  response: Encodable<Response>,
+  context: RequestContext,
+): Buffer[] {
+  const writer = new Writer(true)
+  const parts = encodeResponse(api, context.version, context.correlationId, response, writer)
+  const code = writer.firstErrorCode
+  // Every member of a group gets MEMBER_ID_REQUIRED once, as the first step of joining.
+  if (code !== ErrorCode.NONE && code !== ErrorCode.MEMBER_ID_REQUIRED)
+    context.session.usage?.noteError(api.name, code, failedTopicOf(api, response as AnyBody, code, context))
+  return parts
+}
+
+function failedTopicOf(api: AnyApi, response: AnyBody, code: number, { broker, version }: RequestContext) {
+  const { levels } = shapeOf(api, version)
+  const failed = levels[0]?.subject === 'topic' ? findFailed(response, levels, code) : undefined
+  return failed && topicOf(failed, id => broker.cluster.metadata.findTopicById(id)?.name)
 }

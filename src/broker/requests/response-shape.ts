@@ -48,6 +48,8 @@ export interface Names {
   readonly keys: readonly { readonly request: string | null; readonly response: string }[]
 }
 
+type Body = Readonly<Record<string, unknown>>
+
 const ERROR_FIELDS = ['errorCode', 'partitionErrorCode']
 /**
  * The names of fields that can contain a partition number, in order of preference. `index` is the last,
@@ -96,6 +98,13 @@ export function topicOf(entry: unknown, findName: (topicId: string) => string | 
   const known = topic || topicName || name
   if (known) return known as string
   return typeof topicId === 'string' ? findName(topicId) : undefined
+}
+
+/** Returns the first entry of the outermost list that has an error, in itself or in one of its own lists. */
+export function findFailed(body: Body, [level, ...inner]: readonly Level[], code: number): Body | undefined {
+  const entries = level && body[level.list]
+  if (!Array.isArray(entries)) return undefined
+  return entries.find(entry => entry[level!.error ?? ''] === code || findFailed(entry, inner, code))
 }
 
 function findLevels(request: Fields | undefined, response: Fields, version: number): Level[] {
