@@ -1,7 +1,8 @@
 import { expect } from 'vitest'
+import { describeConfigs } from '../../src/client/admin/configs.ts'
 import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
 
-test('an operator moves a partition, elects its leader, and sees that a killed broker is dead', async ({
+test('an operator moves a partition, elects its leader, sets a value, and sees a broker die', async ({
   site,
 }) => {
   const cluster = await site.cluster({ topics: ['orders'] })
@@ -27,6 +28,16 @@ test('an operator moves a partition, elects its leader, and sees that a killed b
   await page.getByRole('button', { name: 'Elect', exact: true }).click()
   await page.getByText('1 partition has a new leader.').waitFor()
   await expect.poll(partition, { timeout: 20_000 }).toMatchObject({ leader: replicas[0] })
+
+  await page.getByRole('link', { name: 'Settings' }).click()
+  await page.getByLabel('Settings of').selectOption('all')
+  await page.getByRole('button', { name: 'Add setting' }).click()
+  await page.getByRole('textbox', { name: 'Setting' }).fill('loggerhead.balance')
+  await page.getByRole('textbox', { name: 'Value' }).fill('off')
+  await page.keyboard.press('Enter')
+  await page.getByRole('row', { name: /loggerhead.balance off/ }).waitFor()
+  const shared = await describeConfigs(client, { type: 'broker', name: '' }, ['loggerhead.balance'])
+  expect(shared).toMatchObject([{ value: 'off' }])
 
   await page.getByRole('link', { name: 'Brokers' }).click()
   await cluster.kill(3)

@@ -5,7 +5,7 @@ import { session } from '../../data/session.ts'
 import { href, setParameters, useView } from '../../data/view.ts'
 import { ConfigTable } from '../../parts/configs.tsx'
 import { formatBytes, formatCount, plural } from '../../parts/format.ts'
-import { DialogButton, toast } from '../../parts/forms.tsx'
+import { DialogButton, Field, toast, type Values } from '../../parts/forms.tsx'
 import { Badge, Card, Loaded, Meter, Page, Stats, Tabs } from '../../parts/layout.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { Gossip } from './gossip.tsx'
@@ -172,21 +172,46 @@ function Settings() {
   const ids = useQuery('GET /cluster', {}).data?.brokers.map(({ nodeId }) => nodeId) ?? [own]
   return (
     <>
-      <label class="row">
-        Settings of
-        <select
-          value={broker}
-          onChange={event => setParameters({ broker: event.currentTarget.value, skip: '' })}
-        >
-          <option value="all">all brokers</option>
-          {ids.map(id => (
-            <option key={id} value={id}>
-              broker {id}
-            </option>
-          ))}
-        </select>
-      </label>
+      <div class="row">
+        <label class="row">
+          Settings of
+          <select
+            value={broker}
+            onChange={event => setParameters({ broker: event.currentTarget.value, skip: '' })}
+          >
+            <option value="all">all brokers</option>
+            {ids.map(id => (
+              <option key={id} value={id}>
+                broker {id}
+              </option>
+            ))}
+          </select>
+        </label>
+        {broker === 'all' && <AddSetting />}
+      </div>
       <ConfigTable key={broker} type="broker" name={broker === 'all' ? '' : broker} />
     </>
+  )
+}
+
+/** Kafka lists only those settings of all brokers that are set, so a new one has no row to edit. */
+function AddSetting() {
+  const set = (values: Values) =>
+    change('PATCH /configs', { type: 'broker', name: '', setting: values('setting'), value: values('value') })
+  return (
+    <DialogButton
+      label="Add setting"
+      icon="plus"
+      title="Set a value for all brokers"
+      submit="Set"
+      onSubmit={set}
+    >
+      <Field label="Setting" hint="It applies at once, unless a broker has a value of its own.">
+        <input name="setting" required autocomplete="off" placeholder="loggerhead.balance" />
+      </Field>
+      <Field label="Value">
+        <input name="value" autocomplete="off" />
+      </Field>
+    </DialogButton>
   )
 }
