@@ -220,6 +220,23 @@ test("the password of the console counts in the store, but Kafka's ACLs give no 
     { users: { ann: ['ALL CLUSTER', 'ALL TOPIC *'] } },
   ))
 
+test('a user whom only the listeners know does not become the user of the store with that name', () =>
+  play(
+    async scene => {
+      await put(scene, 'private')
+      await protect(scene)
+      await expect(namesOf(scene.as('root'))).rejects.toMatchObject({ error: 'STORE_LOGIN_REQUIRED' })
+    },
+    {
+      users: {},
+      settings: {
+        'loggerhead.kv.listeners': 'http://:2379',
+        'sasl.jaas.config':
+          'org.apache.kafka.common.security.plain.PlainLoginModule required user_root="secret of root";',
+      },
+    },
+  ))
+
 test('without a majority, a broker shows its keys, leases and regions, and names the silent brokers', () =>
   play(
     async scene => {
@@ -237,6 +254,21 @@ test('without a majority, a broker shows its keys, leases and regions, and names
         rows: [{ nodeId: 1, kind: 'key', from: 'a/k' }],
         silent: [{ nodeId: 2 }, { nodeId: 3 }],
       })
+    },
+    { brokers: 3 },
+  ))
+
+test('without a majority, a store with regions shows them, and refuses reads in time', () =>
+  play(
+    async scene => {
+      await (await put(scene, 'a')).regions.split(bytes('m'))
+      for (const nodeId of [2, 3]) scene.cluster.hosts.get(nodeId)!.clock.pause()
+      await scene.cluster.pause(5_000)
+      expect((await scene.call('GET /store', {})).figures).toMatchObject({ regions: 2 })
+      const silent = { problem: 'its leader does not answer', replicas: [1, 2, 3] }
+      expect((await scene.call('GET /store/regions', {})).rows).toMatchObject([silent, silent])
+      await expect(namesOf(scene)).rejects.toMatchObject({ status: 503 })
+      for (const nodeId of [2, 3]) scene.cluster.hosts.get(nodeId)!.clock.resume()
     },
     { brokers: 3 },
   ))

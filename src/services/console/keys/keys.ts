@@ -142,8 +142,6 @@ async function readKey<Result>(
     const version = await store.read(input.revision, async view => view.get(key))
     return version && describe(version, store, user)
   })
-  // The user may have lost the right during the read.
-  user.require('read', key)
   if (result === undefined) throw refusal(404, 'KEY_NOT_FOUND', 'there is no such key')
   return result
 }

@@ -28,10 +28,11 @@ export const storeRoutes = {
         leaderId,
         revision: store.revision,
         compactedRevision: store.compactedRevision,
+        // Of a store with regions, this is only the size of the first.
         bytes: store.space.bytes,
         quotaBytes: Number.isFinite(store.limits.max.quota) ? store.limits.max.quota : undefined,
         leases: isRoot ? store.region.leases.count : undefined,
-        regions: isRoot ? (await store.routing.router.map()).pieces.length : undefined,
+        regions: (await store.routing.router.map()).pieces.length,
       }))
       return { user: name, isRoot, figures }
     },

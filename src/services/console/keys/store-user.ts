@@ -5,7 +5,7 @@
  *     can the caller reach loggerhead.kv.listeners?    no ─► refused
  *     is the store open to everyone?                  yes ─► all rights
  *     is there a token of the store in `token`?       yes ─► the rights of its user
- *     has the caller logged in with a password?       yes ─► the rights of that user
+ *     has the caller shown a stored password?         yes ─► the rights of that user
  *     otherwise                                           ─► STORE_LOGIN_REQUIRED
  *
  * Invariants: the rights are looked up at each use, and only a write creates the store.
@@ -40,9 +40,7 @@ export class StoreUser {
     if (authorizer.isOpen) return ALL_RIGHTS
     const { request, principal } = this.#call
     const token = request.header('token')
-    const hasPassword =
-      principal.user !== 'ANONYMOUS' && /^basic /i.test(request.header('authorization') ?? '')
-    const ofConsole = hasPassword ? principal.user : undefined
+    const ofConsole = principal.proof === 'password' ? principal.user : undefined
     const user = (token === undefined ? undefined : authorizer.accounts.tokens.userOf(token)) ?? ofConsole
     if (user !== undefined) return authorizer.rightsOfUser(user)
     throw refusal(403, 'STORE_LOGIN_REQUIRED', 'the key-value store demands the name and password of a user')
@@ -70,7 +68,17 @@ export class StoreUser {
   async read<Result>(look: (replica: KvReplica) => Promise<Result>): Promise<Result | undefined> {
     if (!this.node.isUsed) return undefined
     const late = () => new KvError('TIMED_OUT', 'a leader of the key-value store does not answer')
-    return withinTime(this.#call.host.clock, READ_MS, this.node.open().then(look), late, 'console')
+    const { changes } = this.node.authorizer
+    const result = await withinTime(
+      this.#call.host.clock,
+      READ_MS,
+      this.node.open().then(look),
+      late,
+      'console',
+    )
+    // The user may have lost a right that the caller has checked before.
+    if (changes === this.node.authorizer.changes) return result
+    throw refusal(503, 'RIGHTS_CHANGED', 'users or roles have changed during the read: try again')
   }
 
   #explain(needed: string, check: (rights: ClientRights) => void): void {
