@@ -12,7 +12,7 @@ type Feed = Output<'GET /keys/changes'>
 type Change = Feed['changes'][number]
 
 const ROWS_MAX = 12
-const TONES = { created: 'good', changed: 'accent', deleted: 'bad' } as const
+const TONES = { created: 'good', changed: 'plain', deleted: 'bad' } as const
 
 const COLUMNS: Column<Change>[] = [
   { title: 'Revision', cell: ({ revision }) => formatCount(revision) },
@@ -33,7 +33,8 @@ export function Changes({ prefix }: { prefix: string }) {
     input: () => ({ prefix, after: rows?.[0]?.revision }),
     onEvent(event) {
       setRows((last = []) => [...event.changes, ...last].slice(0, ROWS_MAX))
-      setSkipped(event.skipped)
+      // The first changes are of the past, which nobody has missed.
+      if (rows?.length) setSkipped(event.skipped)
     },
   })
   const about = `${prefix === '' ? 'All keys' : `Keys that begin with ${prefix}`}${skipped > 0 ? ` · ${plural(skipped, 'change')} skipped` : ''}`

@@ -66,7 +66,7 @@ function Store({ isRoot, figures }: Output<'GET /store'>) {
         </Empty>
       </Card>
     )
-  const { leaderId, revision, compactedRevision, bytes, quotaBytes, leases } = figures
+  const { leaderId, revision, compactedRevision, bytes, quotaBytes, leases, regions } = figures
   const history =
     compactedRevision > 0 ? `history from ${formatCount(compactedRevision)}` : 'all history is kept'
   return (
@@ -79,15 +79,16 @@ function Store({ isRoot, figures }: Output<'GET /store'>) {
       <Stats
         items={[
           { label: 'Revision', value: formatCount(revision), note: history },
-          { label: 'Size', value: formatBytes(bytes), note: quotaBytes && `of ${formatBytes(quotaBytes)}` },
-          ...(isRoot
-            ? [
-                { label: 'Leases', value: formatCount(leases) },
-                { label: 'Regions', value: formatCount(figures.regions) },
-              ]
-            : []),
+          regions > 1
+            ? { label: 'Regions', value: formatCount(regions) }
+            : {
+                label: 'Size',
+                value: formatBytes(bytes),
+                note: quotaBytes && `of ${formatBytes(quotaBytes)}`,
+              },
+          ...(isRoot ? [{ label: 'Leases', value: formatCount(leases) }] : []),
           {
-            label: 'Leader',
+            label: regions > 1 ? 'Leader of region 0' : 'Leader',
             value: leaderId < 0 ? 'None' : `Broker ${leaderId}`,
             tone: leaderId < 0 ? 'bad' : undefined,
           },

@@ -2,7 +2,8 @@
 import type { Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { formatCount, plural } from '../../parts/format.ts'
-import { Badge, Card, Code, Empty, Loaded, Notice } from '../../parts/layout.tsx'
+import { Badge, Card, Code, Empty, Loaded } from '../../parts/layout.tsx'
+import { SilentBrokers } from '../../parts/silent.tsx'
 import { type Column, Pager, Table, useListing } from '../../parts/table.tsx'
 import { Countdown, KeyLink } from './parts.tsx'
 
@@ -26,8 +27,11 @@ const LEASE_COLUMNS: Column<Output<'GET /store/leases'>['rows'][number]>[] = [
 export function Leases() {
   const { skip, limit } = useListing()
   return (
-    <Card title="Leases" about="A lease deletes its keys when it ends, unless its client renews it in time.">
-      <Loaded query={useLive('GET /store/leases', { skip, limit }, 500)}>
+    <Card
+      title="Leases"
+      about="A lease deletes its keys when it ends, unless its client renews it. One without keys is often the session of a client."
+    >
+      <Loaded query={useLive('GET /store/leases', { skip, limit }, 1_000)}>
         {({ rows, total }) => (
           <>
             <Table
@@ -78,11 +82,7 @@ export function Watchers() {
       <Loaded query={query}>
         {({ rows, silent }) => (
           <>
-            {silent.map(({ nodeId, message }) => (
-              <Notice key={nodeId} tone="warn">
-                The watchers of broker {nodeId} are missing: {message}
-              </Notice>
-            ))}
+            <SilentBrokers silent={silent} />
             <Table
               label="Watchers"
               rows={rows}

@@ -83,9 +83,10 @@ function Strip({ regions }: { regions: readonly Region[] }) {
         <div key={id} style={{ flexGrow: 1 + (9 * (bytes ?? 0)) / largest, '--leader': colourOf(leaderId) }}>
           <div>
             <strong>Region {id}</strong>
-            <span>{leaderId < 0 ? 'no leader' : `${formatBytes(bytes)} · broker ${leaderId}`}</span>
+            <span>{formatBytes(bytes)}</span>
+            <span>{leaderId < 0 ? 'no leader' : `Broker ${leaderId}`}</span>
           </div>
-          <code>{from}</code>
+          <code>{from || 'first key'}</code>
         </div>
       ))}
     </div>

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { hrefWith, setParameters, useView } from '../../data/view.ts'
-import { formatBytes, formatCount, plural } from '../../parts/format.ts'
+import { formatBytes, plural } from '../../parts/format.ts'
 import { Icon, type IconName } from '../../parts/icon.tsx'
 import { Card, Loaded } from '../../parts/layout.tsx'
 import { folderOf } from './parts.tsx'
@@ -87,7 +87,7 @@ function EntryRow(props: { entry: Entry; folder: string; selected: string | unde
         icon="folder"
         depth={depth}
         href={hrefWith({ prefix: name, from: '' })}
-        note={formatCount(entry.keys)}
+        note={entry.keys !== undefined && plural(entry.keys, 'key')}
       >
         {label}
       </Row>

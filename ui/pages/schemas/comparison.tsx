@@ -33,14 +33,20 @@ export function Comparison({ older, newer }: { older: Version | undefined; newer
   const rows = pairs.flatMap((pair, at): (Pair | number)[] =>
     !folds || isNear(at) ? [pair] : at === 0 || isNear(at - 1) ? [at] : [],
   )
-  const count = (side: 'left' | 'right') =>
-    pairs.filter(pair => !pair.isSame && pair[side] !== undefined).length
+  const noteOf = (side: 'left' | 'right', tone: string, verb: string) => {
+    const count = pairs.filter(pair => !pair.isSame && pair[side] !== undefined).length
+    return (
+      count > 0 && (
+        <span class={tone}>
+          {plural(count, 'line')} {verb}
+        </span>
+      )
+    )
+  }
   return (
     <div class={older ? 'schema-text two' : 'schema-text'}>
-      {older && (
-        <Heading {...older} note={<span class="bad">{plural(count('left'), 'line')} removed</span>} />
-      )}
-      <Heading {...newer} note={older && <span class="good">{plural(count('right'), 'line')} added</span>} />
+      {older && <Heading {...older} note={noteOf('left', 'bad', 'removed')} />}
+      <Heading {...newer} note={noteOf('right', 'good', 'added')} />
       {rows.slice(0, limit).map(row =>
         typeof row === 'number' ? (
           <button key={row} type="button" class="quiet" onClick={() => setFolded(false)}>

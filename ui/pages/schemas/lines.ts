@@ -27,11 +27,13 @@ export function linesOf({ schema, schemaType }: { schema: string; schemaType: st
   return parts.join('').split('\n')
 }
 
-/** Returns the place of the bracket that closes another one, or −1 if it is far away. */
+/** Returns the place of the bracket that closes another one, or −1 if they need several lines. */
 function endIfShort(tokens: readonly Token[], start: number): number {
   for (let at = start + 1, length = 0; at < tokens.length && length < INLINE_LENGTH_MAX; at++) {
     const { depth, text } = tokens[at]!
     if (depth === tokens[start]!.depth) return at
+    // A list of fields must have the same layout when it grows.
+    if (text === '{') break
     length += text.length
   }
   return -1

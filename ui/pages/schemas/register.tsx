@@ -196,7 +196,9 @@ function Reasons({ reasons, total }: Verdict) {
         <ul class="schema-reasons">
           {reasons.map(({ advice, kind, place }, at) => (
             <li key={at}>
-              <p class="sentence">{advice}</p>
+              <p class="sentence">
+                {advice.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}
+              </p>
               {kind && (
                 <code class="muted">
                   {kind} at {place}

@@ -112,7 +112,7 @@ function VersionChoice(props: {
 }) {
   const { label, name, value, versions, gone } = props
   return (
-    <label class="row muted">
+    <label class="row muted schema-choice">
       {label}
       <select
         value={value ?? 'none'}
