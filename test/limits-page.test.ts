@@ -96,6 +96,15 @@ test('fixed limits have the values of the source', () => {
       'copiedBytes: 64 << 20',
     ],
     'depth of nested transactions': ['src/kv/mvcc/check.ts', 'DEPTH_MAX = 128'],
+    'key and value that the console opens': ['src/services/console/keys/texts.ts', 'KEY_BYTES_SHOWN = 1_024'],
+    'changes of keys that the console sends to a tab': [
+      'src/services/console/keys/feed.ts',
+      'CHANGES_MAX = 25',
+    ],
+    'watchers of one broker that the console lists': [
+      'src/broker/insight/watchers.ts',
+      'GROUPED_MAX = 5_000',
+    ],
     'keys and values in a list of `/kv/v1/keys`': ['src/kv/server/items.ts', 'PAGE_BYTES = 4 << 20'],
     'participants of one lock or election of the services Lock and Election': [
       'src/kv/server/lock-waiters.ts',
