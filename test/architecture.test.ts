@@ -85,6 +85,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],
       ['sharing'],
       ['handlers', 'metrics', 'service-clients'],
+      ['faults'],
       ['insight'],
     ],
   }

@@ -10,6 +10,7 @@ import { theme, toggleTheme } from './data/theme.ts'
 import { href, useView } from './data/view.ts'
 import { Login, logo, restartWith, Waiting } from './entrance.tsx'
 import { PAGES, type PageDefinition } from './pages/index.ts'
+import { FaultBanner } from './parts/fault-banner.tsx'
 import { Toasts } from './parts/forms.tsx'
 import { Icon } from './parts/icon.tsx'
 import { Empty, Loaded, Notice, Page } from './parts/layout.tsx'
@@ -47,6 +48,7 @@ function Console() {
             again.
           </Notice>
         )}
+        {session.value!.routes.includes('GET /faults') && <FaultBanner />}
         <Content key={identity} page={page} />
       </main>
       <Toasts />

@@ -130,6 +130,8 @@ export interface StartOptions extends World {
   /** The network between the brokers of a cluster, if it is not the one for clients. */
   peerNetwork?: Network
   extensions?: Extensions
+  /** Whether the broker runs inside a program, which is usually a test. */
+  isEmbedded?: boolean
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
   levels?: LevelRange
 }
@@ -156,6 +158,8 @@ export interface Broker {
   readonly logins: Pick<Logins, 'checkToken'>
   /** Asks this broker and the others for the views that the console shows. */
   readonly insight: Insight
+  /** Whether the console may inject faults: in development mode, and in an embedded broker. */
+  readonly allowsFaults: boolean
   /** Returns all metrics in the Prometheus text format. */
   metrics(): Promise<string>
   /** Returns the checks that decide whether the broker is ready to serve clients, each with its result. */
@@ -262,6 +266,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
   const open = await listen(start, storage, context)
   await internalTopics.start()
+  const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
   const metrics = registerMetrics(start, storage, cluster, context, open)
   const health = () => [
     ...healthOf({ ...open, readiness, ...context }),
@@ -275,9 +280,11 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     readiness,
     registry: metrics,
     logins: open.logins,
+    allowsFaults,
     insight: new Insight({
       context,
       health,
+      allowsFaults,
       server: open.server,
       engines: cluster.engines,
       housekeeping: cluster.housekeeping,

@@ -11,6 +11,7 @@ import type { Config } from '../broker/settings/load.ts'
 import { skipsSyncsLocally } from '../broker/settings/load.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
+import type { BrokerState, ControlledBroker, OutageControl } from '../services/outages.ts'
 import { type NodePorts, peerHostOf } from './cluster-options.ts'
 import { Embedded, type EmbeddedBroker } from './embedded-broker.ts'
 import { KillableWorld } from './killable-world.ts'
@@ -28,6 +29,7 @@ export interface ClusterNodeOptions {
   /** The key-value store of the cluster. */
   readonly kv: LiveKeyValues<string>
   readonly gaps: ResetGaps
+  readonly outages: OutageControl
   /** The network between the brokers. */
   readonly peers: MemoryNetwork
   configOf(ports: NodePorts): Config
@@ -90,6 +92,31 @@ export class ClusterNode {
     return this.#run !== undefined
   }
 
+  /** The broker as the console controls it. */
+  get controlled(): ControlledBroker {
+    const begin = (work: Promise<void>) =>
+      void work.catch(error =>
+        this.#options.logger.warn({ event: 'node-message' }, `an action of the console has failed: ${error}`),
+      )
+    return {
+      nodeId: this.id,
+      state: this.#state,
+      consolePort: this.#ports.http,
+      kill: () => begin(this.kill()),
+      start: () => begin(this.start()),
+      // The next run waits for the end of this one.
+      restart: () => begin(Promise.all([this.stop(), this.start()]).then(() => {})),
+      freeze: () => this.#run?.world.freeze(),
+      resume: () => this.#run?.world.resume(),
+    }
+  }
+
+  get #state(): BrokerState {
+    if (!this.#run) return 'down'
+    if (this.#run.world.isFrozen) return 'frozen'
+    return this.#run.served && this.waitsFor === undefined ? 'running' : 'starting'
+  }
+
   /** Starts the broker, unless it runs. Resolves when it accepts clients. */
   async start(): Promise<void> {
     this.#run ??= this.#begin()
@@ -101,6 +128,7 @@ export class ClusterNode {
     const run = this.#run
     this.#run = undefined
     if (run) {
+      run.world.resume()
       this.#stopping = run
       this.#ended = this.#close(run)
     }
@@ -129,6 +157,7 @@ export class ClusterNode {
         ...world,
         disk,
         peerNetwork,
+        outages: this.#options.outages,
         logger,
         pastTopics: this.#nodes.pastTopics,
       })

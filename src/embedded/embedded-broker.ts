@@ -9,14 +9,13 @@ import type { Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'
 import type { World } from '../base/world.ts'
 import type { Broker } from '../broker/broker.ts'
-import { handlers } from '../broker/handlers/index.ts'
+import { type Faults, injectorOf } from '../broker/faults/fault-injector.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import type { Services } from '../services/catalogue.ts'
 import { consoleUrlOf, httpScheme, parseEndpoint } from '../services/endpoints.ts'
 import { type BrokerOptions, configOf, newTopicsOf } from './broker-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
-import { FaultInjector, type Faults } from './faults/fault-injector.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
 import { Nodes } from './nodes.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
@@ -156,7 +155,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   /** The URL of the schema registry. Undefined if it is not served. */
   readonly registryAddress: string | undefined
   readonly env: Readonly<Record<string, string>>
-  readonly faults: FaultInjector
+  readonly faults: Faults
   readonly #consoleUrl: string | undefined
   readonly #broker: Broker
   readonly #actions: Actions
@@ -181,7 +180,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.clusterId = broker.clusterId
     this.env = envOf([this])
     broker.context.consumerObserver = nodes.consumers
-    this.faults = new FaultInjector(broker.context, handlers)
+    this.faults = injectorOf(broker.context)
     broker.context.gaps = shared.gaps
     this.#broker = broker
     this.#actions = actions

@@ -9,6 +9,7 @@ import { type Clock, pause } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { MemoryNetwork } from '../base/memory/memory-network.ts'
 import type { World } from '../base/world.ts'
+import { Outages } from '../services/outages.ts'
 import { newTopicsOf } from './broker-options.ts'
 import { ClusterNode } from './cluster-node.ts'
 import {
@@ -134,6 +135,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   readonly #members: ReadonlyMap<number, ClusterNode>
   readonly #topics: readonly NewTopic[]
   readonly #resets: Resets
+  readonly #outages: Outages
   readonly #keepsData: boolean
   readonly #cut = new Set<number>()
   #isClosed = false
@@ -150,6 +152,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     this.#topics = newTopicsOf(options)
     const gaps = new ResetGaps()
     this.#resets = new Resets({ nodes: this.nodes, topics: this.#topics, gaps, repair: () => this.#repair() })
+    this.#outages = new Outages(clock, () => Array.from(members.values(), node => node.controlled))
     this.#keepsData = options.dataDir !== undefined
     for (const id of nodeIds) {
       const configOf = (ports: NodePorts) => nodeConfigOf(options, { nodeId: id, nodeIds, ports, issued })
@@ -164,6 +167,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
         kv,
         gaps,
         authority,
+        outages: this.#outages,
         peers: this.#peers,
         configOf,
       }
@@ -247,6 +251,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#outages.clear()
     this.kv.close()
     const members = [...this.#members.values()]
     // The brokers end together, so there is nobody to whom they could hand over.
@@ -265,6 +270,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   #repair(): Promise<void> {
     this.heal()
+    this.#outages.clear()
     for (const { embedded } of this.#members.values()) embedded?.faults.clear()
     return this.start()
   }

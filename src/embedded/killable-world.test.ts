@@ -85,3 +85,23 @@ test('work of a killed process is refused for those who wait for it', async () =
   await waiting
   await expect(world.outlive(Promise.resolve('done'), error)).rejects.toThrow('killed')
 })
+
+test('a frozen process notices its timers and its bytes only when it resumes', async () => {
+  const world = new KillableWorld(nodeWorld())
+  const { seen, note } = witness()
+  const { address } = await world.network.listen(LOOPBACK, () => ({
+    ...silent,
+    data: bytes => void seen.push(String(bytes)),
+  }))
+  const connection = await nodeWorld().network.connect(address, () => silent)
+  world.clock.after(1, note('timer'), 'test')
+  const cancelled = world.clock.after(1, note('cancelled timer'), 'test')
+  world.freeze()
+  connection.send([Buffer.from('tea')])
+  await wait(30)
+  expect(seen).toEqual([])
+  cancelled.cancel()
+  world.resume()
+  await expect.poll(() => seen.toSorted()).toEqual(['tea', 'timer'])
+  await world.kill()
+})

@@ -5,12 +5,13 @@
  * - `kill` closes all timers, sockets, files and locks of the broker. What it has written stays.
  * - After that, the broker's code waits forever: no timer runs, and no operation of the disk or the network
  *   ends. So the broker can neither do anything nor report an error, and the garbage collector frees it.
+ * - Between `freeze` and `resume`, the broker notices nothing, as after SIGSTOP. Its connections stay open.
  */
 import type { Clock, Timer } from '../base/clock.ts'
 import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../base/disk.ts'
 import type { ReadDocument } from '../base/documents.ts'
 import type { HostProcess } from '../base/host-process.ts'
-import type { HttpServer } from '../base/http.ts'
+import type { HttpHandler, HttpServer } from '../base/http.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { Thread } from '../base/threads/thread.ts'
@@ -27,6 +28,29 @@ class Life {
   readonly #underWay = new Set<Promise<unknown>>()
   readonly #watchers = new Set<() => void>()
   #ending: Promise<void> | undefined
+  /** The events that wait while the process is frozen. Undefined if it is not. */
+  #missed: (() => void)[] | undefined
+
+  get isFrozen(): boolean {
+    return this.#missed !== undefined && !this.isOver
+  }
+
+  freeze(): void {
+    this.#missed ??= []
+  }
+
+  resume(): void {
+    const missed = this.#missed ?? []
+    this.#missed = undefined
+    for (const event of missed) this.deliver(event)
+  }
+
+  /** Lets the broker notice an event: now, when it resumes, or never if it was killed. */
+  deliver(event: () => void): void {
+    if (this.isOver) return
+    if (this.#missed) this.#missed.push(event)
+    else event()
+  }
 
   /** Notes something to close when the process is killed. Returns a function that removes the note. */
   hold(close: Close): () => void {
@@ -45,7 +69,7 @@ class Life {
       this.#underWay.add(operation)
       const end = (settle: () => void) => {
         this.#underWay.delete(operation)
-        if (!this.isOver) settle()
+        this.deliver(settle)
       }
       operation.then(
         result => end(() => resolve(result)),
@@ -104,7 +128,11 @@ export class KillableWorld implements World {
     this.network = new LifeNetwork(this.#life, network)
     this.http = {
       serve: (address, options) =>
-        this.#life.wait(async () => listenerOf(this.#life, await http.serve(address, options))),
+        this.#life.wait(async () => {
+          const handler: HttpHandler = request =>
+            new Promise(resolve => this.#life.deliver(() => resolve(options.handler(request))))
+          return listenerOf(this.#life, await http.serve(address, { ...options, handler }))
+        }),
     }
     this.readDocument = (url, limits) => this.#life.wait(() => readDocument(url, limits))
     this.host = host
@@ -114,6 +142,18 @@ export class KillableWorld implements World {
 
   get isKilled(): boolean {
     return this.#life.isOver
+  }
+
+  get isFrozen(): boolean {
+    return this.#life.isFrozen
+  }
+
+  freeze(): void {
+    this.#life.freeze()
+  }
+
+  resume(): void {
+    this.#life.resume()
   }
 
   /** Ends the process. Resolves when its files are closed, so that another process can open them. */
@@ -150,12 +190,14 @@ class LifeClock implements Clock {
 
   after(delayMs: number, run: () => void, tag: string): Timer {
     if (this.#life.isOver) return { cancel() {} }
+    let isCancelled = false
     const fire = () => {
       forget()
-      run()
+      if (!isCancelled) run()
     }
-    const timer = this.#clock.after(delayMs, fire, tag)
+    const timer = this.#clock.after(delayMs, () => this.#life.deliver(fire), tag)
     const cancel = () => {
+      isCancelled = true
       forget()
       timer.cancel()
     }
@@ -164,9 +206,7 @@ class LifeClock implements Clock {
   }
 
   soon(run: () => void): void {
-    this.#clock.soon(() => {
-      if (!this.#life.isOver) run()
-    })
+    this.#clock.soon(() => this.#life.deliver(run))
   }
 }
 
@@ -209,12 +249,21 @@ class LifeNetwork implements Network {
     if (life.isOver) connection.destroy()
     const events = life.isOver ? undefined : begin(connection)
     return {
-      secured: () => life.isOver || events?.secured?.(),
-      data: bytes => life.isOver || events?.data(bytes),
-      drain: () => life.isOver || events?.drain(),
+      secured: () => life.deliver(() => events?.secured?.()),
+      data(bytes) {
+        if (life.isOver) return
+        if (!life.isFrozen) return events?.data(bytes)
+        const copy = Buffer.from(bytes)
+        connection.pause()
+        life.deliver(() => {
+          connection.resume()
+          events?.data(copy)
+        })
+      },
+      drain: () => life.deliver(() => events?.drain()),
       close: () => {
         forget()
-        if (!life.isOver) events?.close()
+        life.deliver(() => events?.close())
       },
     }
   }

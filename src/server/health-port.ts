@@ -30,6 +30,10 @@ const TEXTS: Omit<PortTexts, 'isOpen'> = {
     `cannot listen on loggerhead.http.host=${host} with ${SETTING}=${port} (${isError(error) ? error.message : error}): choose another address, or port -1 for none`,
 }
 
+export function isMonitoringPath(path: string): boolean {
+  return MONITORING_PATH.test(path)
+}
+
 function openNoticeOf(config: Config, port: number): string {
   const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
   const hasConsole = config.table.has(CONSOLE_MODE) && config.anyValue(CONSOLE_MODE) !== 'off'
@@ -52,7 +56,7 @@ export function openHealthPort(
   const guarded = refuseCrossSite(routes, {
     hostNames,
     needsLogin: async () => needsLogin(running() ?? { config, settings: config }),
-    isMonitoringPath: path => MONITORING_PATH.test(path),
+    isMonitoringPath,
     pagePath: '/',
   })
   const texts = { ...TEXTS, isOpen: (bound: number) => openNoticeOf(config, bound) }

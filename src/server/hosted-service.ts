@@ -21,6 +21,7 @@ import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { registeredEndpoints } from '../services/endpoints.ts'
+import type { OutageControl } from '../services/outages.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
 import { json, statusOf } from '../services/router.ts'
 import {
@@ -45,6 +46,7 @@ export class HostedService {
   readonly #openThread: () => Thread
   readonly #readAsset: ServiceHost['readAsset']
   readonly #pastTopics: PastTopics
+  readonly #outages: OutageControl | undefined
   readonly #siblings: Siblings
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
@@ -56,7 +58,7 @@ export class HostedService {
   /** `broker` resolves when the broker has started. */
   constructor(
     definition: ServiceDefinition,
-    options: StartOptions & { pastTopics?: PastTopics },
+    options: StartOptions & { pastTopics?: PastTopics; outages?: OutageControl | undefined },
     broker: Promise<Broker>,
     siblings: Siblings,
   ) {
@@ -72,6 +74,7 @@ export class HostedService {
     this.#siblings = siblings
     this.#openThread = options.openThread ?? (() => SAME_THREAD)
     this.#readAsset = options.readAsset ?? (async () => undefined)
+    this.#outages = options.outages
     this.#pastTopics = options.pastTopics ?? new PastTopics()
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
@@ -198,6 +201,7 @@ export class HostedService {
       ...this.#context,
       ...this.#siblings,
       openThread: this.#openThread,
+      outages: this.#outages,
       pastTopics: this.#pastTopics,
       readAsset: this.#readAsset,
       sharedLog: () => this.sharedLog(),

@@ -15,6 +15,7 @@ import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
 import { SERVICES } from '../services/index.ts'
+import type { OutageControl } from '../services/outages.ts'
 import { json } from '../services/router.ts'
 import type { PastTopics, Service } from '../services/service.ts'
 import { authorizeMetrics } from './authentication.ts'
@@ -31,8 +32,8 @@ export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
   services?: Services
   /** By default, the broker has its own. */
   pastTopics?: PastTopics
-  /** Whether the broker is part of another program; see `findObstacle`. */
-  isEmbedded?: boolean
+  /** The control that the console gets over the brokers of a local cluster. */
+  outages?: OutageControl | undefined
   /** Called when the broker has locked its data folders, before it recovers them. */
   onLocked?(): void
 }

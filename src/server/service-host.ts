@@ -19,7 +19,7 @@ export type Siblings = Pick<ServiceHost, 'requireReach' | 'schemas'>
 export function serviceHostOf(
   name: string,
   shared: ServiceContext<never> &
-    Pick<ServiceHost, 'openThread' | 'pastTopics' | 'readAsset' | 'sharedLog'> &
+    Pick<ServiceHost, 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog'> &
     Siblings,
   broker: Broker,
   port: Port | undefined,
@@ -32,6 +32,7 @@ export function serviceHostOf(
     membership: membershipOf(broker, port),
     insight: broker.insight,
     turnBudget: context.turnBudget,
+    allowsFaults: broker.allowsFaults,
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: request => authenticateAsListener(request, authenticator),
     sessions: sessionsOf(name, authenticator),

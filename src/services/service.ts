@@ -31,6 +31,7 @@ import type { Readiness } from '../cluster/readiness.ts'
 import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { Endpoint } from './endpoints.ts'
+import type { OutageControl } from './outages.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
 import type { SchemaAccess } from './schema-access.ts'
 
@@ -139,6 +140,10 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly membership: Membership
   /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
   readonly insight: Pick<Insight, 'ask' | 'askAll'>
+  /** Whether the broker runs in development mode, or is embedded. */
+  readonly allowsFaults: boolean
+  /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
+  readonly outages: OutageControl | undefined
   readonly pastTopics: PastTopics
   /** The time in a turn of the event loop that all long loops of the broker share. */
   readonly turnBudget: TurnBudget

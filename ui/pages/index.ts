@@ -75,4 +75,9 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     menu: { section: 'Operations', title: 'Access', icon: 'access' },
     load: () => import('./access/access.tsx'),
   },
+  faults: {
+    menu: { section: 'Operations', title: 'Faults', icon: 'faults' },
+    needs: 'GET /faults',
+    load: () => import('./faults/index.tsx'),
+  },
 }

@@ -34,6 +34,8 @@ export interface ChildProgram {
   stop(): void
   /** Ends the program immediately. */
   kill(): void
+  /** Halts the program, or lets it go on. Undefined on Windows, which has no signal for that. */
+  readonly setFrozen?: ((isFrozen: boolean) => void) | undefined
 }
 
 /** Starts this command again, with other arguments. `env` is added to the environment of this process. */
@@ -70,6 +72,10 @@ export function startOwnCommand(
       if (child.connected) child.disconnect()
     },
     kill: () => void child.kill('SIGKILL'),
+    setFrozen:
+      process.platform === 'win32'
+        ? undefined
+        : isFrozen => void child.kill(isFrozen ? 'SIGSTOP' : 'SIGCONT'),
   }
 }
 

@@ -13,6 +13,7 @@ export interface Parts {
   health(): readonly HealthCheck[]
   readonly engines: StateEngines
   readonly housekeeping: Housekeeping
+  readonly allowsFaults: boolean
 }
 
 /**

@@ -7,6 +7,7 @@
 
 import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'
+import { addFault, faultChoices, faults, removeFaults } from './faults.ts'
 import { groupList, groupOffsets } from './group-lists.ts'
 import { rebalancedGroups, rebalances } from './rebalances.ts'
 import { recordCopy, replicaNodes } from './record-copy.ts'
@@ -20,6 +21,10 @@ import type { View } from './view.ts'
 import { watchers } from './watchers.ts'
 
 export const VIEWS = {
+  addFault,
+  faultChoices,
+  faults,
+  removeFaults,
   /** Shows that the broker answers. */
   ping: () => null,
   summary,

@@ -42,6 +42,8 @@ interface StartOptions extends ConfigOptions, LogOptions {
   detached?: string
   /** Whether `--nodes` or `--workers` has started this process, and wants to hear when it is ready. */
   supervised?: boolean
+  /** Whether the supervisor lets the console kill and freeze its nodes. */
+  outages?: boolean
   /** Settings that this process has chosen, and not the user. */
   default: ConfigOptions['set']
 }
@@ -88,6 +90,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--json', 'log JSON lines (the default elsewhere)')
     .addOption(new Option('--detached <log>').hideHelp())
     .addOption(new Option('--supervised').hideHelp())
+    .addOption(new Option('--outages').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
     .action(async (options: StartOptions) => {
       const { nodes, workers, detach, detached, logFile, timeout } = options
@@ -132,7 +135,10 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   const isLocal = isSupervised && (!config.quorum || areAllLocal(config.quorum))
   const disk = isLocal && skipsSyncsLocally(config) ? new UnsyncedDisk(world.disk) : world.disk
   const onLocked = () => lifecycle.serve(world, folder)
-  const served = await startServedBroker({ config, logger, ...world, disk, onLocked })
+  const outages = options.outages
+    ? (await import('../local-cluster/outage-channel.ts')).outagesOfSupervisor()
+    : undefined
+  const served = await startServedBroker({ config, logger, ...world, disk, outages, onLocked })
     .catch(error => {
       if (hasCode(error, 'EADDRINUSE') || error instanceof LockedError) held.drop()
       throw error

@@ -251,6 +251,8 @@ test('workers share a host and a port for metrics, and one can go after it was r
   const three = start(3)
   const ready = await three.find('ready')
   const cli = cliOf(ready)
+  const page = await fetch(/console: (\S+);/.exec(ready.text)![1]!)
+  expect(await page.text()).toContain('<title>Loggerhead')
   await cli('topic create orders -p 3')
   for (const partition of [0, 1, 2]) await cli(`produce orders -p ${partition}`, `to ${partition}\n`)
   expect((await cli('consume orders --group billing --exit')).lines).toHaveLength(3)

@@ -16,6 +16,7 @@ import type { World } from '../../base/world.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { consoleUrlOf } from '../../services/endpoints.ts'
+import { Outages } from '../../services/outages.ts'
 import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
 import { explain } from '../failure.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
@@ -35,6 +36,7 @@ import { openClusterFolder, requireNoSingleBroker } from './cluster-folder.ts'
 import { replaceTakenPorts } from './default-ports.ts'
 import { type Lineup, nodesLineup, workersLineup } from './lineup.ts'
 import { nodeArguments, nodeFolders, parseNodes } from './node-settings.ts'
+import { answerNode, type OutageQuestion } from './outage-channel.ts'
 import {
   type NodePlaces,
   type NodeProcess,
@@ -75,7 +77,11 @@ export async function startCluster(
   const lifecycle = new Lifecycle({ nodes, log: options.detached })
   const world = nodeWorld()
   const lineup = await (workers === undefined ? nodesLineup : workersLineup)(nodes, options, world)
-  const { config, log, startNode, channels } = await prepare(options, lineup, world)
+  const nodeIds = numbersOf(nodes).map(number => lineup.firstId + number - 1)
+  const outages: Outages = new Outages(world.clock, () =>
+    nodeIds.map(nodeId => supervisor.controlled(nodeId)),
+  )
+  const { config, log, startNode, channels } = await prepare(options, lineup, world, outages)
   const { logger, held } = log
   const { disk, clock } = world
   const folder = disk.absolute(config.logDirs[0]!)
@@ -93,7 +99,6 @@ export async function startCluster(
   const interrupted = lifecycle.stopRequested(logger).finally(() => held.release())
   // If all nodes have ended, only the timers for their next start keep this process alive.
   const restarts = new NodeClock({ keepsAlive: true })
-  const nodeIds = numbersOf(nodes).map(number => lineup.firstId + number - 1)
   const supervisor = new Supervisor({ nodeIds, startNode, clock: restarts, logger })
   // A second signal ends this process at once. The nodes end first, so that their folder can be removed.
   process.prependOnceListener('exit', () => supervisor.kill())
@@ -108,6 +113,7 @@ export async function startCluster(
   })
   const refusal = await Promise.race([interrupted, supervisor.refused, lost.promise])
   stopping.abort()
+  outages.clear()
   await supervisor.stop()
   await port?.close()
   watch.stop()
@@ -134,7 +140,7 @@ function announce(
 }
 
 /** Checks the settings, the folder and the ports, and returns a function that starts a node. */
-async function prepare(options: ClusterOptions, lineup: Lineup, world: World) {
+async function prepare(options: ClusterOptions, lineup: Lineup, world: World, outages: Outages) {
   const { kind, count, firstId, isWhole } = lineup
   const { host: _host, port: _port, ...others } = options
   const first = withSettings(others, lineup.clusterSettings(1), `--${kind}`)
@@ -169,14 +175,17 @@ async function prepare(options: ClusterOptions, lineup: Lineup, world: World) {
       ...(kind === 'workers' && { 'loggerhead.http.port': -1 }),
     }
     const args = ['start', '--supervised', '--json', ...nodeArguments(options, config, settings)]
+    if (kind === 'nodes' && config.value('loggerhead.dev')) args.push('--outages')
     const channel = new WorkerChannel(question => program.send(question), world.clock)
     const program = startOwnCommand(args, env, {
       output: line => log.write(nodeLine(nodeId, line, log)),
       error: reports.complain,
-      message: message =>
-        'type' in (message as object)
-          ? channel.receive(message as WorkerMessage)
-          : reports.ready(message as NodePlaces),
+      message(received) {
+        const message = received as NodePlaces | WorkerMessage | OutageQuestion
+        if (!('type' in message)) reports.ready(message)
+        else if (message.type === 'outages') void answerNode(outages, message).then(program.send)
+        else channel.receive(message)
+      },
     })
     channels.set(nodeId, channel)
     void program.ended.then(() => channel.close())

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { type Logger, silentLogger } from '../../base/logger.ts'
+import { type BrokerAction, FAULT_LIFETIME_MS, Outages } from '../../services/outages.ts'
 import { type NodeReports, Supervisor } from './supervisor.ts'
 
 /** The process of a node, which ends only when the test says so. */
@@ -10,6 +11,7 @@ class FakeNode {
   end!: (code: number | null, signal?: string | null) => void
   stops = 0
   kills = 0
+  isFrozen = false
 
   constructor(reports: NodeReports) {
     this.reports = reports
@@ -25,6 +27,10 @@ class FakeNode {
   stop(): void {
     this.stops++
     this.end(0)
+  }
+
+  setFrozen(isFrozen: boolean): void {
+    this.isFrozen = isFrozen
   }
 
   kill(): void {
@@ -135,4 +141,57 @@ test('killing ends all processes at once', () => {
   const { supervisor, node } = supervise([1, 2])
   supervisor.kill()
   expect([node(1).kills, node(2).kills]).toEqual([1, 1])
+})
+
+/** Returns three nodes that are ready, with the console's control over them. */
+function withOutages() {
+  const scene = supervise()
+  const { supervisor, clock, node } = scene
+  for (const id of [1, 2, 3]) node(id).beReady(9091 + id)
+  const outages = new Outages(clock, () => [1, 2, 3].map(id => supervisor.controlled(id)))
+  const act = (action: BrokerAction, nodeId: number, delayMs = 0) =>
+    outages.request({ nodeId, action, delayMs })
+  return { ...scene, outages, act, states: async () => (await outages.list()).map(({ state }) => state) }
+}
+
+test('a node that the console has killed or frozen comes back after five minutes, and no earlier', async () => {
+  const { act, clock, node, starts, states } = withOutages()
+  await act('kill', 1)
+  node(1).end(null, 'SIGKILL')
+  await act('freeze', 2)
+  await clock.advance(FAULT_LIFETIME_MS - 1)
+  expect([node(1).kills, starts(1), node(2).isFrozen]).toEqual([1, 1, true])
+  expect(await states()).toEqual(['down', 'frozen', 'running'])
+  await clock.advance(1)
+  expect([starts(1), node(2).isFrozen]).toEqual([2, false])
+  expect(await states()).toEqual(['starting', 'running', 'running'])
+})
+
+test('a restart stops a node gracefully, and starts it at once', async () => {
+  const { act, clock, node, starts, log } = withOutages()
+  const first = node(1)
+  await act('restart', 1)
+  await clock.advance(0)
+  expect([first.stops, starts(1), log]).toEqual([1, 2, []])
+})
+
+test('the last node keeps running, even if two actions wait at the same time', async () => {
+  const { act, clock, states } = withOutages()
+  await act('freeze', 1)
+  await Promise.all([act('freeze', 2, 300), act('freeze', 3, 300)])
+  await clock.advance(300)
+  expect(await states()).toEqual(['frozen', 'frozen', 'running'])
+  await expect(act('kill', 3)).rejects.toThrow('broker 3 is the last one that runs')
+  await expect(act('start', 1)).rejects.toThrow('cannot start broker 1, because it is frozen')
+})
+
+test('a stop does not wait for the end of an outage', async () => {
+  const { act, clock, node, outages, starts, supervisor } = withOutages()
+  await act('kill', 1)
+  node(1).end(null, 'SIGKILL')
+  await act('freeze', 2)
+  await clock.advance(0)
+  outages.clear()
+  await supervisor.stop()
+  expect([starts(1), node(2).isFrozen, clock.timers]).toEqual([1, false, 0])
 })

@@ -2,13 +2,14 @@
  * Keeps the nodes of a cluster running on this machine, one process for each node.
  *
  * - If a node ends, the supervisor starts it again. The time between two starts grows while the node does not
- *   run for long.
+ *   run for long. A node that a user of the console has killed stays down until `Outages` starts it.
  * - If a node refuses to start before the cluster was ready, for example because its port is in use, all
  *   nodes are stopped. Trying again would not help, and the user is still there to read the reason.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address } from '../../base/network.ts'
+import type { BrokerState, ControlledBroker } from '../../services/outages.ts'
 
 /** The addresses of a node that is ready. */
 export interface NodePlaces {
@@ -29,6 +30,7 @@ export interface NodeProcess {
   readonly ended: Promise<{ readonly code: number | null; readonly signal: string | null }>
   stop(): void
   kill(): void
+  readonly setFrozen?: ((isFrozen: boolean) => void) | undefined
 }
 
 export interface SupervisorOptions {
@@ -61,6 +63,9 @@ export class Supervisor {
   readonly #processes = new Map<number, NodeProcess>()
   /** Functions that end the pauses before the next start of a node. */
   readonly #pauses = new Set<() => void>()
+  readonly #states = new Map<number, BrokerState>()
+  /** The nodes that were ended on purpose. Each starts again when its promise resolves. */
+  readonly #holds = new Map<number, PromiseWithResolvers<void>>()
   readonly #runs: readonly Promise<void>[]
   #reportReady!: (places: readonly NodePlaces[]) => void
   #reportRefusal!: (refusal: Refusal) => void
@@ -79,8 +84,36 @@ export class Supervisor {
 
   /** The addresses of the nodes that run now. */
   get places(): NodePlaces[] {
-    const running = this.#options.nodeIds.filter(nodeId => this.#processes.has(nodeId))
+    const running = this.#options.nodeIds.filter(nodeId => this.#states.get(nodeId) === 'running')
     return running.flatMap(nodeId => this.#places.get(nodeId) ?? [])
+  }
+
+  /** Returns a node as the console controls it. */
+  controlled(nodeId: number): ControlledBroker {
+    const node = this.#processes.get(nodeId)
+    const enter = (state: BrokerState, act: () => void) => () => {
+      this.#states.set(nodeId, state)
+      act()
+    }
+    const hold = () => this.#holds.set(nodeId, Promise.withResolvers())
+    const release = () => this.#holds.get(nodeId)?.resolve()
+    return {
+      nodeId,
+      state: this.#states.get(nodeId) ?? 'starting',
+      consolePort: this.#places.get(nodeId)?.http[0]?.port,
+      kill: enter('down', () => {
+        hold()
+        node?.kill()
+      }),
+      start: enter('starting', release),
+      restart: enter('starting', () => {
+        hold()
+        release()
+        node?.stop()
+      }),
+      freeze: node?.setFrozen && enter('frozen', () => node.setFrozen!(true)),
+      resume: node?.setFrozen && enter('running', () => node.setFrozen!(false)),
+    }
   }
 
   /** Stops all nodes gracefully. Resolves when their processes have ended. */
@@ -88,6 +121,7 @@ export class Supervisor {
     this.#isStopping = true
     for (const node of this.#processes.values()) node.stop()
     for (const end of this.#pauses) end()
+    for (const hold of this.#holds.values()) hold.resolve()
     await Promise.all(this.#runs)
   }
 
@@ -104,6 +138,12 @@ export class Supervisor {
       const startedAt = clock.mono()
       const end = await this.#runOnce(nodeId)
       if (this.#isStopping || end === 'refused') return
+      if (this.#holds.has(nodeId)) {
+        await this.#holds.get(nodeId)!.promise
+        this.#holds.delete(nodeId)
+        continue
+      }
+      this.#states.set(nodeId, 'starting')
       if (clock.mono() - startedAt > STEADY_MS) pauseMs = PAUSE_MIN_MS
       const fields = { event: 'node-ended', node: nodeId, pauseMs }
       logger.warn(fields, `node ${nodeId} has ended (${end}); it starts again in ${pauseMs / 1_000} s`)
@@ -151,6 +191,7 @@ export class Supervisor {
     const wasReady = this.#wasReady
     const isKnown = this.#places.has(nodeId)
     this.#places.set(nodeId, places)
+    this.#states.set(nodeId, 'running')
     if (isKnown) {
       this.#options.logger.info({ event: 'node-ready', node: nodeId }, `node ${nodeId} is ready again`)
     }

@@ -5,8 +5,9 @@
  * A worker checks the rights of the client itself, with the client's own address.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { HttpHandler, HttpRequest } from '../../base/http.ts'
+import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http.ts'
 import { NO_BODY, responseTo } from '../../base/http-exchange.ts'
+import type { ProxyMessage, WorkerProxy } from './worker-proxy.ts'
 
 /** A response of a worker. */
 export interface Answer {
@@ -24,6 +25,7 @@ export interface Question extends Pick<HttpRequest, 'method' | 'url' | 'clientHo
 /** A message of a worker. The first one says that it listens. */
 export type WorkerMessage =
   | { readonly type: 'listens' }
+  | ProxyMessage
   | ({ readonly type: 'answer'; readonly id: number } & Answer)
 
 /** Time after which a worker counts as hanging. Prometheus waits for ten seconds. */
@@ -33,7 +35,14 @@ const PATIENCE_MS = 5_000
 export function answerSupervisor(handler: HttpHandler): void {
   // The supervisor may close the channel at any moment.
   const send = (message: WorkerMessage) => process.connected && process.send?.(message, () => {})
-  process.on('message', async ({ id, authorization, ...question }: Question) => {
+  let proxy: Promise<WorkerProxy> | undefined
+  process.on('message', async (message: Question | ProxyMessage | { type: 'outages' }) => {
+    if ('type' in message) {
+      if (message.type !== 'proxy') return
+      proxy ??= import('./worker-proxy.ts').then(({ WorkerProxy }) => new WorkerProxy(send, handler))
+      return (await proxy).receive(message)
+    }
+    const { id, authorization, ...question } = message
     const header = (name: string) => (name === 'authorization' ? authorization : undefined)
     const request = { ...question, header, body: NO_BODY, signal: new AbortController().signal }
     const { status, headers, body = '' } = await handler(request).catch(responseTo)
@@ -44,13 +53,14 @@ export function answerSupervisor(handler: HttpHandler): void {
 
 /** The supervisor's end of the channel to one process. */
 export class WorkerChannel {
-  readonly #send: (question: Question) => void
+  readonly #send: (message: Question | ProxyMessage) => void
   readonly #clock: Clock
   readonly #waiting = new Map<number, (answer: Answer | 'starting' | 'hanging') => void>()
+  #proxy: WorkerProxy | undefined
   #listens = false
   #lastId = 0
 
-  constructor(send: (question: Question) => void, clock: Clock) {
+  constructor(send: (message: Question | ProxyMessage) => void, clock: Clock) {
     this.#send = send
     this.#clock = clock
   }
@@ -69,14 +79,23 @@ export class WorkerChannel {
     return answer
   }
 
+  /** Passes on a request with its body, and streams the response. Undefined while the worker starts. */
+  async forward(request: HttpRequest): Promise<HttpResponse | undefined> {
+    const { WorkerProxy } = await import('./worker-proxy.ts')
+    this.#proxy ??= new WorkerProxy(this.#send)
+    return this.#listens ? this.#proxy.forward(request) : undefined
+  }
+
   receive(message: WorkerMessage): void {
     if (message.type === 'listens') this.#listens = true
+    else if (message.type === 'proxy') this.#proxy?.receive(message)
     else this.#waiting.get(message.id)?.(message)
   }
 
   /** Called when the process has ended. The supervisor starts another one. */
   close(): void {
     this.#listens = false
+    this.#proxy?.close()
     for (const resolve of this.#waiting.values()) resolve('starting')
   }
 }

@@ -12,7 +12,7 @@ async function get(url: string, ...workers: Worker[]) {
   const clock = new ManualClock()
   const channelTo = (worker: Worker) => {
     const channel: WorkerChannel = new WorkerChannel(question => {
-      if (typeof worker === 'string') return
+      if (typeof worker === 'string' || 'type' in question) return
       channel.receive({
         type: 'answer',
         id: question.id,

@@ -6,20 +6,20 @@
  *     /health/ready   200 if all workers are ready, so that a rollout goes on host by host
  *     /metrics        the metrics of all workers that run, each with the label `worker`
  *
- * The first worker answers all other paths.
+ * The first worker answers all other paths, such as those of the console.
  */
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { hostNamesOf } from '../../server/cross-site.ts'
-import { openHealthPort } from '../../server/health-port.ts'
+import { isMonitoringPath, openHealthPort } from '../../server/health-port.ts'
 import type { OpenPort } from '../../server/port.ts'
 import { json } from '../../services/router.ts'
 import type { Answer, WorkerChannel } from './worker-channel.ts'
 
 /** The channel to the newest process of each worker, by `node.id`. */
-type Channels = ReadonlyMap<number, Pick<WorkerChannel, 'ask'>>
+type Channels = ReadonlyMap<number, Pick<WorkerChannel, 'ask' | 'forward'>>
 
 /** Opens `loggerhead.http.port`. */
 export function openWorkersPort(
@@ -41,7 +41,11 @@ export function workerRoutes(channels: Channels): HttpHandler {
     const path = request.method === 'GET' || request.method === 'HEAD' ? request.url.split('?', 1)[0] : ''
     if (path === '/metrics') return metricsOf(channels, request)
     if (path === '/health/live' || path === '/health/ready') return healthOf(channels, request, path)
-    const answer = (await channels.values().next().value?.ask(request)) ?? 'starting'
+    const first = channels.values().next().value
+    // A probe must fail in time if the worker hangs, and the console needs bodies and streams.
+    if (!isMonitoringPath(request.url.split('?', 1)[0]!))
+      return (await first?.forward(request)) ?? json(503, { status: 'starting' })
+    const answer = (await first?.ask(request)) ?? 'starting'
     return typeof answer === 'string' ? json(503, { status: answer }) : responseOf(answer)
   }
 }

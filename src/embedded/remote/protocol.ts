@@ -12,11 +12,11 @@
  *     → { "release": 7 }
  */
 
+import type { Fault } from '../../broker/faults/fault.ts'
+import type { Faults } from '../../broker/faults/fault-injector.ts'
 import type { Contents } from '../contents.ts'
 import type { EmbeddedBroker } from '../embedded-broker.ts'
 import type { EmbeddedCluster } from '../embedded-cluster.ts'
-import type { Fault } from '../faults/fault.ts'
-import type { Faults } from '../faults/fault-injector.ts'
 import type { KvInteractiveTransaction } from '../kv/interactive.ts'
 import type { KeyValues } from '../kv/key-values.ts'
 import type { KvLease } from '../kv/lease.ts'

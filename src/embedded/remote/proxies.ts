@@ -4,9 +4,9 @@
  */
 import { refuse } from '../../base/arguments.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { Fault } from '../../broker/faults/fault.ts'
 import { encodeRecord, type NewRecord } from '../../protocol/new-record.ts'
 import type { EmbeddedBroker } from '../embedded-broker.ts'
-import type { Fault } from '../faults/fault.ts'
 import type { KvKeys } from '../kv/entry.ts'
 import type { KeyValues } from '../kv/key-values.ts'
 import type { KvLease } from '../kv/lease.ts'

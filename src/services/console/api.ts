@@ -18,7 +18,7 @@ import { authenticate } from './sessions.ts'
 
 const PREFIX = '/api/v1'
 /** The fields of an input that name what is changed. The others may have passwords or records. */
-const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'key', 'user', 'broker']
+const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'key', 'user', 'broker', 'action']
 /** With `Basic`, a browser would ask for the password, and send it with the requests of any page. */
 const CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 /** The interval at which a stream checks its login again. */

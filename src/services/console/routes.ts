@@ -4,6 +4,7 @@ import { groupRoutes } from './admin/groups.ts'
 import { overviewRoutes } from './admin/overview.ts'
 import { resetRoutes } from './admin/resets.ts'
 import { topicRoutes } from './admin/topics.ts'
+import { faultRoutes } from './faults/faults.ts'
 import { keyRoutes } from './keys/keys.ts'
 import { storeRoutes } from './keys/store-state.ts'
 import { liveRoutes } from './live.ts'
@@ -32,6 +33,7 @@ export const ROUTES = {
   ...clientRoutes,
   ...clusterRoutes,
   ...refusalRoutes,
+  ...faultRoutes,
   ...liveRoutes,
   ...openApiRoutes,
   ...rebalanceRoutes,

@@ -4,7 +4,9 @@
  * Logs of millions of records differ only in their last few. So the scale covers the records of the last
  * seconds and those that some replica lacks, and no more.
  */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { BrokerControls } from '../../parts/broker-controls.tsx'
 import { formatCount, plural } from '../../parts/format.ts'
 import { Badge } from '../../parts/layout.tsx'
 import { type Answer, type Group, roleOf, type State, stateOf } from './story.ts'
@@ -99,7 +101,7 @@ function Lane({ answer, group, logs }: { answer: Answer; group: Group; logs: Log
         <span class="raft-vote muted">
           {state ? voteOf(state, nodeId) : absenceOf(answer, last, logs.end)}
         </span>
-        {/* BrokerControls */}
+        <BrokerControls nodeId={nodeId} />
       </div>
       <Bar state={last} scale={logs.scale} />
       {last && (

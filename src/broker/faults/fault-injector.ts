@@ -14,26 +14,20 @@
  */
 
 import { isPromise } from '../../base/built-ins.ts'
+import type { Timer } from '../../base/clock.ts'
 import { suggestion } from '../../base/close-names.ts'
-import type {
-  AnyBody,
-  BrokerContext,
-  Call,
-  Interceptor,
-  PendingResponse,
-  Session,
-} from '../../broker/context.ts'
-import { depthOf } from '../../broker/requests/error-depth.ts'
-import type { Handler } from '../../broker/requests/handler.ts'
-import { isNamed, putIn, type Refusal, takeOut, writeOver } from '../../broker/requests/refusal.ts'
-import { type ResponseShape, responseShape } from '../../broker/requests/response-shape.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
+import type { AnyBody, BrokerContext, Call, Interceptor, PendingResponse, Session } from '../context.ts'
+import { handlers } from '../handlers/index.ts'
+import { depthOf } from '../requests/error-depth.ts'
+import { isNamed, putIn, type Refusal, takeOut, writeOver } from '../requests/refusal.ts'
+import { type ResponseShape, responseShape } from '../requests/response-shape.ts'
 import type { ApiName } from './api-name.ts'
-import { type Effect, type Fault, type FaultOptions, LiveFault } from './fault.ts'
+import { type Effect, type Fault, type FaultOptions, type InternalFaultOptions, LiveFault } from './fault.ts'
 import { hasShareSession, shareResponseTo, withSessionPartitions } from './share-faults.ts'
 
 /** Sets faults for the APIs of a broker. */
@@ -80,10 +74,18 @@ class DroppedConnection extends Error {
   override name = 'DroppedConnection'
 }
 
+const injectors = new WeakMap<BrokerContext, FaultInjector>()
+
+/** Returns the only injector of a broker, which a program and the console share. */
+export function injectorOf(broker: BrokerContext): FaultInjector {
+  if (!injectors.has(broker)) injectors.set(broker, new FaultInjector(broker))
+  return injectors.get(broker)!
+}
+
 /** The faults of one broker. The injector intercepts requests only while there are faults. */
-export class FaultInjector implements Faults, Interceptor {
+class FaultInjector implements Faults, Interceptor {
   readonly #broker: BrokerContext
-  readonly #apis: ReadonlyMap<string, AnyApi>
+  readonly #apis = new Map<string, AnyApi>(handlers.map(({ api }) => [api.name, api]))
   readonly #shapes = new Map<AnyApi, ResponseShape[]>()
   #faults: readonly LiveFault[] = []
   /**
@@ -94,26 +96,51 @@ export class FaultInjector implements Faults, Interceptor {
   /** Faults that are delaying a request now, including those that no longer apply to new requests. */
   readonly #delaying = new Set<LiveFault>()
 
-  constructor(broker: BrokerContext, handlers: readonly Handler[]) {
+  constructor(broker: BrokerContext) {
     this.#broker = broker
-    this.#apis = new Map(handlers.map(({ api }) => [api.name, api]))
   }
 
   error(api: ApiName, error: ErrorName, options: FaultOptions = {}): Fault {
-    if (!Object.hasOwn(ErrorCode, error)) {
-      // kafkajs still has the name that Kafka gave up in version 2.6.
-      const meant = `${error}`.replace('NOT_LEADER_FOR_PARTITION', 'NOT_LEADER_OR_FOLLOWER')
-      throw new TypeError(`Kafka has no error ${error}${suggestion(meant, Object.keys(ErrorCode))}`)
-    }
-    return this.#add(api, { kind: 'error', error }, options)
+    return this.add(api, { kind: 'error', error }, options)
   }
 
   delay(api: ApiName, ms: number, options: FaultOptions = {}): Fault {
-    return this.#add(api, { kind: 'delay', ms }, options)
+    return this.add(api, { kind: 'delay', ms }, options)
   }
 
   disconnect(api: ApiName, options: FaultOptions = {}): Fault {
-    return this.#add(api, { kind: 'disconnect' }, options)
+    return this.add(api, { kind: 'disconnect' }, options)
+  }
+
+  /** Throws a `TypeError` if the broker cannot have this fault. */
+  add(name: ApiName, effect: Effect, options: InternalFaultOptions): LiveFault {
+    if (effect.kind === 'error') requireKnownError(effect.error)
+    const api = this.#apis.get(name)
+    if (!api) throw new TypeError(`Loggerhead does not support ${name}, so it cannot have faults`)
+    const shape = this.#shapeOf(api, api.versions[1])
+    for (const subject of ['topic', 'partition'] as const) {
+      if (options[subject] === undefined || depthOf(shape, subject) !== undefined) continue
+      throw new TypeError(`${name} has no errors for single ${subject}s: leave out \`${subject}\``)
+    }
+    const findTopicName = (topicId: string) => this.#broker.cluster.metadata.findTopicById(topicId)?.name
+    const fault = new LiveFault(api, effect, options, findTopicName, ended => {
+      expiry?.cancel()
+      this.#faults = this.#faults.filter(other => other !== ended)
+      this.#install()
+    })
+    const { lifetimeMs } = options
+    const expiry: Timer | undefined =
+      lifetimeMs === undefined
+        ? undefined
+        : this.#broker.clock.after(lifetimeMs, () => fault.remove(), 'fault-expiry')
+    this.#faults = [...this.#faults, fault]
+    this.#install()
+    return fault
+  }
+
+  /** Returns whether a fault still applies to new requests. */
+  has(fault: LiveFault): boolean {
+    return this.#faults.includes(fault)
   }
 
   clear(): void {
@@ -128,24 +155,6 @@ export class FaultInjector implements Faults, Interceptor {
     const active = this.#faults.filter(fault => fault.api === api && fault.appliesTo(request, context, shape))
     if (active.length === 0 && !this.#turns.has(context.session)) return call.handle(request)
     return this.#serveWithFaults({ ...call, request }, active, shape)
-  }
-
-  #add(name: ApiName, effect: Effect, options: FaultOptions): Fault {
-    const api = this.#apis.get(name)
-    if (!api) throw new TypeError(`Loggerhead does not support ${name}, so it cannot have faults`)
-    const shape = this.#shapeOf(api, api.versions[1])
-    for (const subject of ['topic', 'partition'] as const) {
-      if (options[subject] === undefined || depthOf(shape, subject) !== undefined) continue
-      throw new TypeError(`${name} has no errors for single ${subject}s: leave out \`${subject}\``)
-    }
-    const findTopicName = (topicId: string) => this.#broker.cluster.metadata.findTopicById(topicId)?.name
-    const fault = new LiveFault(api, effect, options, findTopicName, ended => {
-      this.#faults = this.#faults.filter(other => other !== ended)
-      this.#install()
-    })
-    this.#faults = [...this.#faults, fault]
-    this.#install()
-    return fault
   }
 
   #install(): void {
@@ -234,6 +243,14 @@ export class FaultInjector implements Faults, Interceptor {
       await fault.hold(fault.effect.ms, session, this.#broker.clock)
       if (!fault.isHolding) this.#delaying.delete(fault)
     }
+  }
+}
+
+function requireKnownError(error: string): void {
+  if (!Object.hasOwn(ErrorCode, error)) {
+    // kafkajs still has the name that Kafka gave up in version 2.6.
+    const meant = `${error}`.replace('NOT_LEADER_FOR_PARTITION', 'NOT_LEADER_OR_FOLLOWER')
+    throw new TypeError(`Kafka has no error ${error}${suggestion(meant, Object.keys(ErrorCode))}`)
   }
 }
 

@@ -1,11 +1,12 @@
 /** One fault: what it does, which requests it applies to, and how often it has been applied. */
 import type { Clock } from '../../base/clock.ts'
-import type { AnyBody, RequestContext, Session } from '../../broker/context.ts'
-import { errorDepth } from '../../broker/requests/error-depth.ts'
-import { isAbout, type Part, type Refusal } from '../../broker/requests/refusal.ts'
-import type { ResponseShape } from '../../broker/requests/response-shape.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
+import type { AnyBody, RequestContext, Session } from '../context.ts'
+import { errorDepth } from '../requests/error-depth.ts'
+import { isAbout, type Part, type Refusal } from '../requests/refusal.ts'
+import type { ResponseShape } from '../requests/response-shape.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
 
 /** Restricts a fault to certain requests. */
 export interface FaultOptions {
@@ -27,6 +28,14 @@ export interface FaultOptions {
    * and the fault applies to its response.
    */
   when?: 'before' | 'after'
+}
+
+/** The options of a fault, with those that only the console uses. */
+export interface InternalFaultOptions extends FaultOptions {
+  /** The time after which the fault removes itself. */
+  lifetimeMs?: number
+  /** Whether the console's own requests pass, so that it can show what the fault does to others. */
+  sparesConsole?: boolean
 }
 
 /** A fault that a program has added to its broker. */
@@ -51,7 +60,7 @@ export class LiveFault implements Fault {
   /** Whether the fault is restricted to a topic or a partition. */
   readonly isRestricted: boolean
   hits = 0
-  readonly #options: FaultOptions
+  readonly #options: InternalFaultOptions
   readonly #part: Part
   readonly #onEnd: (fault: LiveFault) => void
   readonly #held = new Set<() => void>()
@@ -60,7 +69,7 @@ export class LiveFault implements Fault {
   constructor(
     api: AnyApi,
     effect: Effect,
-    options: FaultOptions,
+    options: InternalFaultOptions,
     findTopicName: (topicId: string) => string | undefined,
     onEnd: (fault: LiveFault) => void,
   ) {
@@ -82,8 +91,10 @@ export class LiveFault implements Fault {
    * Returns whether the fault applies to a request, and counts the request if it matches. After the fault has
    * been applied to `times` requests, it is removed.
    */
-  appliesTo(request: AnyBody, { clientId }: RequestContext, shape: ResponseShape): boolean {
+  appliesTo(request: AnyBody, { clientId, session }: RequestContext, shape: ResponseShape): boolean {
     const { clientId: wanted, skip = 0, times = Number.POSITIVE_INFINITY } = this.#options
+    if (this.#options.sparesConsole && clientId === 'console' && session.listenerName === SERVICE_LISTENER)
+      return false
     if (wanted !== undefined && wanted !== clientId) return false
     if (this.effect.kind === 'error' && errorDepth(shape, this.effect.error, this.#part) === undefined)
       return false
