@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
 import { weighAssets } from './browser.ts'
-import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
+import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixture.ts'
 
 test('the frame names the user and the broker, and fits a phone', async ({ site }) => {
   const cluster = await site.cluster({ users: { ann: ['READ TOPIC orders'] } })
@@ -39,4 +39,12 @@ test('the first page has at most 80 kB, and all files at most 250 kB, gzipped', 
   expect(firstPageBytes).toBeGreaterThan(10_000)
   expect(firstPageBytes).toBeLessThanOrEqual(80_000)
   expect(allBytes).toBeLessThanOrEqual(250_000)
+})
+
+test('markup and invisible characters from a link appear as plain text', async ({ site }) => {
+  const name = HOSTILE_TEXTS.join(' ')
+  const page = await site.open(await site.broker(), `topic?${new URLSearchParams({ name })}`)
+  const heading = await page.getByRole('heading', { name: '<img src=x' }).textContent()
+  expect(heading).toContain('left')
+  expect(heading).not.toMatch(/\p{Cc}|\p{Cf}/u)
 })

@@ -1,0 +1,156 @@
+/** Calls every route of the table as those who must not get through. A new route needs no new test. */
+import * as v from 'valibot'
+import { expect, test } from 'vitest'
+import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'
+import { commitOffsets } from '../../client/group-offsets.ts'
+import type { Route } from './route.ts'
+import { ROUTES } from './routes.ts'
+
+const routes: [string, Route][] = Object.entries(ROUTES)
+const namesWhere = (isWanted: (route: Route, name: string) => unknown) =>
+  routes.filter(([name, route]) => isWanted(route, name)).map(([name]) => name)
+
+/** The name of a topic, a group, a subject, a key and a user, and a part of their contents. */
+const SECRET = 'hidden'
+
+/** The routes that answer a user without any right. They show only what Kafka would show that user. */
+const FOR_ALL_USERS: readonly string[] = [
+  'GET /decision',
+  'GET /groups',
+  'GET /overview',
+  'GET /rebalances',
+  'GET /record/producer',
+  'GET /refusals',
+  'GET /replicas',
+  'GET /session',
+  'GET /store',
+  'GET /subjects',
+  'GET /topics',
+  'GET /transactions',
+  'POST /live',
+]
+
+/** The inputs that cannot be derived from their schemas. */
+const INPUTS: Readonly<Record<string, object>> = {
+  'POST /live': { watches: [{ route: 'GET /topics' }] },
+  'PUT /subject/settings': { subject: SECRET, level: 'NONE' },
+}
+
+interface Shape extends v.GenericSchema {
+  readonly entries?: Readonly<Record<string, Shape>>
+  readonly item?: Shape
+  readonly wrapped?: Shape
+  readonly options?: readonly unknown[]
+}
+
+/** Returns a value that a schema accepts. It has only the required fields, and names the secret in each. */
+function exampleOf(shape: Shape): unknown {
+  if (shape.type === 'optional') return undefined
+  if (shape.wrapped) return exampleOf(shape.wrapped)
+  if (shape.item) return [exampleOf(shape.item)]
+  if (shape.entries)
+    return Object.fromEntries(Object.entries(shape.entries).map(([name, field]) => [name, exampleOf(field)]))
+  return [SECRET, 0, 1, true, ...(shape.options ?? [])].find(value => v.is(shape, value))
+}
+
+/** Returns the status and the beginning of the body for each route, since a stream may never end. */
+async function callAll(caller: Caller, names: readonly string[]) {
+  const answers = []
+  for (const [name, { input }] of routes.filter(([name]) => names.includes(name))) {
+    const exchange = await caller.open(name, INPUTS[name] ?? (exampleOf(input) as object))
+    const body = String((await exchange.body().next()).value)
+    exchange.cancel()
+    answers.push({ name, status: Number(exchange.headers[':status']), body })
+  }
+  return answers
+}
+
+function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
+  const services = { 'loggerhead.dev': true, 'loggerhead.schemas.listeners': 'http://broker-1:8081' }
+  return ConsoleScene.play(story, {
+    users: { nobody: [], newcomer: [], [SECRET]: ['READ TOPIC hidden'] },
+    settings: { ...services, ...settings },
+  })
+}
+
+async function addSecrets(scene: ConsoleScene): Promise<void> {
+  const { client } = scene.cluster
+  await scene.createTopic(SECRET)
+  await scene.produce(SECRET, [SECRET])
+  await commitOffsets(client, SECRET, [{ topic: SECRET, partition: 0, offset: 1 }])
+  await scene.call('POST /subject/versions', { subject: SECRET, schemaType: 'AVRO', schema: '"string"' })
+  await scene.call('PUT /key', { key: SECRET, value: SECRET, revision: 0 })
+}
+
+test('every route declares its right, and only the login and the description of the API are public', () => {
+  const kinds = ['public', 'delegated', 'filtered']
+  expect(namesWhere(({ right }) => typeof right !== 'function' && !kinds.includes(right))).toEqual([])
+  expect(namesWhere(({ right }) => right === 'public').sort()).toEqual([
+    'GET /login',
+    'GET /openapi.json',
+    'POST /login',
+  ])
+})
+
+test('without a login, every other route is refused', () =>
+  play(async scene => {
+    const { routes: served } = await scene.call('GET /session', {})
+    const answers = await callAll(
+      scene.sending({}),
+      namesWhere(({ right }, name) => right !== 'public' && served.includes(name)),
+    )
+    expect(answers.filter(({ status }) => status !== 401)).toEqual([])
+    const { paths } = (await scene.sending({}).call('GET /openapi.json', {})) as { paths: object }
+    expect(Object.values(paths).flatMap(Object.keys)).toHaveLength(served.length)
+  }))
+
+test('in read-only mode, even a super user can call only the routes that change nothing', () =>
+  play(
+    async scene => {
+      const { routes: served } = await scene.call('GET /session', {})
+      const answers = await callAll(
+        scene,
+        served.filter(name => !name.startsWith('GET ')),
+      )
+      expect(
+        answers
+          .filter(({ body }) => !body.includes('"READ_ONLY"'))
+          .map(({ name }) => name)
+          .sort(),
+      ).toEqual([
+        'POST /keys/login',
+        'POST /live',
+        'POST /login',
+        'POST /records/export',
+        'POST /records/search',
+        'POST /subject/check',
+      ])
+    },
+    { 'loggerhead.console.mode': 'read-only' },
+  ))
+
+test('a user without any right sees no secret and changes nothing, on any route', () =>
+  play(async scene => {
+    await addSecrets(scene)
+    const { directories } = scene.cluster.brokers.get(1)!.context
+    const written = () => directories.flatMap(({ logs }) => [...logs]).map(log => log.endOffset)
+    const { routes: served } = await scene.call('GET /session', {})
+    const names = namesWhere(({ right }, name) => right !== 'public' && served.includes(name))
+    const before = written()
+    const answers = await callAll(scene.as('nobody'), names)
+    expect(written()).toEqual(before)
+    const answered = answers.filter(({ status }) => status !== 403).map(({ name }) => name)
+    expect(answered.sort()).toEqual(FOR_ALL_USERS)
+    // The first user's own refusals now have the name.
+    const seen = await callAll(scene.as('newcomer'), FOR_ALL_USERS)
+    expect(seen.filter(({ status, body }) => status !== 200 || body.includes(SECRET))).toEqual([])
+
+    // The same requests do show the secrets to somebody who may see them.
+    const shown = await callAll(
+      scene,
+      names.filter(name => name.startsWith('GET ')),
+    )
+    expect(
+      shown.filter(({ status, body }) => status === 200 && body.includes(SECRET)).length,
+    ).toBeGreaterThan(10)
+  }))
