@@ -16,6 +16,7 @@ import { commitSeed } from '../support/commit.ts'
 import { AttackRunner, shown } from './attack.ts'
 import { amounts, createAndDeleteGroups, openSessions } from './attacks/amounts.ts'
 import { batches, HEAVIEST } from './attacks/batches.ts'
+import { oddConsoleRequests, webConsole } from './attacks/console.ts'
 import { amplify, decoding } from './attacks/decoding.ts'
 import { defaultListeners, exposure } from './attacks/exposure.ts'
 import { dripFrames, framing } from './attacks/framing.ts'
@@ -59,6 +60,7 @@ await createAndDeleteGroups(target, 20_000)
 // The broker keeps the memory of fetch sessions for two minutes.
 await openSessions(6)(target)
 await fillStore(target)
+await oddConsoleRequests(target)
 await target.createTopics()
 await target.collectGarbage()
 const { rssBytes } = await watch.take()
@@ -68,7 +70,7 @@ const runner = new AttackRunner(target, watch, report, rssBytes)
 const drips = isWanted('byte')
   ? [await dripFrames(target), await dripHttp(target), await dripLogins(target)]
   : []
-const attacks = [framing, decoding, batches, names, amounts, http, logins, tls, keyValueStore]
+const attacks = [framing, decoding, batches, names, amounts, http, webConsole, logins, tls, keyValueStore]
 for (const attack of attacks.flat()) {
   if (isWanted(attack.name)) await runner.play(attack)
 }

@@ -10,12 +10,16 @@ import { type Mutant, mutated } from './mutant.ts'
 
 const copied = [
   'src',
+  'ui',
+  'scripts',
+  'test/browser',
   'test/simulation',
   'test/support',
   'test/workloads',
   'test/storage-crash.test.ts',
   '.gitignore',
   'package.json',
+  'package-lock.json',
   'tsconfig.json',
   'vitest.config.ts',
 ]
@@ -124,6 +128,10 @@ const REGISTRY = [
   'test/simulation/registry-failover.test.ts',
   'test/simulation/schemas.test.ts',
 ]
+const CONSOLE = [
+  ...['api', 'page', 'routes', 'sessions'].map(name => `src/services/console/${name}.test.ts`),
+  'src/server/health-port.test.ts',
+]
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
 /**
@@ -172,6 +180,11 @@ const testsByFolder = {
   'src/broker/sharing/': QUEUES,
   'src/services/registry/': REGISTRY,
   'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,
+  'src/services/console/': CONSOLE,
+  'src/server/': CONSOLE,
+  'src/security/signed-login.ts': CONSOLE,
+  'src/client/records/': ['src/client/records/work.test.ts'],
+  'ui/': ['test/browser/frame.test.ts'],
   'src/coordinator/': ['src/coordinator'],
   'src/kv/regions/': REGION_RULES,
   'src/kv/machine/locks.ts': REGION_RULES,

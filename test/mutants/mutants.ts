@@ -1,6 +1,7 @@
 /** The list of all mutants. */
 import { btreeMutants } from './btree-mutants.ts'
 import { clusterMutants } from './cluster-mutants.ts'
+import { consoleMutants } from './console-mutants.ts'
 import { groupMutants } from './group-mutants.ts'
 import { kvMutants } from './kv-mutants.ts'
 import { logMutants } from './log-mutants.ts'
@@ -25,6 +26,7 @@ export const mutants: readonly Mutant[] = [
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,
+  ...consoleMutants,
   ...kvMutants,
   ...regionMutants,
   ...transactionMutants,

@@ -6,7 +6,7 @@ import type { Target } from '../target.ts'
 
 const ANSWER_MS_MAX = 5_000
 
-function open(target: Target): Promise<Socket | undefined> {
+export function open(target: Target): Promise<Socket | undefined> {
   return new Promise(resolve => {
     const socket = connect({ host: '127.0.0.1', port: target.httpPort })
     socket.on('error', () => resolve(undefined))
@@ -15,7 +15,7 @@ function open(target: Target): Promise<Socket | undefined> {
 }
 
 /** Sends text, and returns everything that arrives until the connection closes. */
-async function say(target: Target, words: string | Buffer): Promise<string> {
+export async function say(target: Target, words: string | Buffer): Promise<string> {
   const socket = await open(target)
   if (!socket) return 'refused'
   return new Promise(resolve => {
@@ -32,7 +32,8 @@ async function say(target: Target, words: string | Buffer): Promise<string> {
   })
 }
 
-const get = (path: string, more = '') => `GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${more}\r\n`
+export const get = (path: string, more = '') =>
+  `GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${more}\r\n`
 
 const requests: [name: string, words: string | Buffer, expected: RegExp][] = [
   ['a path outside of the root', get('/../../../../etc/passwd'), /^HTTP\/1\.1 404 /],
