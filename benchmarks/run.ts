@@ -7,6 +7,7 @@
  * - `npm run bench -- fill` measures how fast new replicas are filled.
  * - `npm run bench -- kv` compares the key-value store with etcd.
  * - `npm run bench -- registry` compares the schema registry with another one.
+ * - `npm run bench -- console` measures the console against its budgets.
  * - `npm run bench -- scale` measures large clusters.
  * - `npm run bench -- gossip` measures how fast gossip spreads.
  * - `npm run bench -- commits` compares the checkout with an older commit.
@@ -17,6 +18,7 @@ try {
   else if (process.argv[2] === 'fill') await import('./fill.ts')
   else if (process.argv[2] === 'kv') await import('./kv/run.ts')
   else if (process.argv[2] === 'registry') await import('./registry/run.ts')
+  else if (process.argv[2] === 'console') await import('./console/run.ts')
   else if (process.argv[2] === 'gossip') await import('./gossip.ts')
   else if (process.argv[2] === 'scale') await import('./scale/run.ts')
   else if (process.argv[2] === 'commits') await import('./commits.ts')

@@ -8,9 +8,10 @@ import { join } from 'node:path'
 import { sleep } from '../../compat-tests/support/process.ts'
 import { createTopic } from '../../compat-tests/support/requests.ts'
 import { Connection, recordBatch } from '../../compat-tests/support/wire.ts'
-import { type Broker, prepareBroker } from '../brokers.ts'
+import { prepareBroker } from '../brokers.ts'
 import { type Finding, type Must, median } from '../finding.ts'
 import { type LoadReport, load } from '../load.ts'
+import { inTurn, REST_MS, startIdle } from '../rounds.ts'
 import { formats } from './schemas.ts'
 import { prepareLoggerhead, type Registry, type Request } from './servers.ts'
 
@@ -39,21 +40,6 @@ const registration = (name: string, revision = 0): Request => [
   `/subjects/${name}/versions`,
   formats.Avro(name, revision),
 ]
-
-/** Measures the sides in turn, and returns the samples of each. The order alternates. */
-async function inTurn<Side, Sample>(
-  sides: readonly Side[],
-  rounds: number,
-  measure: (side: Side) => Promise<Sample>,
-) {
-  const samples = sides.map((): Sample[] => [])
-  for (let round = 0; round < rounds; round++) {
-    const order = range(sides.length)
-    for (const index of round % 2 === 0 ? order.reverse() : order)
-      samples[index]!.push(await measure(sides[index]!))
-  }
-  return samples
-}
 
 /** Like `inTurn`, after runs that only warm the registries up. */
 async function warmInTurn<Sample>(
@@ -173,17 +159,6 @@ const start: Row = async ({ folder, registries, rounds, scaled }) => {
     finding(what, 'ms until the first answer', samples, ({ ms }) => ms, atMost(1 / 5, 1 / 10)),
     finding(what, 'added MB', samples, ({ megabytes }) => megabytes, atMost(1 / 4, 1 / 8)),
   ]
-}
-
-const REST_MS = 3_000
-
-/** Starts a new broker, measures it, and removes it. */
-async function startIdle(broker: Broker) {
-  const ms = await broker.start()
-  await sleep(REST_MS)
-  const { residentBytes } = await load('usage', broker)
-  await broker.remove()
-  return { ms, megabytes: residentBytes / 1e6 }
 }
 
 const unasked: Row = async ({ folder, baseFolder, rounds }) => {

@@ -48,13 +48,16 @@ export async function openTab(browser: Browser, url: string, { script, ...option
 }
 
 /** Returns the gzipped size of the files that a tab with the overview has loaded, and that of all files. */
-export async function weighAssets(page: Page): Promise<{ firstPageBytes: number; allBytes: number }> {
+export async function weighAssets(
+  page: Page,
+  dist: string = currentBuild(),
+): Promise<{ firstPageBytes: number; allBytes: number }> {
   await page.getByRole('heading', { name: 'Overview' }).waitFor()
   const urls = await page.evaluate<string[]>(
     `performance.getEntriesByType('resource').map(({ name }) => name)`,
   )
   const loaded = urls.flatMap(url => /\/assets\/(.*)/.exec(url)?.[1] ?? [])
-  const folder = join(currentBuild(), 'console')
+  const folder = join(dist, 'console')
   const bytesOf = (names: Iterable<string>) =>
     [...names].reduce((sum, name) => sum + statSync(join(folder, `${name}.gz`)).size, 0)
   return {
