@@ -8,8 +8,8 @@ import { formatBytes } from './format.ts'
 const KEPT_MS = 15 * 60_000
 /** A young chart shows this much time, so that its first points do not fill its width. */
 const SHOWN_MS_MIN = 30_000
-/** After a longer pause, nobody knows what has happened in between, so the line breaks. */
-const PAUSE_MS_MAX = 15_000
+/** The line breaks at a longer pause, unless the readings of a large cluster are always that rare. */
+const PAUSE_MS_MAX = 5_000
 const HEIGHT = 168
 /** The steps of an axis whose labels are round in KiB and MiB. */
 const BINARY_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power)
@@ -24,7 +24,8 @@ export function remember(name: string, point: Point | undefined): readonly Point
   const points = histories.get(name) ?? []
   const lastMs = points.at(-1)?.[0] ?? 0
   if (!point || point[0] <= lastMs) return points
-  const gap: Point[] = point[0] - lastMs > PAUSE_MS_MAX ? [[lastMs + 1]] : []
+  const intervalMs = lastMs - (points.findLast(one => one.length > 1 && one[0] < lastMs)?.[0] ?? 0)
+  const gap: Point[] = point[0] - lastMs > Math.max(PAUSE_MS_MAX, 3 * intervalMs) ? [[lastMs + 1]] : []
   const kept = [...points, ...gap, point].filter(([timeMs]) => timeMs > point[0] - KEPT_MS)
   histories.set(name, kept)
   return kept
@@ -46,7 +47,7 @@ export function Chart(props: ChartProps) {
   const columns = ['time', ...series].map((_, at) => points.map(point => point[at] ?? null))
   useLayoutEffect(() => {
     const element = box.current!
-    const hooks = { setLegend: [({ cursor }: UPlot) => setHovered(cursor.idx ?? null)] }
+    const hooks = { setCursor: [({ cursor }: UPlot) => setHovered(cursor.idx ?? null)] }
     const chart = new UPlot({ ...optionsOf(element, props), hooks }, columns as UPlot.AlignedData, element)
     const observer = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height: HEIGHT }))
     observer.observe(element)

@@ -22,6 +22,7 @@ const ORIGINS: Readonly<Record<string, string>> = {
 export function ConfigTable(resource: Resource) {
   const query = useQuery('GET /configs', { type: resource.type, name: resource.name })
   const { filter, skip, limit } = useListing()
+  const rankOf = (config: Config) => (isOwn(config, resource) ? 0 : config.isDefault ? 2 : 1)
   return (
     <Card
       title="Settings"
@@ -32,7 +33,7 @@ export function ConfigTable(resource: Resource) {
         {({ configs }) => {
           const found = configs
             .filter(({ name }) => name.includes(filter.toLowerCase()))
-            .sort((a, b) => Number(a.isDefault) - Number(b.isDefault) || a.name.localeCompare(b.name))
+            .sort((a, b) => rankOf(a) - rankOf(b) || a.name.localeCompare(b.name))
           return (
             <>
               <Table

@@ -64,3 +64,9 @@ const INVISIBLE = /[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u
 export function visible(text: string): string {
   return text.replace(INVISIBLE, char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
+
+/** Formats a sum of which parts may be unknown. In an outage, a plain 0 would look like a loss. */
+export function formatPartial(value: Quantity, isPartial: boolean | undefined, format = formatCount): string {
+  if (!isPartial) return format(value)
+  return value ? `≥ ${format(value)}` : DASH
+}

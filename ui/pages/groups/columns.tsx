@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact'
 import type { Output } from '../../data/api.ts'
 import type { Query } from '../../data/hooks.ts'
 import { href } from '../../data/view.ts'
-import { formatCount, formatDuration } from '../../parts/format.ts'
+import { formatCount, formatDuration, formatPartial } from '../../parts/format.ts'
 import { Badge, Loaded, MeteredFigure, type Tone } from '../../parts/layout.tsx'
 import { type Column, Pager, Table } from '../../parts/table.tsx'
 
@@ -24,7 +24,7 @@ export function stateOf({ state }: { state: string }): { text: string; tone: Ton
 }
 
 export function lagText({ lag, isPartial }: { lag: number | null; isPartial?: boolean }): string {
-  return `${isPartial && lag !== null ? '≥ ' : ''}${formatCount(lag)}`
+  return formatPartial(lag, isPartial)
 }
 
 export function timeLagText({ lag, lagMs }: Pick<GroupRow, 'lag' | 'lagMs'>): string {

@@ -32,12 +32,12 @@ export function Brokers({ brokers, controllerId, seesCluster }: Cluster) {
     { title: 'Written', kind: 'number', cell: cellOf(one => <Rate bytes={one.bytesIn} />) },
     { title: 'Read', kind: 'number', cell: cellOf(one => <Rate bytes={one.bytesOut} />) },
     { title: 'Stored', kind: 'number', cell: cellOf(one => formatBytes(one.bytes)) },
-    { title: 'Free disk', kind: 'number', cell: cellOf(one => <Disk {...one} />) },
+    { title: 'Disk', kind: 'number', cell: cellOf(one => <Disk {...one} />) },
   ]
   const hasDisks = brokers.some(broker => !broker.silence && broker.details?.disks.length)
   const columns: Column<Broker>[] = [
     { title: 'Broker', kind: 'wide', cell: broker => <Name broker={broker} controllerId={controllerId} /> },
-    ...(seesCluster ? details.filter(({ title }) => title !== (hasDisks ? 'Read' : 'Free disk')) : []),
+    ...(seesCluster ? details.filter(({ title }) => title !== (hasDisks ? 'Read' : 'Disk')) : []),
   ]
   return (
     <Card
@@ -73,7 +73,7 @@ function Disk({ disks }: NonNullable<Answering['details']>) {
   const tone = isRefusing ? 'bad' : isAlerting ? 'warn' : 'accent'
   return (
     <MeteredFigure value={totalBytes - availableBytes} max={totalBytes} tone={tone}>
-      {formatBytes(availableBytes)}
+      {formatBytes(availableBytes)} free
     </MeteredFigure>
   )
 }

@@ -3,11 +3,11 @@ import type { Output } from '../../data/api.ts'
 import { type Query, useLive } from '../../data/hooks.ts'
 import { session } from '../../data/session.ts'
 import { href } from '../../data/view.ts'
-import { formatBytes, formatCompact, formatCount, plural } from '../../parts/format.ts'
+import { formatBytes, formatCompact, formatCount, formatPartial, plural } from '../../parts/format.ts'
 import { Card, Loaded, MeteredFigure, Page, Stats } from '../../parts/layout.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { GroupName, type GroupRow, lagColumns } from '../groups/columns.tsx'
-import { Rate, TopicName, type TopicRow } from '../topics/columns.tsx'
+import { Rate, sizeText, TopicName, type TopicRow } from '../topics/columns.tsx'
 import { Traffic } from '../topics/traffic.tsx'
 import { Brokers, Health, Verdict } from './brokers.tsx'
 import { Connect } from './connect.tsx'
@@ -32,7 +32,7 @@ export default function Overview() {
               <Connect {...cluster} />
             ) : (
               <>
-                <Figures {...cluster} groups={groups.data?.total} />
+                <Figures {...cluster} groups={groups.data} />
                 <Traffic history="in all" {...cluster} />
               </>
             )}
@@ -53,8 +53,9 @@ export default function Overview() {
   )
 }
 
-function Figures(cluster: Output<'GET /overview'> & { groups: number | undefined }) {
-  const { brokers, controllerId, topics, partitions, groups, load, seesCluster } = cluster
+function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /groups'> | undefined }) {
+  const { brokers, controllerId, topics, partitions, groups, load, leaderless } = cluster
+  const lag = groups?.rows[0]?.lag
   const answering = brokers.filter(({ silence }) => !silence).length
   return (
     <Stats
@@ -68,13 +69,15 @@ function Figures(cluster: Output<'GET /overview'> & { groups: number | undefined
         { label: 'Topics', value: formatCount(topics), note: plural(partitions, 'partition') },
         {
           label: 'Groups',
-          value: formatCount(groups),
-          note: seesCluster ? 'of all types' : 'that you may see',
+          value: formatPartial(groups?.total, groups?.isIncomplete),
+          note: groups?.isIncomplete
+            ? 'some have no coordinator'
+            : groups && (lag ? `the largest lag is ${formatCount(lag)}` : 'none lags'),
         },
         {
           label: 'Records',
-          value: formatCompact(load.records),
-          note: `${formatBytes(load.bytes)} in one copy`,
+          value: formatPartial(load.records, leaderless > 0, formatCompact),
+          note: leaderless > 0 ? 'some partitions have no leader' : `${formatBytes(load.bytes)} in one copy`,
         },
       ]}
     />
@@ -94,7 +97,7 @@ function BusiestTopics({ query }: { query: Query<Output<'GET /topics'>> }) {
         </MeteredFigure>
       ),
     },
-    { title: 'Size', kind: 'number', cell: ({ load }) => formatBytes(load.bytes) },
+    { title: 'Size', kind: 'number', cell: sizeText },
   ]
   return (
     <Card title="Busiest topics" actions={<More href={href('topics', { sort: '-in' })}>All topics</More>}>

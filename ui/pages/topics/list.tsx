@@ -2,19 +2,19 @@
 import { change } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { navigate, setParameters, useView } from '../../data/view.ts'
-import { formatBytes, formatCount, plural } from '../../parts/format.ts'
+import { formatCount, plural } from '../../parts/format.ts'
 import { DialogButton, Field, toast, type Values } from '../../parts/forms.tsx'
 import { Card, Empty, Loaded, Page } from '../../parts/layout.tsx'
 import { SilentBrokers } from '../../parts/silent.tsx'
 import { type Column, Filter, Pager, Table, useListing } from '../../parts/table.tsx'
-import { Rate, TopicName, type TopicRow } from './columns.tsx'
+import { Rate, recordsText, sizeText, TopicName, type TopicRow } from './columns.tsx'
 
 const COLUMNS: Column<TopicRow>[] = [
   { title: 'Topic', kind: 'wide', sort: 'name', cell: row => <TopicName {...row} /> },
   { title: 'Partitions', kind: 'number', sort: 'partitions', cell: row => formatCount(row.partitions) },
   { title: 'Replicas', kind: 'number', cell: row => row.replicas },
-  { title: 'Records', kind: 'number', sort: 'records', cell: ({ load }) => formatCount(load.records) },
-  { title: 'Size', kind: 'number', sort: 'size', cell: ({ load }) => formatBytes(load.bytes) },
+  { title: 'Records', kind: 'number', sort: 'records', cell: recordsText },
+  { title: 'Size', kind: 'number', sort: 'size', cell: sizeText },
   { title: 'Written', kind: 'number', sort: 'in', cell: ({ load }) => <Rate bytes={load.bytesIn} /> },
   { title: 'Read', kind: 'number', sort: 'out', cell: ({ load }) => <Rate bytes={load.bytesOut} /> },
 ]

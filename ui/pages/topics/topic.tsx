@@ -10,7 +10,7 @@ import { SilentBrokers } from '../../parts/silent.tsx'
 import { type Column, Pager, Table, useListing } from '../../parts/table.tsx'
 import { GroupList } from '../groups/columns.tsx'
 import { AddPartitions, DeleteRecords, DeleteTopic } from './changes.tsx'
-import { Trouble } from './columns.tsx'
+import { recordsText, sizeText, Trouble } from './columns.tsx'
 import { Traffic } from './traffic.tsx'
 
 type Described = Output<'GET /topic'>
@@ -53,15 +53,15 @@ export default function Topic() {
 }
 
 function Figures(topic: Described) {
-  const { partitions, replicas, load, leaderless, underReplicated } = topic
+  const { partitions, replicas, leaderless, underReplicated } = topic
   const health = leaderless + underReplicated > 0 ? <Trouble {...topic} /> : 'all in sync'
   return (
     <Stats
       items={[
         { label: 'Partitions', value: formatCount(partitions), note: health },
         { label: 'Replicas', value: replicas, note: 'of each partition' },
-        { label: 'Records', value: formatCount(load.records), note: 'counted by their offsets' },
-        { label: 'Size', value: formatBytes(load.bytes), note: 'of one copy' },
+        { label: 'Records', value: recordsText(topic), note: 'counted by their offsets' },
+        { label: 'Size', value: sizeText(topic), note: 'of one copy' },
       ]}
     />
   )

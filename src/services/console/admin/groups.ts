@@ -159,18 +159,22 @@ async function withLags(call: Call, groups: readonly Listed[], counts: (one: { t
   return rows
 }
 
-/** Returns the lag in each partition in which a group has an offset, or that a member has. */
+/** Returns the lag in each partition in which a group has an offset, or whose topic a member reads. */
 async function partitionsOf(call: Call, { group: name, coordinator, type, members }: DescribedGroup) {
   const maySee = describable(call, ResourceType.TOPIC)
   const { topics, isPartial } = (await offsetsOf(call.host, [{ name, nodeId: coordinator }]))[0]!
-  const known = new Set(topics.map(({ topic }) => topic))
-  const assigned = isPartial || type === 'share' ? [] : members.flatMap(member => member.assigned)
-  const unread = numbersByTopic(assigned.filter(({ topic }) => !known.has(topic))).map(
-    ([topic, numbers]) => ({
-      topic,
-      positions: [...new Set(numbers)].map((partition): [number, null] => [partition, null]),
-    }),
+  const assigned = new Set(
+    isPartial || type === 'share' ? [] : members.flatMap(one => one.assigned.map(({ topic }) => topic)),
   )
+  for (const { topic } of topics) assigned.delete(topic)
+  // In a classic group, a member writes the assignment, so it may name any topics and partitions.
+  const existing = assigned.size > 0 ? await call.singleton(TopicCensus).topics.read() : []
+  const unread = existing
+    .filter(({ name }) => assigned.has(name))
+    .map(({ name: topic, partitions: length }) => ({
+      topic,
+      positions: Array.from({ length }, (_, partition): [number, null] => [partition, null]),
+    }))
   const read = [...topics, ...unread].filter(({ topic }) => maySee(topic))
   const ranges = await rangesOf(
     call.host,
