@@ -258,7 +258,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const readiness = readinessOf(start, cluster)
   start.stops.push(() => readiness.close())
   const { config, clock, topicTable: table } = start
-  const { topicCreation } = cluster
+  const { topicCreation, engines, housekeeping } = cluster
   const internalTopics = new InternalTopics({ table, config, clock, cluster: cluster.cluster, topicCreation })
   internalTopics.onReplica.subscribe(topic => start.extensions?.onReplica(topic))
   const groups = openGroups(start, storage, cluster, internalTopics)
@@ -268,12 +268,10 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   await internalTopics.start()
   const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
   const metrics = registerMetrics(start, storage, cluster, context, open)
-  const health = () => [
-    ...healthOf({ ...open, readiness, ...context }),
-    ...(start.extensions?.health() ?? []),
-  ]
+  const { server } = open
+  const health = () => healthOf({ server, readiness, ...context }).concat(start.extensions?.health() ?? [])
   return {
-    listeners: open.server.addresses,
+    listeners: server.addresses,
     clusterId: context.cluster.clusterId,
     failed,
     context,
@@ -281,14 +279,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     registry: metrics,
     logins: open.logins,
     allowsFaults,
-    insight: new Insight({
-      context,
-      health,
-      allowsFaults,
-      server: open.server,
-      engines: cluster.engines,
-      housekeeping: cluster.housekeeping,
-    }),
+    insight: new Insight({ context, health, allowsFaults, server, engines, housekeeping }),
     metrics: () => metrics.text(),
     health,
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
