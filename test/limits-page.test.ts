@@ -86,6 +86,11 @@ test('fixed limits have the values of the source', () => {
       'src/cluster/controller/controller.ts',
       'CONFIG_RESOURCES_MAX = 10_000',
     ],
+    'offsets of one group in the console': ['src/broker/insight/group-lists.ts', 'POSITIONS_MAX = 10_000'],
+    'partitions in one reset of offsets in the console': [
+      'src/services/console/admin/resets.ts',
+      'PARTITIONS_MAX = 2_000',
+    ],
     'length of a key in the key-value store': ['src/kv/mvcc/range.ts', 'KEY_BYTES_MAX = 32_000'],
     'keys that the conditions of a transaction compare': [
       'src/kv/mvcc/transaction-plan.ts',
