@@ -9,7 +9,7 @@ import { Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Attempt, Refusal, Verdict } from '../../security/refusal-log.ts'
 import { ANONYMOUS, type BrokerContext } from '../context.ts'
-import { type Asking, isAllowed, isForAdministrators } from '../requests/access.ts'
+import { askingOf, isAllowed, isForAdministrators } from '../requests/access.ts'
 import type { Parts } from './view.ts'
 
 const ROWS_MAX = 100
@@ -71,10 +71,6 @@ function shown(
   const { principal, resourceName, host } = rule
   const texts = { principal: clipped(principal), resourceName: clipped(resourceName), host: clipped(host) }
   return { reason, rule: { ...rule, ...texts } }
-}
-
-function askingOf(broker: BrokerContext, { user, host }: Principal): Asking {
-  return { broker, session: { user, clientHost: host, isInternal: false } }
 }
 
 function bare(host: string): string {

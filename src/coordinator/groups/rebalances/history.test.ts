@@ -1,8 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { CoordinatorScript } from '../../../../test/support/coordinator-script.ts'
+import { client, joinRequest } from '../../../../test/support/group-client.ts'
 import { ManualClock } from '../../../../test/support/manual-clock.ts'
 import { TestTopics } from '../../../../test/support/test-topics.ts'
-import { writeAssignment } from '../consumer/embedded-protocol.ts'
+import { writeAssignment, writeSubscription } from '../consumer/embedded-protocol.ts'
 import type { Participant } from './event.ts'
 import { type Rebalance, RebalanceHistory } from './history.ts'
 
@@ -65,6 +66,16 @@ describe('a classic group', () => {
       'a -> nobody: t 0,2',
       'b -> nobody: t 1,3',
     ])
+  })
+
+  test.each([
+    ['t,u', 'subscription-changed'],
+    ['t', 'rejoined'],
+  ])('reports a leader that rejoins for the topics %s as %s', async (topics, kind) => {
+    const script = await scriptAfter(...PAIR)
+    const protocols = [{ name: 'turns', metadata: writeSubscription(topics.split(',')) }]
+    void script.coordinator.join({ ...joinRequest('g', script.members.get('a')!.id), protocols }, client)
+    expect(storyOf(script)).toEqual([`0: a ${kind}`, '0: running, waits for b'])
   })
 
   test('marks a rebalance that its coordinator has given up', async () => {

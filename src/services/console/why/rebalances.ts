@@ -5,6 +5,7 @@
 import * as v from 'valibot'
 import type { Answer } from '../../../broker/insight/insight.ts'
 import { kafkaString, LISTING } from '../listing.ts'
+import { split } from '../operations/answers.ts'
 import { onGroup, onTopic, route } from '../route.ts'
 
 const ROWS_MAX = 50
@@ -60,8 +61,8 @@ export const rebalanceRoutes = {
 
 /** Returns the values of the brokers, the time from which they all remember, and those that are silent. */
 function gather<Value extends { since: number }>(answers: readonly Answer<Value>[]) {
-  const values = answers.flatMap(answer => (answer.silence ? [] : [answer.value]))
-  const silent = answers.flatMap(answer => (answer.silence ? [answer] : []))
+  const { values: answered, silent } = split(answers)
+  const values = answered.map(({ value }) => value)
   return { values, silent, since: Math.max(0, ...values.map(({ since }) => since)) }
 }
 

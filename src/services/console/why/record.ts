@@ -7,6 +7,8 @@ import * as v from 'valibot'
 import { listTransactions } from '../../../client/admin/transactions.ts'
 import { Operation } from '../../../security/acl.ts'
 import { kafkaString, natural } from '../listing.ts'
+import { split } from '../operations/answers.ts'
+import { askOwn } from '../replicas/partition.ts'
 import { onCluster, onTopic, refusal, route } from '../route.ts'
 
 const READERS_MAX = 50
@@ -20,15 +22,15 @@ export const recordWayRoutes = {
     right: ({ topic }) => [onTopic(topic, Operation.READ)],
     async serve(address, { host, principal }) {
       const { topic, partition } = address
-      const own = await host.insight.ask(host.membership.nodeId, 'replicaNodes', address)
-      if (own.silence || own.value === null)
+      const nodeIds = await askOwn(host, 'replicaNodes', address)
+      if (nodeIds === null)
         throw refusal(
           404,
           'UNKNOWN_TOPIC_OR_PARTITION',
           `there is no topic ${topic} with a partition ${partition}`,
         )
       const answers = await Promise.all(
-        own.value.map(nodeId => host.insight.ask(nodeId, 'recordCopy', address)),
+        nodeIds.map(nodeId => host.insight.ask(nodeId, 'recordCopy', address)),
       )
       const copies = answers.flatMap(one =>
         one.silence || !one.value ? [] : [{ nodeId: one.nodeId, ...one.value }],
@@ -84,14 +86,14 @@ export const recordWayRoutes = {
         { ...input, principal },
         READERS_TIMEOUT_MS,
       )
-      const values = answers.flatMap(answer => (answer.silence ? [] : [answer.value]))
+      const { values, silent } = split(answers)
       // While a group moves, two brokers may have it.
-      const byGroup = new Map(values.flatMap(({ readers }) => readers).map(one => [one.group, one]))
+      const byGroup = new Map(values.flatMap(({ value }) => value.readers).map(one => [one.group, one]))
       const readers = [...byGroup.values()].sort((a, b) => (a.group < b.group ? -1 : 1))
       return {
         readers: readers.slice(0, READERS_MAX),
-        hasMore: readers.length > READERS_MAX || values.some(({ hasMore }) => hasMore),
-        silent: answers.flatMap(answer => (answer.silence ? [answer] : [])),
+        hasMore: readers.length > READERS_MAX || values.some(({ value }) => value.hasMore),
+        silent,
       }
     },
   }),
