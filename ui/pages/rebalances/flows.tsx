@@ -1,68 +1,66 @@
 /**
- * Draws which partitions went from whom to whom. Each flow has one row among the old owners and one among the
- * new ones, and a ribbon joins the two.
+ * Draws which partitions went from whom to whom. Each member has one lane, from before to after. So partitions
+ * that stay run straight, and those that move change lanes.
  */
 import { formatCount, plural } from '../../parts/format.ts'
 import { type Member, Name, type Rebalance } from './words.tsx'
 
 type Partitions = NonNullable<Rebalance['partitions']>
 type Flow = Partitions['flows'][number]
-type Side = 'from' | 'to'
+type Side = (typeof SIDES)[number]
+/** The rows of one member, and the flows that leave it and reach it. */
+type Lane = Record<Side, Flow[]> & { start: number; end: number }
 
+const SIDES = ['from', 'to'] as const
 const ROW_PX = 34
 const SERIES = 5
 
 const keyOf = (member: Member | null) => (member === null ? '' : `:${member.instanceId ?? member.memberId}`)
-const compare = (a: Member | null, b: Member | null) => keyOf(a).localeCompare(keyOf(b), 'en', { numeric: true })
+const compare = new Intl.Collator('en', { numeric: true }).compare
 
-export function Flows({ partitions, unit }: { partitions: Partitions; unit: 'partition' | 'task' }) {
-  const { flows, flowCount } = partitions
-  // With the same order on both sides, few ribbons cross.
-  const byOwner = (side: Side, other: Side) => {
-    const sorted = flows.toSorted((a, b) => compare(a[side], b[side]) || compare(a[other], b[other]))
-    return [...Map.groupBy(sorted, flow => keyOf(flow[side])).values()]
-  }
-  const [sources, targets] = [byOwner('from', 'to'), byOwner('to', 'from')]
-  const [left, right] = [sources.flat(), targets.flat()]
-  const colorOf = (flow: Flow) => {
-    const series = (sources.findIndex(own => own.includes(flow)) % SERIES) + 1
-    return flow.isKept ? 'var(--line-strong)' : `var(--series-${series})`
-  }
+export function Flows({ partitions: { flows, flowCount }, unit }: { partitions: Partitions; unit: string }) {
+  const lanes = lanesOf(flows)
+  const rows = lanes.at(-1)!.end
+  const laneOf = (flow: Flow, side: Side) => lanes.find(lane => lane[side].includes(flow))!
+  const rowOf = (flow: Flow, side: Side) => laneOf(flow, side).start + laneOf(flow, side)[side].indexOf(flow)
+  const colorOf = (flow: Flow) =>
+    flow.isKept ? 'var(--line-strong)' : `var(--series-${(lanes.indexOf(laneOf(flow, 'from')) % SERIES) + 1})`
   const most = Math.max(...flows.map(({ count }) => count))
   const ribbonOf = (flow: Flow) => {
-    const [from, to] = [left, right].map(rows => (rows.indexOf(flow) + 0.5) * ROW_PX) as [number, number]
+    const [from, to] = [(rowOf(flow, 'from') + 0.5) * ROW_PX, (rowOf(flow, 'to') + 0.5) * ROW_PX]
     const half = 2 + (9 * flow.count) / most
     const curve = (x: number, start: number, end: number) => `C50 ${start} 50 ${end} ${x} ${end}`
     return `M0 ${from - half}${curve(100, from - half, to - half)}V${to + half}${curve(0, to + half, from + half)}z`
   }
   return (
     <figure class="why-flows">
-      <div aria-hidden="true">
+      <div aria-hidden="true" style={{ gridAutoRows: `${ROW_PX}px` }}>
         <small>Before</small>
         <small>After</small>
-        <Owners groups={sources} side="from" />
+        {lanes.map(lane =>
+          SIDES.map(
+            side => lane[side].length > 0 && <Owner key={`${lane.start} ${side}`} lane={lane} side={side} />,
+          ),
+        )}
         <svg
-          viewBox={`0 0 100 ${flows.length * ROW_PX}`}
-          height={flows.length * ROW_PX}
+          viewBox={`0 0 100 ${rows * ROW_PX}`}
           preserveAspectRatio="none"
           aria-hidden="true"
+          style={{ gridRow: `2 / span ${rows}` }}
         >
           {flows.toReversed().map((flow, index) => (
             <path key={index} d={ribbonOf(flow)} style={{ fill: colorOf(flow) }} />
           ))}
         </svg>
-        <div>
-          {right.map((flow, index) => (
-            <span
-              key={index}
-              class={`why-parts ${flow.isKept ? 'muted' : ''}`}
-              style={{ borderColor: colorOf(flow) }}
-            >
-              <span>{listOf(flow, unit)}</span>
-            </span>
-          ))}
-        </div>
-        <Owners groups={targets} side="to" />
+        {flows.map((flow, index) => (
+          <span
+            key={index}
+            class={`why-parts ${flow.isKept ? 'muted' : ''}`}
+            style={{ borderColor: colorOf(flow), gridRow: `${rowOf(flow, 'to') + 2}` }}
+          >
+            <span>{listOf(flow, unit)}</span>
+          </span>
+        ))}
       </div>
       <ul class="unseen" aria-label="Assignment">
         {flows.map((flow, index) => (
@@ -81,22 +79,29 @@ export function Flows({ partitions, unit }: { partitions: Partitions; unit: 'par
   )
 }
 
-function Owners({ groups, side }: { groups: Flow[][]; side: Side }) {
+function lanesOf(flows: readonly Flow[]): Lane[] {
+  const keys = [...new Set(flows.flatMap(({ from, to }) => [keyOf(from), keyOf(to)]))].sort(compare)
+  let end = 0
+  return keys.map(key => {
+    const flowsAt = (side: Side, other: Side) =>
+      flows
+        .filter(flow => keyOf(flow[side]) === key)
+        .sort((a, b) => +b.isKept - +a.isKept || compare(keyOf(a[other]), keyOf(b[other])))
+    const [from, to, start] = [flowsAt('from', 'to'), flowsAt('to', 'from'), end]
+    end += Math.max(from.length, to.length)
+    return { from, to, start, end }
+  })
+}
+
+function Owner({ lane, side }: { lane: Lane; side: Side }) {
+  const member = lane[side][0]![side]
   return (
-    <div>
-      {groups.map(own => {
-        const member = own[0]![side]
-        return (
-          <span
-            key={keyOf(member)}
-            class={`why-owner ${member ? '' : 'why-nobody'}`}
-            style={{ height: `${own.length * ROW_PX - 4}px` }}
-          >
-            {nameOf(member)}
-          </span>
-        )
-      })}
-    </div>
+    <span
+      class={`why-owner why-${side} ${member ? '' : 'why-nobody'}`}
+      style={{ gridRow: `${lane.start + 2} / ${lane.end + 2}` }}
+    >
+      {nameOf(member)}
+    </span>
   )
 }
 

@@ -1,9 +1,11 @@
 /** Tells why groups have rebalanced: the last cause for each group, or the whole story of one. */
+import type { ComponentChildren } from 'preact'
 import type { Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { href, useView } from '../../data/view.ts'
 import { formatCount, formatDuration, formatTime } from '../../parts/format.ts'
-import { Card, Code, Empty, Loaded, Notice, Page, Stats } from '../../parts/layout.tsx'
+import { Card, Code, Empty, Loaded, Page, Stats } from '../../parts/layout.tsx'
+import { SilentBrokers } from '../../parts/silent.tsx'
 import { type Column, Filter, Table, useListing } from '../../parts/table.tsx'
 import { Duration, Timeline } from './timeline.tsx'
 import { type Rebalance, Sentence, wordsOf } from './words.tsx'
@@ -141,14 +143,10 @@ function Remembered({
   since,
   silent,
   children,
-}: Pick<Listing, 'since' | 'silent'> & { children: preact.ComponentChildren }) {
+}: Pick<Listing, 'since' | 'silent'> & { children: ComponentChildren }) {
   return (
     <>
-      {silent.length > 0 && (
-        <Notice tone="warn">
-          {silent.map(({ message }) => message).join(' ')} Some rebalances may be missing.
-        </Notice>
-      )}
+      <SilentBrokers silent={silent} />
       {children}
       <p class="muted">
         The brokers keep up to 50 rebalances of each group in memory. They all remember since{' '}

@@ -1,9 +1,10 @@
 /** Follows one record from its producer to its consumers, and shows its batch and its place on each disk. */
-import { useLive } from '../../data/hooks.ts'
+import { useLive, useQuery } from '../../data/hooks.ts'
 import { href, useView } from '../../data/view.ts'
 import { formatBytes, formatCount, formatTime, plural } from '../../parts/format.ts'
 import { Card, Empty, Facts, Loaded, Page } from '../../parts/layout.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
+import { RecordContents } from '../records/contents.tsx'
 import { type Address, Journey, type Way } from './journey.tsx'
 
 const ABSENCES = {
@@ -48,6 +49,7 @@ function OneRecord(address: Address) {
                 <Times way={way} />
                 <Batch batch={way.batch} offset={offset} />
               </div>
+              {way.isCommitted && !way.batch.isControl && <Contents {...address} />}
               <Card title="On the disks" about="The position is that of the first byte of the batch.">
                 <Table
                   label="Files"
@@ -67,6 +69,15 @@ function OneRecord(address: Address) {
         }
       </Loaded>
     </Page>
+  )
+}
+
+function Contents({ topic, partition, offset }: Address) {
+  const query = useQuery('GET /record', { topic, partition, offset })
+  return (
+    <Card title="Contents">
+      <Loaded query={query}>{({ record }) => <RecordContents topic={topic} record={record} />}</Loaded>
+    </Card>
   )
 }
 
@@ -143,11 +154,13 @@ function Batch({ batch, offset }: { batch: Way['batch']; offset: number }) {
     span > recordCount ? ` Compaction has removed ${formatCount(span - recordCount)}, perhaps this one.` : ''
   return (
     <Card title="Batch" about={place + removed}>
-      <div class="way-batch" aria-hidden="true">
-        {Array.from({ length: cells }, (_, index) => (
-          <span key={index} class={index === own ? 'way-own' : undefined} />
-        ))}
-      </div>
+      {span > 1 && (
+        <div class="way-batch" aria-hidden="true">
+          {Array.from({ length: cells }, (_, index) => (
+            <span key={index} class={index === own ? 'way-own' : undefined} />
+          ))}
+        </div>
+      )}
       <Facts
         items={{
           Offsets:
