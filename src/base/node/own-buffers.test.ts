@@ -14,3 +14,10 @@ test('bytes become buffers with their own memory, even in objects of another rea
   expect(gaps).toBe(made.gaps)
   expect(shared).toBe(made.shared)
 })
+
+test('only large copies may move to another thread, and never the memory of the caller', () => {
+  const own = Buffer.allocUnsafeSlow(100_000)
+  const copies: ArrayBuffer[] = []
+  const { part } = withOwnBuffers({ own, part: own.subarray(1), small: own.subarray(0, 10) }, copies)
+  expect(copies.map(copy => copy === part.buffer)).toEqual([true])
+})

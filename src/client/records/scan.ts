@@ -49,7 +49,7 @@ export interface Failures {
 /** A task with this many steps takes about a fifth of a second. Others then get their turn. */
 const STEPS_MAX = 1_000_000
 /** A small batch can have millions of headers, which would not fit into the heap as objects. */
-export const HEADERS_MAX = 10_000
+export const HEADERS_MAX = 4_000
 
 let loadingCel: Promise<typeof import('./cel-filter.ts')> | undefined
 

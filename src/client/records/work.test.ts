@@ -151,9 +151,9 @@ describe('a shown record', () => {
     })
     expect(shown).toMatchObject({ value: { bytes: 200_000, isCut: true }, headerCount: 150 })
     expect(JSON.stringify(shown).length).toBeLessThan(200_000)
-    expect(await show({ headers: Array(10_001).fill({ key: '', value: null }) })).toMatchObject({
+    expect(await show({ headers: Array(4_001).fill({ key: '', value: null }) })).toMatchObject({
       headers: [],
-      headerCount: 10_001,
+      headerCount: 4_001,
     })
   })
 

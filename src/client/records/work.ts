@@ -12,8 +12,8 @@ import { type Format, type ShownRecord, showRecord } from './shown-record.ts'
 
 type Job = Chunk & Selection
 
-/** The number of records and headers in one import. */
-const IMPORTED_MAX = 20_000
+/** The number of records and headers in one import. The event loop must copy and send each of them. */
+const IMPORTED_MAX = 5_000
 
 export async function withCodec<Output>(
   job: DecodingJob,

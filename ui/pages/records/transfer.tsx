@@ -7,8 +7,9 @@ import { Icon } from '../../parts/icon.tsx'
 import { Notice } from '../../parts/layout.tsx'
 import { placeOf, type RecordsView, type Shown } from './view.ts'
 
-/** Lines of this length together have fewer records and headers than one request may have. */
-const PART_LENGTH = 200_000
+/** A request imports at most this much, unless it has only one line. */
+const PART_LENGTH = 1 << 20
+const PART_OBJECTS = 2_000
 
 export function ExportButton({ view: { selection, origin, isSearch } }: { view: RecordsView }) {
   const [isOpen, setOpen] = useState(false)
@@ -96,22 +97,25 @@ async function* partsOf(file: File): AsyncGenerator<string[]> {
     .stream()
     .pipeThrough(new TextDecoderStream('utf-8', { fatal: true }))
     .getReader()
-  let part: string[] = []
-  let [length, rest] = [0, '']
+  const part: string[] = []
+  let [length, objects, rest] = [0, 0, '']
   for (let next = await reader.read(); !next.done; next = await reader.read()) {
     const lines = (rest + next.value).split('\n')
     rest = lines.pop()!
     for (const line of lines) {
-      if (length > 0 && length + line.length > PART_LENGTH) {
-        yield part
-        part = []
-        length = 0
+      // Each record and each header has a field "key" or "keyBase64". Only a record may lack it.
+      const count = Math.max(1, line.split('"key').length - 1)
+      if (length > 0 && (length + line.length > PART_LENGTH || objects + count > PART_OBJECTS)) {
+        yield part.splice(0)
+        length = objects = 0
       }
       part.push(line)
       length += line.length + 1
+      objects += count
     }
   }
-  yield [...part, rest]
+  yield part
+  if (rest !== '') yield [rest]
 }
 
 /** Names the topics first, because anybody who may write a letter chooses where it goes. */

@@ -176,11 +176,14 @@ export class Search {
   /** Returns the records that are known to come next. With `isLast`, it waits for no other partition. */
   async take({ isLast = false } = {}): Promise<ShownRecord[]> {
     const taken: (Hit & { partition: number })[] = []
-    for (; this.#wanted > 0; this.#wanted--) {
-      const lanes = this.#open().filter(({ hits }) => !isLast || hits.length > 0)
-      const first = lanes.reduce((a, b) => (this.#precedes(b, a!) ? b : a), lanes[0])
-      if (!first?.hits.length) break
-      taken.push({ ...first.hits.shift()!, partition: first.partition })
+    const lanes = this.#open().filter(({ hits }) => !isLast || hits.length > 0)
+    for (; this.#wanted > 0 && lanes.length > 0; this.#wanted--) {
+      const first = lanes.reduce((a, b) => (this.#precedes(b, a) ? b : a))
+      const hit = first.hits.shift()
+      if (!hit) break
+      taken.push({ ...hit, partition: first.partition })
+      if (first.hits.length === 0 && (isLast || first.start >= first.end))
+        lanes.splice(lanes.indexOf(first), 1)
     }
     const formats = { key: this.#query.keyFormat, value: this.#query.valueFormat }
     const shown = new Map<string, ShownRecord>()
