@@ -43,6 +43,7 @@ test('a user finds one record among many, edits it, and sends it again', async (
   await page.reload()
   await page.getByRole('cell', { name: '9223372036854775807', exact: true }).waitFor()
   expect(await rowsOf(page).count()).toBe(1)
+  await expect.poll(() => page.evaluate(`CSS.highlights.get('records-hit')?.size`)).toBe(1)
 
   await button(page, /^Open offset/).press('Enter')
   expect(await page.getByRole('dialog').textContent()).toContain(

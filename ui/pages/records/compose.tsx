@@ -37,15 +37,12 @@ export function Compose(props: {
     const target = values('topic')
     const contentsOf = (part: 'key' | 'value'): Input<'POST /records'>['key'] => {
       const { as, text } = drafts[part]
-      if (as === 'unchanged' || (original && drafts[part] === first[part])) return undefined
+      const [subject, message] = [values(`${part}-subject`), values(`${part}-message`)]
+      const keepsSchema = !subject && !message
+      if (as === 'unchanged' || (original && keepsSchema && drafts[part] === first[part])) return undefined
       if (as !== 'schema') return plainOf(drafts[part])
-      const usual = original?.[part]?.schema ? undefined : `${target}-${part}`
-      return {
-        as,
-        text,
-        subject: values(`${part}-subject`) || usual,
-        message: values(`${part}-message`) || undefined,
-      }
+      if (keepsSchema && original?.[part]?.schema) return { as, text }
+      return { as, text, subject: subject || `${target}-${part}`, message: message || undefined }
     }
     const headers = drafts.headers === first.headers ? undefined : drafts.headers
     const place = await change('POST /records', {
@@ -164,9 +161,11 @@ function PartEditor(props: {
               placeholder={was?.schema ? `Schema ${was.schema.id}, as before` : `${topic}-${part}`}
             />
           </Field>
-          <Field label="Protobuf message">
-            <input name={`${part}-message`} placeholder={was?.schema ? 'As before' : 'The first one'} />
-          </Field>
+          {(was?.schema?.type ?? 'PROTOBUF') === 'PROTOBUF' && (
+            <Field label="Protobuf message">
+              <input name={`${part}-message`} placeholder={was?.schema ? 'As before' : 'The first one'} />
+            </Field>
+          )}
         </div>
       )}
     </div>
@@ -199,6 +198,7 @@ function HeadersEditor({
             <input
               class="mono"
               aria-label={`Value of ${name}`}
+              placeholder={value.as === 'null' ? 'null' : 'Value'}
               value={value.text}
               onInput={event => set({ value: typed(value, event.currentTarget.value) })}
             />

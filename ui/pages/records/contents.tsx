@@ -1,6 +1,7 @@
 /** Shows keys, values and headers. Null, empty and absent look different from each other and from any text. */
 import { useMemo } from 'preact/hooks'
 import { download } from '../../data/api.ts'
+import { href } from '../../data/view.ts'
 import { formatBytes, formatCount, plural } from '../../parts/format.ts'
 import { toast } from '../../parts/forms.tsx'
 import { Icon } from '../../parts/icon.tsx'
@@ -43,7 +44,18 @@ export function RecordContents({ topic, record }: { topic: string; record: Shown
     <>
       {letter && (
         <Notice tone="warn">
-          This is a dead letter from <strong>{letter.topic}</strong>, as {letter.writer} writes them.
+          This is a dead letter from <strong>{letter.topic}</strong>, by its {letter.writer} headers.{' '}
+          {letter.partition !== undefined && letter.offset !== undefined && (
+            <a
+              href={href('record', {
+                topic: letter.topic,
+                partition: letter.partition,
+                offset: letter.offset,
+              })}
+            >
+              Follow the record that failed
+            </a>
+          )}
           {letter.reason && <pre>{letter.reason}</pre>}
         </Notice>
       )}

@@ -32,10 +32,13 @@ export function Choice<Name extends string>(props: {
   )
 }
 
-export function TopicField({ topic }: { topic: string }) {
+function TopicField({ topic }: { topic: string }) {
   const list = useId()
   const [typed, setTyped] = useState<string>()
-  const { data } = useQuery('GET /topics', typed === undefined ? undefined : { filter: typed })
+  const { data } = useQuery(
+    'GET /topics',
+    typed === undefined ? undefined : { filter: typed, internal: true },
+  )
   return (
     <Field label="Topic">
       <input
@@ -239,7 +242,7 @@ function FieldChoices({ chosen, rows }: { chosen: readonly string[]; rows: Recor
 }
 
 /** A button with a popover, which the browser closes on Escape or on a click elsewhere. */
-export function Menu({ title, children }: { title: string; children(): ComponentChildren }) {
+function Menu({ title, children }: { title: string; children(): ComponentChildren }) {
   const id = useId()
   const [corner, setCorner] = useState<{ top: string; right: string }>()
   const place = (event: Event & { currentTarget: HTMLElement }) => {

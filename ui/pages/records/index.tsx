@@ -1,16 +1,16 @@
 /** The page Records: reads, searches and follows a topic, and sends records to it. Reading joins no group. */
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import type { Output } from '../../data/api.ts'
 import { useQuery } from '../../data/hooks.ts'
 import { session } from '../../data/session.ts'
 import { href } from '../../data/view.ts'
-import { formatCount, formatTime } from '../../parts/format.ts'
+import { formatBytes, formatCount, formatTime } from '../../parts/format.ts'
 import { ChangeButton, Dialog } from '../../parts/forms.tsx'
 import { Badge, Card, Code, Empty, Loaded, Notice, Page } from '../../parts/layout.tsx'
-import type { Column } from '../../parts/table.tsx'
+import { type Column, Filter, Pager, Table, useListing } from '../../parts/table.tsx'
 import { Compose } from './compose.tsx'
 import { RecordContents } from './contents.tsx'
-import { Controls, DisplayMenus, TopicField } from './controls.tsx'
+import { Controls, DisplayMenus } from './controls.tsx'
 import { RecordList, Status } from './list.tsx'
 import { ExportButton, ImportButton, SendBack } from './transfer.tsx'
 import { useRecords } from './use-records.ts'
@@ -29,32 +29,35 @@ export default function RecordsPage() {
 }
 
 function TopicChoice() {
-  const topics = useQuery('GET /topics', { limit: 24 })
+  const listing = useListing()
+  const topics = useQuery('GET /topics', listing)
+  const columns: Column<Output<'GET /topics'>['rows'][number]>[] = [
+    {
+      title: 'Topic',
+      kind: 'wide',
+      cell: ({ name }) => <a href={href('records', { topic: name })}>{name}</a>,
+    },
+    { title: 'Records', kind: 'number', cell: ({ load }) => formatCount(load.records) },
+    { title: 'Size', kind: 'number', cell: ({ load }) => formatBytes(load.bytes) },
+  ]
+  const empty = listing.filter ? (
+    <Empty icon="search" title="No topic has this text in its name" />
+  ) : (
+    <Empty icon="records" title="No topics yet">
+      <p>A topic is created with its first record:</p>
+      <Code>echo hello | npx loggerhead produce greetings</Code>
+    </Empty>
+  )
   return (
     <Page title="Records" about={ABOUT}>
-      <Card>
-        <div class="records-controls">
-          <TopicField topic="" />
-        </div>
+      <Card title="Choose a topic" actions={<Filter label="Filter topics" />}>
         <Loaded query={topics}>
-          {({ rows }) =>
-            rows.length === 0 ? (
-              <Empty icon="records" title="No topics yet">
-                <p>A topic is created with its first record:</p>
-                <Code>echo hello | npx loggerhead produce greetings</Code>
-              </Empty>
-            ) : (
-              <Empty icon="records" title="Choose a topic">
-                <div class="row records-topics">
-                  {rows.map(({ name }) => (
-                    <a key={name} class="button" href={href('records', { topic: name })}>
-                      <span class="clip">{name}</span>
-                    </a>
-                  ))}
-                </div>
-              </Empty>
-            )
-          }
+          {({ rows, total }) => (
+            <>
+              <Table label="Topics" {...{ rows, columns, empty }} keyOf={({ name }) => name} />
+              <Pager total={total} />
+            </>
+          )}
         </Loaded>
       </Card>
     </Page>
@@ -68,6 +71,7 @@ function TopicRecords({ view }: { view: RecordsView }) {
   const [opened, open] = useState<Opened>()
   const [sent, setSent] = useState<Output<'POST /records'>>()
   const onClose = () => open(undefined)
+  useHighlight(view.selection.text)
   const actions = (
     <>
       <ExportButton view={view} />
@@ -121,6 +125,25 @@ function TopicRecords({ view }: { view: RecordsView }) {
       )}
     </Page>
   )
+}
+
+/** Marks a text in the contents on the screen after each rendering, and adds no element for that. */
+function useHighlight(text: string | undefined): void {
+  useEffect(() => {
+    if (!text || !CSS.highlights) return
+    const highlight = new Highlight()
+    for (const contents of document.querySelectorAll('.records code, .records-bytes, .records-headers')) {
+      const nodes = document.createTreeWalker(contents, NodeFilter.SHOW_TEXT)
+      for (let node = nodes.nextNode(); node; node = nodes.nextNode()) {
+        const startOffset = node.nodeValue!.indexOf(text)
+        const endOffset = startOffset + text.length
+        if (startOffset >= 0)
+          highlight.add(new StaticRange({ startContainer: node, startOffset, endContainer: node, endOffset }))
+      }
+    }
+    CSS.highlights.set('records-hit', highlight)
+    return () => CSS.highlights.delete('records-hit')
+  })
 }
 
 /** Keeps which of the dead letters on the screen are selected, and which this page has sent back. */

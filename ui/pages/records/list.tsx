@@ -127,6 +127,9 @@ export function Status({ view: { isSearch, isLive }, records }: Props) {
           </button>
         </>
       )}
+      {!isLive && !!progress?.heldBack && (
+        <span class="muted">· an open transaction holds back {formatCount(progress.heldBack)} more</span>
+      )}
       {skipped > 0 && <Badge tone="warn">skipped {plural(skipped, 'record')} to keep up</Badge>}
     </div>
   )
@@ -149,9 +152,6 @@ function Problems({ view, records: { progress, tail, tailError } }: Props) {
         warn(
           `The search could not judge ${plural(failures.count, 'record')}. The first was in ${failures.first}`,
         )}
-      {!view.isLive && !!news?.heldBack && (
-        <Notice>An open transaction holds back {plural(news.heldBack, 'newer record')}.</Notice>
-      )}
     </>
   )
 }
@@ -168,7 +168,7 @@ function NoRecords({ view: { selection, origin, isSearch, isLive }, records: { p
       <Empty icon="search" title={progress?.remaining ? 'No hit so far' : 'No record matches'}>
         {selection.filter
           ? 'A filter can use key, value, headers, partition, offset and timestamp.'
-          : 'Upper and lower case matter. For fields and patterns, choose CEL.'}
+          : 'Case and spaces must be as they were sent. For fields and patterns, choose CEL.'}
       </Empty>
     )
   return (
