@@ -40,7 +40,7 @@ export function member({ context: { cluster, directories, space } }: Parts) {
 }
 
 /** Returns what this broker's copy of the metadata says, which it can tell without a majority. */
-export function layout({ context: { cluster } }: Parts) {
+export function layout({ context: { cluster, config }, server }: Parts) {
   const { metadata } = cluster
   const drained = drainedOf(metadata)
   const moving = []
@@ -51,10 +51,15 @@ export function layout({ context: { cluster } }: Parts) {
     const copying = learners.map(({ nodeId }) => nodeId)
     moving.push({ topic, partition, from, to, copying, isByBalancer: placedBy === PlacedBy.BALANCER })
   }
+  // A broker that runs alone has registered itself before the system chose a port for it.
+  const chosenPort = (listener: string) =>
+    server.ports[config.listeners.findIndex(({ name }) => name === listener)] ?? 0
   const brokers = Array.from(metadata.registrations, ([nodeId, { rack, listeners }]) => ({
     nodeId,
     rack,
-    addresses: listeners.map(formatAddress),
+    addresses: listeners.map(({ name, host, port }) =>
+      formatAddress({ host, port: port || (cluster.hasOthers ? 0 : chosenPort(name)) }),
+    ),
     isDrained: drained.includes(nodeId),
   }))
   return { featureLevel: metadata.featureLevel, brokers, moving, movingCount }
