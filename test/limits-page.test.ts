@@ -91,6 +91,19 @@ test('fixed limits have the values of the source', () => {
       'src/services/console/admin/resets.ts',
       'PARTITIONS_MAX = 2_000',
     ],
+    'elections that a broker remembers for the console': [
+      'src/cluster/replica/election-history.ts',
+      'ELECTIONS_MAX = 1_000',
+    ],
+    "answer of one broker to another one's console": [
+      'src/broker/insight/insight.ts',
+      'ANSWER_BYTES_MAX = 1 << 20',
+    ],
+    'rebalances that a broker remembers for the console': [
+      'src/coordinator/groups/rebalances/history.ts',
+      'BYTES_MAX = 32 << 20',
+    ],
+    'details of one such rebalance': ['src/coordinator/groups/rebalances/flows.ts', 'PARTITIONS_MAX = 5_000'],
     'length of a key in the key-value store': ['src/kv/mvcc/range.ts', 'KEY_BYTES_MAX = 32_000'],
     'keys that the conditions of a transaction compare': [
       'src/kv/mvcc/transaction-plan.ts',
