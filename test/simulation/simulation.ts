@@ -34,7 +34,11 @@ export async function preload(services: Services): Promise<void> {
   await Promise.all(services.flatMap(service => [service, ...(service.topics ?? [])]).map(one => one.load()))
 }
 
-await Promise.all([preload(SERVICES), ...SCHEMA_TYPES.map(loadFormat)])
+const ofConsole = [
+  import('../../src/services/console/api.ts'),
+  import('../../src/services/console/routes.ts'),
+]
+await Promise.all([preload(SERVICES), ...ofConsole, ...SCHEMA_TYPES.map(loadFormat)])
 
 /** The longest time that an operation of a disk and a message between two hosts take. */
 const DISK_MS_MAX = 2

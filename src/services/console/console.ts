@@ -3,14 +3,19 @@
  *
  * Invariant: the console has no rights of its own. `api` checks the caller's rights before a route runs.
  */
+import { nextTurn } from '../../base/clock.ts'
 import type { Service } from '../service.ts'
-import { Api } from './api.ts'
 import { servePage } from './page.ts'
 import type { Host } from './route.ts'
-import { ROUTES } from './routes.ts'
 
-export function open(host: Host): Service {
-  const api = new Api(host, ROUTES)
+/** The routes with the most dependencies. Loading all code in one turn would stop the broker for 30 ms. */
+const HEAVY = [() => import('./records/reading.ts'), () => import('./keys/keys.ts')]
+
+export async function open(host: Host): Promise<Service> {
+  const { Api } = await import('./api.ts')
+  for (const load of HEAVY) await nextTurn(host.clock).then<unknown>(load)
+  await nextTurn(host.clock)
+  const api = new Api(host, (await import('./routes.ts')).ROUTES)
   return {
     http: request => servePage(request, host, () => api.serve(request)),
     close: () => api.close(),
