@@ -44,7 +44,7 @@ function PasswordForm() {
   const logIn = async (value: (name: string) => string) =>
     (await request('POST /login', { user: value('user'), password: value('password') })).token
   return (
-    <LoginForm title="Log in" about="You get the rights that this user has as a Kafka client." logIn={logIn}>
+    <LoginForm title="Log in" about="Use the name and password of a Kafka user." logIn={logIn}>
       <Field label="User">
         <input name="user" autocomplete="username" autocapitalize="off" required ref={focus} />
       </Field>
@@ -99,7 +99,11 @@ function LoginForm({ title, about, logIn, children }: FormProps) {
     <Card title={title} about={about}>
       <form class="stack" onSubmit={submit}>
         {children}
-        {error && <Notice tone="bad">That did not work: {error.message}.</Notice>}
+        {error && (
+          <Notice tone="bad">
+            <p class="sentence">{error.message}</p>
+          </Notice>
+        )}
         <button type="submit" class="primary" aria-busy={isBusy}>
           {title}
         </button>
@@ -115,7 +119,7 @@ export function Waiting({ error }: { error: ApiError | undefined }) {
     return <Alone>{error ? <Problem error={error} /> : <Loaded query={{}}>{() => null}</Loaded>}</Alone>
   return (
     <Alone>
-      <Card title="This broker is starting" about="The console opens by itself when the start is complete.">
+      <Card title="This broker is starting" about="The console will open by itself.">
         <div class="stack">
           <Notice tone="warn">
             <p class="sentence">{error.message}</p>
