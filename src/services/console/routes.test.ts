@@ -3,7 +3,10 @@ import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'
 import { commitOffsets } from '../../client/group-offsets.ts'
-import type { Route } from './route.ts'
+import { SERVICES } from '../index.ts'
+import { open } from './console.ts'
+import { webConsole } from './definition.ts'
+import type { Host, Route } from './route.ts'
 import { ROUTES } from './routes.ts'
 
 const routes: [string, Route][] = Object.entries(ROUTES)
@@ -16,6 +19,7 @@ const SECRET = 'hidden'
 /** The routes that answer a user without any right. They show only what Kafka would show that user. */
 const FOR_ALL_USERS: readonly string[] = [
   'GET /decision',
+  'GET /faults',
   'GET /groups',
   'GET /overview',
   'GET /rebalances',
@@ -32,6 +36,7 @@ const FOR_ALL_USERS: readonly string[] = [
 
 /** The inputs that cannot be derived from their schemas. */
 const INPUTS: Readonly<Record<string, object>> = {
+  'POST /faults': { api: 'Produce', effect: { kind: 'disconnect' } },
   'POST /live': { watches: [{ route: 'GET /topics' }] },
   'PUT /subject/settings': { subject: SECRET, level: 'NONE' },
 }
@@ -65,11 +70,16 @@ async function callAll(caller: Caller, names: readonly string[]) {
   return answers
 }
 
+/** Only a supervisor can stop brokers. This stands in for one, so that the route for that exists too. */
+const outages = { list: async () => [], request: () => expect.unreachable('a broker was stopped') }
+const supervised = { ...webConsole, load: async () => ({ open: (host: Host) => open({ ...host, outages }) }) }
+
 function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
-  const services = { 'loggerhead.dev': true, 'loggerhead.schemas.listeners': 'http://broker-1:8081' }
+  const ofAllRoutes = { 'loggerhead.dev': true, 'loggerhead.schemas.listeners': 'http://broker-1:8081' }
   return ConsoleScene.play(story, {
     users: { nobody: [], newcomer: [], [SECRET]: ['READ TOPIC hidden'] },
-    settings: { ...services, ...settings },
+    services: SERVICES.map(one => (one === webConsole ? supervised : one)),
+    settings: { ...ofAllRoutes, ...settings },
   })
 }
 
@@ -94,23 +104,21 @@ test('every route declares its right, and only the login and the description of 
 
 test('without a login, every other route is refused', () =>
   play(async scene => {
-    const { routes: served } = await scene.call('GET /session', {})
     const answers = await callAll(
       scene.sending({}),
-      namesWhere(({ right }, name) => right !== 'public' && served.includes(name)),
+      namesWhere(({ right }) => right !== 'public'),
     )
     expect(answers.filter(({ status }) => status !== 401)).toEqual([])
     const { paths } = (await scene.sending({}).call('GET /openapi.json', {})) as { paths: object }
-    expect(Object.values(paths).flatMap(Object.keys)).toHaveLength(served.length)
+    expect(Object.values(paths).flatMap(Object.keys)).toHaveLength(routes.length)
   }))
 
 test('in read-only mode, even a super user can call only the routes that change nothing', () =>
   play(
     async scene => {
-      const { routes: served } = await scene.call('GET /session', {})
       const answers = await callAll(
         scene,
-        served.filter(name => !name.startsWith('GET ')),
+        namesWhere((_, name) => !name.startsWith('GET ')),
       )
       expect(
         answers
@@ -134,8 +142,7 @@ test('a user without any right sees no secret and changes nothing, on any route'
     await addSecrets(scene)
     const { directories } = scene.cluster.brokers.get(1)!.context
     const written = () => directories.flatMap(({ logs }) => [...logs]).map(log => log.endOffset)
-    const { routes: served } = await scene.call('GET /session', {})
-    const names = namesWhere(({ right }, name) => right !== 'public' && served.includes(name))
+    const names = namesWhere(({ right }) => right !== 'public')
     const before = written()
     const answers = await callAll(scene.as('nobody'), names)
     expect(written()).toEqual(before)
