@@ -453,11 +453,10 @@ test('files are short, or say why not', () => {
     const isTest = file.isTest || !file.path.startsWith('src/')
     const linesMax = isTest ? 600 : 500
     if (linesOfCode > linesMax) findings.push(`${file.path}:1: more than ${linesMax} lines of code`)
-    else if (!isTest && linesOfCode > 350 && !/\blong because\b/.test(file.topComment)) {
+    else if (!isTest && linesOfCode > 350 && !/\blong because\b/.test(file.topComment))
       findings.push(
         `${file.path}:1: more than 350 lines of code, and no sentence "This file is long because …" in its first comment`,
       )
-    }
   }
   expect(findings).toEqual([])
 })

@@ -91,6 +91,7 @@ test('fixed limits have the values of the source', () => {
       'src/services/console/admin/resets.ts',
       'PARTITIONS_MAX = 2_000',
     ],
+    'faults from the console on one broker': ['src/broker/insight/faults.ts', 'FAULTS_MAX = 20'],
     'elections that a broker remembers for the console': [
       'src/cluster/replica/election-history.ts',
       'ELECTIONS_MAX = 1_000',

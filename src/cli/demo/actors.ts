@@ -51,12 +51,16 @@ export class Actors {
   }
 
   /** Runs a program once, and closes its clients. */
-  async run<Result>(name: string, program: (actor: Actor) => Promise<Result>): Promise<Result> {
+  async run<Result>(
+    name: string,
+    program: (actor: Actor) => Promise<Result>,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<Result> {
     const { signal, world } = this.#cluster
     signal.throwIfAborted()
     const places = this.#cluster.places()
     const bootstrap = places.map(({ listeners }) => listeners[0]!)
-    const client = new KafkaClient({ bootstrap, world, clientId: name, timeoutMs: TIMEOUT_MS })
+    const client = new KafkaClient({ bootstrap, world, clientId: name, timeoutMs })
     const deferred: (() => unknown)[] = [() => client.close()]
     const end = () => {
       this.#runs.delete(end)

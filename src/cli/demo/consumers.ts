@@ -68,7 +68,7 @@ async function poll({ client }: Actor, group: string, assigned: readonly TopicPa
     const offset = Math.max(committed.get(keyOf(place)) ?? 0, starts[index]!)
     return { ...place, offset, endOffset: Math.min(offset + pace, ends[index]!) }
   })
-  const reader = new Reader(client, positions, { isolation: 'read-committed', partitionBytesMax: 16 << 10 })
+  const reader = new Reader(client, positions, { isolation: 'read-committed', partitionBytesMax: 100 * pace })
   const batches = await Array.fromAsync(reader.batches())
   const offsets = new Map(
     batches.map(({ topic, partition, nextOffset }) => [

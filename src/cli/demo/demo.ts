@@ -19,6 +19,8 @@ import { setUpShop } from './setup.ts'
 export type DemoOptions = Pick<ConfigOptions, 'port' | 'httpPort' | 'set' | 'logLevel'>
 
 const NODES = 3
+/** The setup is not tried again, so it must outlast a busy machine. */
+const SETUP_MS = 30_000
 const SETTINGS = {
   // A visitor stays for minutes, and should see retention and compaction at work.
   'log.retention.check.interval.ms': 5_000,
@@ -66,7 +68,7 @@ async function freePortsFrom(usual: number, network: Network): Promise<string> {
 
 async function runShop(cluster: RunningCluster, terminal: Terminal): Promise<void> {
   const actors = new Actors(cluster)
-  await actors.run('shop-setup', setUpShop)
+  await actors.run('shop-setup', setUpShop, SETUP_MS)
   const encoders = await actors.run('shop-setup', registerSchemas)
   startProducers(actors, encoders)
   startConsumers(actors)
@@ -76,14 +78,17 @@ async function runShop(cluster: RunningCluster, terminal: Terminal): Promise<voi
 
 function welcome(cluster: RunningCluster, command: string): string {
   const brokers = cluster.places().map(({ listeners }) => formatAddress(listeners[0]!))
+  const { consoleUrl } = cluster
+  const election = consoleUrl
+    ? `\nKill a leader, and watch the election:\n  ${consoleUrl}/#/raft?topic=clicks&partition=0\n`
+    : ''
   return `
 Three brokers run, and a small shop sends them orders, payments and clicks.
 
-  Console:  ${cluster.consoleUrl ?? 'off'}
+  Console:  ${consoleUrl ?? 'off'}
   Brokers:  ${brokers.join(',')}
-
-Kill a leader on the page Raft, and watch the election. Or read along:
-
+${election}
+Read along:
   ${command} consume orders --brokers ${brokers[0]}
 
 Ctrl-C stops the brokers, and removes their data.
