@@ -21,6 +21,14 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     expect(await helm('lint', CHART, '--strict', `--set=${values}`)).toContain('0 chart(s) failed')
   })
 
+  test('turn the console off where a network policy keeps clients out, unless the user wants it', async () => {
+    const policy = 'networkPolicy.enabled=true,networkPolicy.clients[0].podSelector.matchLabels.app=shop'
+    expect(await statefulSet('networkPolicy.enabled=true')).not.toContain('console.mode')
+    expect(await statefulSet(policy)).toContain('console.mode=off')
+    const wanted = await statefulSet(`${policy},settings.loggerhead\\.console\\.mode=read-only`)
+    expect(wanted.match(/console.mode=[\w-]+/g)).toEqual(['console.mode=read-only'])
+  })
+
   test.each(['tls.existingSecret=null', 'external.domain=example.com'])(
     'give a broker only settings that it knows and accepts, with %s',
     async values => {
