@@ -56,7 +56,7 @@ export async function partitions(
     const health = summary.leaderId === -1 ? 0 : summary.inSync.length < summary.voters.length ? 1 : 2
     counts.total++
     if (health < 2) counts[health === 0 ? 'leaderless' : 'underReplicated']++
-    const rank = ranks[2 * health + Number(summary.topic.startsWith('__'))]!
+    const rank = ranks[2 * health + Number(summary.topic.startsWith('_'))]!
     if (rank.length < skip + limit) rank.push(summary)
   }
   if (isWanted(METADATA_TOPIC) && isAllowedOnCluster(asking, Operation.DESCRIBE))
