@@ -128,7 +128,7 @@ export const loggerheadSettings = {
       'Unset: the name of the machine.',
   }),
   'loggerhead.http.host': string('localhost', {
-    doc: 'Host for health and metrics over HTTP. localhost: both loopback addresses; empty: all addresses.',
+    doc: 'Host for the console, health and metrics. localhost: both loopback addresses; empty: all addresses.',
   }),
   'loggerhead.http.metrics.public': boolean(false, {
     doc: 'Whether /metrics needs no login although authorizer.class.name is set, for scrapers without one.',
@@ -144,7 +144,7 @@ export const loggerheadSettings = {
     min: 0,
     max: 65_535,
     or: -1,
-    doc: 'Port for health and metrics over HTTP; 0 for any free port, -1 for none.',
+    doc: 'Port for the console, health and metrics; 0 for any free port, -1 for none.',
   }),
   'loggerhead.http.tls': boolean(false, {
     doc: 'Whether loggerhead.http.port has TLS, with the certificate of listener.name.http.ssl.* or ssl.*.',
