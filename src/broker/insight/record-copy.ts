@@ -116,7 +116,7 @@ function describeBatch(head: Buffer, offset: number) {
   }
 }
 
-interface Transaction {
+export interface Transaction {
   readonly outcome: 'open' | 'committed' | 'aborted'
   /** Known for an aborted transaction, because the log keeps an index of these. */
   readonly markerOffset?: number

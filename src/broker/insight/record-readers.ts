@@ -16,7 +16,7 @@ interface Question {
   readonly principal: Principal
 }
 
-interface Reader {
+export interface Reader {
   readonly group: string
   readonly type: GroupType
   readonly members: number

@@ -32,7 +32,7 @@ const VIEW = {
 const mayRead = ({ topic }: { topic: string }) => [onTopic(topic, Operation.READ)]
 
 /** The numbers of records count offsets, so they include markers and the gaps of compaction. */
-interface Progress {
+export interface Progress {
   readonly scanned: number
   /** The records after the cursor. A tail has skipped them. */
   readonly remaining: number
