@@ -114,7 +114,7 @@ export function Status({ view: { isSearch, isLive }, records }: Props) {
     <div class="row records-status">
       {isLive && <Badge tone="good">● Live</Badge>}
       {progress && <strong>{plural(rows.length, isSearch ? 'hit' : 'record')}</strong>}
-      {progress && isSearch && (
+      {progress && isSearch && (isRunning || !(isLive || records.hasDropped)) && (
         <span class="muted">
           in {formatCount(scanned)} of {plural(total, 'record')} · {formatBytes(bytes)}
         </span>
