@@ -15,9 +15,9 @@ test('bytes become buffers with their own memory, even in objects of another rea
   expect(shared).toBe(made.shared)
 })
 
-test('only large copies may move to another thread, and never the memory of the caller', () => {
-  const own = Buffer.allocUnsafeSlow(100_000)
-  const copies: ArrayBuffer[] = []
-  const { part } = withOwnBuffers({ own, part: own.subarray(1), small: own.subarray(0, 10) }, copies)
-  expect(copies.map(copy => copy === part.buffer)).toEqual([true])
+test('a slice of shared memory is not copied', () => {
+  const shared = new Uint8Array(new SharedArrayBuffer(4))
+  const slice = withOwnBuffers(shared.subarray(1, 3))
+  shared.set([1, 2, 3, 4])
+  expect(slice).toEqual(Buffer.of(2, 3))
 })

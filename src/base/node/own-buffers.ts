@@ -7,17 +7,11 @@
  */
 import { ownCopyOf } from '../buffer-pool.ts'
 
-/** A smaller buffer is copied faster than it is moved. */
-const MOVED_BYTES_MIN = 16 << 10
-
-/** `copies` collects the memory of the large copies. Nobody else has it, so it can move to another thread. */
-export function withOwnBuffers<T>(value: T, copies: ArrayBuffer[] = []): T {
-  if (isBytes(value)) return ownBuffer(value, copies) as Uint8Array as T
-  if (Array.isArray(value)) return value.map(part => withOwnBuffers(part, copies)) as T
+export function withOwnBuffers<T>(value: T): T {
+  if (isBytes(value)) return ownBuffer(value) as Uint8Array as T
+  if (Array.isArray(value)) return value.map(withOwnBuffers) as T
   if (!isPlainObject(value)) return value
-  return Object.fromEntries(
-    Object.entries(value).map(([name, part]) => [name, withOwnBuffers(part, copies)]),
-  ) as T
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, withOwnBuffers(part)])) as T
 }
 
 // These functions do not use `instanceof`. Objects from another thread have Node's own classes, which may
@@ -33,9 +27,9 @@ function isPlainObject(value: unknown): value is object {
   return prototype !== null && Object.getPrototypeOf(prototype) === null
 }
 
-function ownBuffer(bytes: Uint8Array, copies: ArrayBuffer[]): Buffer {
-  if (bytes.length === bytes.buffer.byteLength) return Buffer.from(bytes.buffer)
-  const copy = ownCopyOf(bytes)
-  if (copy.length >= MOVED_BYTES_MIN) copies.push(copy.buffer as ArrayBuffer)
-  return copy
+function ownBuffer(bytes: Uint8Array): Buffer {
+  // Both threads see shared memory, so its owner must not change it before the task has ended.
+  if (Object.prototype.toString.call(bytes.buffer) === '[object SharedArrayBuffer]')
+    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  return bytes.length === bytes.buffer.byteLength ? Buffer.from(bytes.buffer) : ownCopyOf(bytes)
 }

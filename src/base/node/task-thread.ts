@@ -98,7 +98,7 @@ export class TaskThread {
     this.#idle?.cancel()
     const worker = this.#require()
     const id = this.#nextId++
-    const send = (request: TaskRequest, moved?: ArrayBuffer[]) => worker.postMessage(request, moved)
+    const send = (request: TaskRequest) => worker.postMessage(request)
     const abort = () => send({ id, isAborted: true })
     signal?.addEventListener('abort', abort)
     worker.ref()
@@ -106,8 +106,7 @@ export class TaskThread {
       return await new Promise<Output>((resolve, reject) => {
         // This line throws if the input cannot be sent. In that case, no response will arrive, so the task
         // must not be added to `#waiting`.
-        const copies: ArrayBuffer[] = []
-        send({ id, name: task.name, input: withOwnBuffers(input, copies) }, copies)
+        send({ id, name: task.name, input: withOwnBuffers(input) })
         this.#waiting.set(id, { guard, resolve: output => resolve(output as Output), reject })
         if (signal?.aborted) abort()
       })

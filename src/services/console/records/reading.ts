@@ -68,13 +68,16 @@ export const readingRoutes = {
       }
       const search = new Search(reader, bounds, input, isBackwards ? 'backwards' : 'forwards')
       const progress = () => progressOf(search, bounds, search.advance(input.cursor))
+      let { isDone } = search
       yield progress()
       const { clock } = call.host
-      for (let toldMs = clock.mono(); !search.isDone; ) {
+      for (let toldMs = clock.mono(); !isDone; ) {
         await search.scan()
         const records = await search.take()
         for (const record of records) yield { record }
-        if (records.length === 0 && clock.mono() - toldMs < PROGRESS_MS && !search.isDone) continue
+        // A round may end while a line is sent, and the last line must still have its progress.
+        isDone = search.isDone
+        if (records.length === 0 && clock.mono() - toldMs < PROGRESS_MS && !isDone) continue
         yield progress()
         toldMs = clock.mono()
       }

@@ -82,12 +82,16 @@ describe('a search', () => {
         timestamp: now + n,
         partition: n % 2,
       })
-      await produce(scene, 't', numbers(40).map(Number).map(large))
+      await produce(scene, 't', numbers(180).map(Number).map(large))
       const { records, bytes } = await search(scene, { topic: 't', limit: 3 })
       expect(records.map(({ key, value }) => [key!.text, value!.isCut])).toEqual(
-        ['39', '38', '37'].map(key => [key, true]),
+        ['179', '178', '177'].map(key => [key, true]),
       )
       expect(bytes).toBeLessThan(500_000)
+      // This search is long enough to fetch while it scans.
+      const found = await search(scene, { topic: 't', filter: 'int(key) % 30 == 1' })
+      expect(found.records.map(({ key }) => key!.text)).toEqual(['151', '121', '91', '61', '31', '1'])
+      expect(found).toMatchObject({ scanned: 180, remaining: 0 })
       const { body } = await scene.fetch('GET /record/bytes', {
         topic: 't',
         partition: 1,

@@ -104,6 +104,8 @@ export class Search {
   readonly #isBackwards: boolean
   readonly #failed: Bounds['failed']
   readonly #lanes: readonly Lane[]
+  /** The rounds that have begun, oldest first. No two have the same lane. */
+  readonly #rounds: { lanes: readonly Lane[]; done: Promise<void> }[] = []
   #wanted: number
 
   constructor(
@@ -149,28 +151,18 @@ export class Search {
     return next
   }
 
-  /** Scans one round of batches, from the partitions whose next records come first. */
+  /** Waits for one round of batches. In a long search, the next one is fetched while the thread scans it. */
   async scan(): Promise<void> {
-    let bytes = 0
-    const lanes = this.#open()
-      .filter(({ hits }) => hits.length === 0)
-      .sort((a, b) => this.#rankOf(a) - this.#rankOf(b))
-      .filter(lane => {
-        bytes += this.#bytesToFetch(lane)
-        return bytes <= FETCH_BYTES_MAX
-      })
-    const wanted = lanes.map(lane => ({
-      partition: lane.partition,
-      offset: this.#nextOffsetOf(lane),
-      bytesMax: this.#bytesToFetch(lane),
-    }))
-    await this.#reader.lend(wanted, answers =>
-      forEachConcurrently(4, lanes, async lane => {
-        const fetched = answers.get(lane.partition)!
-        if (fetched instanceof KafkaError) this.#failed.set(lane.partition, fetched)
-        else await this.#scanLane(lane, fetched)
-      }),
-    )
+    const isLong = this.bytes > WINDOW_BYTES && Boolean(this.#query.text || this.#query.filter)
+    while (this.#rounds.length < (isLong ? 2 : 1)) {
+      const lanes = this.#nextLanes()
+      if (lanes.length === 0) break
+      const done = this.#scanRound(lanes)
+      // The search may end without it.
+      done.catch(() => {})
+      this.#rounds.push({ lanes, done })
+    }
+    await this.#rounds.shift()?.done
   }
 
   /** Returns the records that are known to come next. With `isLast`, it waits for no other partition. */
@@ -200,6 +192,34 @@ export class Search {
       const record = shown.get(`${partition} ${offset}`)
       return record ? { ...record, isAborted } : []
     })
+  }
+
+  /** Returns the partitions whose next records come first, as many as one fetch can have. */
+  #nextLanes(): Lane[] {
+    const busy = new Set(this.#rounds.flatMap(({ lanes }) => lanes))
+    let bytes = 0
+    return this.#open()
+      .filter(lane => lane.hits.length === 0 && !busy.has(lane))
+      .sort((a, b) => this.#rankOf(a) - this.#rankOf(b))
+      .filter(lane => {
+        bytes += this.#bytesToFetch(lane)
+        return bytes <= FETCH_BYTES_MAX
+      })
+  }
+
+  async #scanRound(lanes: readonly Lane[]): Promise<void> {
+    const wanted = lanes.map(lane => ({
+      partition: lane.partition,
+      offset: this.#nextOffsetOf(lane),
+      bytesMax: this.#bytesToFetch(lane),
+    }))
+    await this.#reader.lend(wanted, answers =>
+      forEachConcurrently(4, lanes, async lane => {
+        const fetched = answers.get(lane.partition)!
+        if (fetched instanceof KafkaError) this.#failed.set(lane.partition, fetched)
+        else if (this.#wanted > 0) await this.#scanLane(lane, fetched)
+      }),
+    )
   }
 
   #open(): Lane[] {

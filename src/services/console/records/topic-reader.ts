@@ -36,8 +36,11 @@ import { type Call, type Host, refusal } from '../route.ts'
 /** The bytes of one Fetch request. The event loop copies them in less than 5 ms. */
 export const FETCH_BYTES_MAX = 2 << 20
 const READERS_MAX = 2
-/** The buffers that are kept for responses. V8 collects its whole heap after every 64 MB of new ones. */
-const SPARE_MAX = 4
+/**
+ * The buffers for responses that are kept, and shared with the thread. V8 collects its whole heap after every
+ * 64 MB of new ones.
+ */
+const SPARE_MAX = 6
 const SPARE_BYTES = FETCH_BYTES_MAX + (64 << 10)
 const OFFSETS_TIMEOUT_MS = 3_000
 const FETCH_TIMEOUT_MS = 8_000
@@ -124,8 +127,9 @@ export class TopicReader {
     const { spare } = this.#call.singleton(Shared)
     const taken: Buffer[] = []
     const allocate = (bytes: number) => {
-      if (bytes < SPARE_BYTES / 16 || bytes > SPARE_BYTES) return Buffer.allocUnsafeSlow(bytes)
-      taken.push(spare.pop() ?? Buffer.allocUnsafeSlow(SPARE_BYTES))
+      if (bytes < SPARE_BYTES / 16 || bytes > SPARE_BYTES || taken.length === SPARE_MAX)
+        return Buffer.allocUnsafeSlow(bytes)
+      taken.push(spare.pop() ?? Buffer.from(new SharedArrayBuffer(SPARE_BYTES)))
       return taken.at(-1)!.subarray(0, bytes)
     }
     return this.inTurn(async () => {
