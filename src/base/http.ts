@@ -122,8 +122,11 @@ export interface ServeOptions {
   /** Answers all requests that do not use gRPC. */
   readonly handler: HttpHandler
   readonly http1?: Partial<Http1Limits>
-  /** Whether a full port closes an old connection instead of the new one. Only for a port without HTTP/2. */
-  readonly evicts?: boolean
+  /**
+   * With this, a full port without HTTP/2 closes an old connection instead of the new one. It closes those
+   * last whose newest request it `prefers`.
+   */
+  readonly evicts?: { readonly prefers: (url: string) => boolean }
   /** Called when the first client connects with HTTP/2. Without it, only HTTP/1.1 is served. */
   readonly http2?: (() => Promise<Http2Options>) | undefined
   readonly tls?: TlsServer | undefined

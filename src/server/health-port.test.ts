@@ -84,14 +84,16 @@ test.each([
   expect((await fetch(`${broker.httpAddress}/health/live`)).status).toBe(200)
 })
 
-test('idle connections give way before the stream of a tab', async () => {
+test('idle connections give way before the stream of a tab and the connection of a scraper', async () => {
   await using broker = await createBroker({ httpPort: 0 })
   const tab = await hold(broker.httpAddress!, post('live', '{"watches":[]}'))
   await once(tab, 'data')
+  const scraper = await hold(broker.httpAddress!, 'GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n')
+  await once(scraper, 'data')
   const idle = []
   for (let count = 0; count < 100; count++) idle.push(await hold(broker.httpAddress!, ''))
-  const closed = [tab, ...idle].map(
+  const closed = [tab, scraper, ...idle].map(
     (socket, index) => new Promise(resolve => socket.resume().on('close', () => resolve(index))),
   )
-  expect(await Promise.race(closed)).toBe(1)
+  expect(await Promise.race(closed)).toBe(2)
 })

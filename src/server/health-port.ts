@@ -63,7 +63,7 @@ export function openHealthPort(
   return bindPort(context, { name: 'http', setting: SETTING, endpoints }, texts, {
     admit: limiter.admitFromReserve,
     http1: LIMITS,
-    evicts: true,
+    evicts: { prefers: url => MONITORING_PATH.test(url.split('?', 1)[0]!) },
     async handler(request) {
       const response = await guarded(request)
       return { ...response, headers: { 'cache-control': 'no-store', ...response.headers } }

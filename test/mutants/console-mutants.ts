@@ -138,5 +138,10 @@ export const consoleMutants: readonly Mutant[] = [
     text: 'needsLogin(running() ?? { config, settings: config })',
     instead: "config.value('authorizer.class.name') !== ''",
   },
-  { breaks: 'the tabs of the console keep health checks out', file: PORT, text: '    evicts: true,\n' },
+  {
+    breaks: 'the tabs of the console keep health checks out',
+    file: PORT,
+    text: 'evicts: {',
+    instead: 'unused: {',
+  },
 ]

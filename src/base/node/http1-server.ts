@@ -29,6 +29,12 @@ export interface Http1ServerLimits extends Http1Limits {
   readonly clock: Clock
 }
 
+/** The newest request of a connection. */
+export interface LastRequest {
+  readonly url: string
+  isAnswered: boolean
+}
+
 const HEADER_BYTES_MAX = 16 << 10
 /** Size of the slices in which pieces are written. A client that takes one has made progress. */
 const SLICE_BYTES = 128 << 10
@@ -47,7 +53,7 @@ export class Http1Server {
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
   readonly #budget: TurnBudget
-  readonly #busy = new WeakSet<Socket>()
+  readonly #lastRequests = new WeakMap<Socket, LastRequest>()
   #server: Server | undefined
   #connections = 0
 
@@ -64,9 +70,8 @@ export class Http1Server {
     return this.#limits.connectionsMax
   }
 
-  /** Returns whether a request of a connection is being answered. */
-  isBusy(socket: Socket): boolean {
-    return this.#busy.has(socket)
+  lastRequestOf(socket: Socket): Readonly<LastRequest> | undefined {
+    return this.#lastRequests.get(socket)
   }
 
   /** Serves a connection. Some of its bytes may have been read and put back. */
@@ -93,12 +98,14 @@ export class Http1Server {
       keepAliveTimeout: stalledMs,
       connectionsCheckingInterval: Math.ceil(requestMs / 2),
     })
-    const busy = this.#busy
     const begin = (isAsking: boolean) => (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request
-      if (busy.has(socket)) return void socket.destroy()
-      busy.add(socket)
-      response.once('finish', () => busy.delete(socket))
+      if (this.#lastRequests.get(socket)?.isAnswered === false) return void socket.destroy()
+      const last = { url: request.url ?? '', isAnswered: false }
+      this.#lastRequests.set(socket, last)
+      response.once('finish', () => {
+        last.isAnswered = true
+      })
       void this.#serve(request, response, new Http1Body(request, response, this.#bodies, isAsking))
     }
     server.on('request', begin(false)).on('checkContinue', begin(true)).setTimeout(stalledMs)

@@ -107,13 +107,13 @@ function admission(
   acceptor: TlsAcceptor | undefined,
   accept: (socket: Socket, leave?: () => void) => Promise<void>,
 ): (accepted: Socket) => void {
-  const evictions = evicts ? new Evictions(http1.connectionsMax) : undefined
+  const evictions = evicts && new Evictions(http1.connectionsMax, evicts.prefers)
   return accepted => {
     const leave = admitSocket(accepted, admit)
     // The process has no descriptor to spare. This client has lost, but its next attempt finds one.
     if (!leave) return evictions?.evict()
     let served = accepted
-    evictions?.add(accepted, () => http1.isBusy(served))
+    evictions?.add(accepted, () => http1.lastRequestOf(served))
     if (!acceptor) return void accept(accepted, leave)
     accepted.once('close', leave)
     acceptor.begin(accepted, secured => {

@@ -1,8 +1,12 @@
 /** Attacks on the console, which shares its port with health and metrics. */
 import { sleep } from '../../../compat-tests/support/process.ts'
 import type { Attack } from '../attack.ts'
+import { PASSWORD, USER } from '../login-listeners.ts'
 import type { Target } from '../target.ts'
-import { get, open, say } from './http.ts'
+import { get as getAnonymously, open, say } from './http.ts'
+
+const get = (path: string, more = '') =>
+  getAnonymously(path, `Authorization: Basic ${btoa(`${USER}:${PASSWORD}`)}\r\n${more}`)
 
 const post = (path: string, body: string, length = Buffer.byteLength(body)) =>
   `${get(`/api/v1/${path}`, `Content-Type: application/json\r\nContent-Length: ${length}\r\n`).replace('GET', 'POST')}${body}`
@@ -11,6 +15,11 @@ const watching = (route: string, count: number) =>
   JSON.stringify({ watches: Array.from({ length: count }, () => ({ route, everyMs: 250 })) })
 
 const requests: [name: string, words: string, status: number][] = [
+  [
+    'a forged token',
+    getAnonymously('/api/v1/session', `Authorization: Bearer cG9saXRl.1.${'A'.repeat(43)}\r\n`),
+    401,
+  ],
   ['a file outside of the page', get('/assets/../../package.json'), 404],
   ['a route named like a member of objects', get('/api/v1/__proto__'), 404],
   ['a broken escape', get('/api/v1/topic?name=%ff%zz'), 404],
