@@ -87,6 +87,8 @@ test('stops reading a connection with too many waiting requests, and answers all
     topics: ['t'],
     config: { 'loggerhead.connection.requests.max': 10 },
   })
+  // The first reading loads the code of the metrics, which may take longer than the poll waits.
+  expect(await gaugeOf(broker, 'loggerhead_connections_paused')).toBe(0)
   const poll = fetchOnce(client, 't', 0, { maxWaitMs: 300 })
   const answers = Array.from({ length: 30 }, () => ask(client))
   await until(async () => (await gaugeOf(broker, 'loggerhead_connections_paused')) === 1)

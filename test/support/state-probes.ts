@@ -230,7 +230,8 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     },
   },
   'counters of metrics, producer ids and revisions': {
-    sources: ['record PRODUCER_IDS'],
+    // The console stores nothing. It shows counters, and histories that a reset keeps like them.
+    sources: ['record PRODUCER_IDS', 'service console'],
     async create({ broker, client, headers }) {
       const countLogins = async () => (await broker.metrics()).match(/^loggerhead_logins_total.* [1-9]/m)
       const producerId = await takeProducerId(client)

@@ -17,7 +17,10 @@ export class SteadyMember {
 
   constructor(address: string, clientId: string, options: MemberOptions) {
     this.#client = new KafkaClient({ bootstrap: [parseAddress(address)!], world: nodeWorld(), clientId })
-    this.#member = new GroupMember(this.#client, { ...options, rebalancing: () => void this.join().catch(() => {}) })
+    this.#member = new GroupMember(this.#client, {
+      ...options,
+      rebalancing: () => void this.join().catch(() => {}),
+    })
     this.#group = options.group
   }
 
