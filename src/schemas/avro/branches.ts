@@ -7,6 +7,7 @@
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
 import type { Budget } from '../format.ts'
+import { decimalBytes } from './decimal.ts'
 import { labelOf, type Type, type Union } from './model.ts'
 import { isInt, isLong } from './numbers.ts'
 
@@ -56,9 +57,10 @@ export function fits(type: Type, value: Json): boolean {
     case 'string':
       return typeof value === 'string' && value.isWellFormed()
     case 'bytes':
-      return typeof value === 'string' && BYTES.test(value)
+      return typeof value === 'string' ? BYTES.test(value) : decimalBytes(type, value) !== undefined
     case 'fixed':
-      return typeof value === 'string' && value.length === type.size && BYTES.test(value)
+      if (typeof value !== 'string') return decimalBytes(type, value) !== undefined
+      return value.length === type.size && BYTES.test(value)
     case 'enum':
       return typeof value === 'string' && type.ordinals.has(value)
     case 'array':

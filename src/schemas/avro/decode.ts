@@ -7,6 +7,7 @@ import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
 import type { Budget } from '../format.ts'
 import { plainBranch, wrappedBranch } from './branches.ts'
 import { Cursor } from './cursor.ts'
+import { decimalJson } from './decimal.ts'
 import { labelOf, type Type } from './model.ts'
 import { shortestFloat } from './numbers.ts'
 
@@ -89,8 +90,12 @@ export class Decoder extends Cursor {
   #plainJson(type: Type, declared: Type, depth: number): Json {
     switch (type.kind) {
       case 'bytes':
-      case 'fixed':
-        return this.bytes(this.#sizeOf(type, declared, depth)).toString('latin1')
+      case 'fixed': {
+        const bytes = this.bytes(this.#sizeOf(type, declared, depth))
+        const decimal = decimalJson(type, bytes)
+        if (decimal) this.#budget.spend(4 + (decimal.text.length >> 3))
+        return decimal ?? bytes.toString('latin1')
+      }
       case 'record': {
         const record = new Map<string, Json>()
         for (const field of type.fields) {

@@ -7,6 +7,7 @@
 import { type Json, JsonNumber, type JsonObject, printJson } from '../../base/json/json-parser.ts'
 import { type Budget, SchemaError } from '../format.ts'
 import { fits, plainBranch, wrappedBranch } from './branches.ts'
+import { decimalBytes, digitsOf } from './decimal.ts'
 import { isValidDefault } from './defaults.ts'
 import { describe, labelOf, quote, type RecordType, type Type, type Union } from './model.ts'
 import { doubleOf } from './numbers.ts'
@@ -16,7 +17,8 @@ const KEY: Type = { kind: 'string', properties: new Map() }
 
 export function encode(type: Type, value: Json, budget: Budget): Buffer {
   // Confluent's serializers omit the length if the whole schema is `"bytes"`.
-  if (type.kind === 'bytes' && fits(type, value)) return Buffer.from(value as string, 'latin1')
+  if (type.kind === 'bytes' && fits(type, value))
+    return Buffer.from(decimalBytes(type, value) ?? (value as string), 'latin1')
   const encoder = new Encoder(budget)
   encoder.write(type, value, false)
   return encoder.finish()
@@ -66,7 +68,7 @@ class Encoder {
       case 'string':
       case 'bytes':
       case 'fixed':
-        this.#text(value as string, type.kind)
+        this.#text(decimalBytes(type, value) ?? (value as string), type.kind)
         break
       case 'enum':
         this.#long(BigInt(type.ordinals.get(value as string)!))
@@ -160,6 +162,9 @@ class Encoder {
 function expectationOf(type: Type): string {
   if (type.kind === 'enum') return `one of ${listOf(type.symbols)}`
   if (type.kind !== 'bytes' && type.kind !== 'fixed') return `of the type ${describe(type)}`
+  const digits = digitsOf(type)
+  if (digits)
+    return `a number with at most ${digits.precision - digits.scale} digits before its point and ${digits.scale} after it`
   return `a string of ${type.kind === 'fixed' ? `${type.size} ` : ''}characters from \\u0000 to \\u00ff`
 }
 

@@ -1,8 +1,8 @@
 /**
  * Recognizes valid logical types, such as `decimal` and `timestamp-millis`.
  *
- * They matter only for the order of properties in a text. They change neither payloads nor compatibility, and
- * an invalid one is just a property.
+ * They matter only for the order of properties in a text, and for the JSON of a decimal. They change neither
+ * payloads nor compatibility, and an invalid one is just a property.
  */
 import type { Json } from '../../base/json/json-parser.ts'
 import type { Type, Union } from './model.ts'

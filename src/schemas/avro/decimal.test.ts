@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest'
+import { Budget } from '../format.ts'
+import { avro } from './avro.ts'
+
+const decimal = (precision: number, scale: number) => ({
+  type: 'bytes',
+  logicalType: 'decimal',
+  precision,
+  scale,
+})
+const fixed = { ...decimal(9, 2), type: 'fixed', name: 'Amount', size: 4 }
+const schemaOf = (type: unknown) => avro.parse({ text: JSON.stringify(type), dependencies: [] }, new Budget())
+
+test.each([
+  [decimal(10, 2), '0fda', '40.58'],
+  [decimal(10, 2), '00', '0.00'],
+  [decimal(3, 0), '0080', '128'],
+  [decimal(3, 0), '80', '-128'],
+  [decimal(3, 3), 'ff7f', '-0.129'],
+  [decimal(30, 10), '018ee90ff6c373e0ee0c04d515', '12345678901234567890.0123456789'],
+  [fixed, 'fffffffb', '-0.05'],
+  [['null', fixed], '0200000096', '1.50'],
+  [[fixed, 'double'], '02000000000000f83f', '{"double":1.5}'],
+  [decimal(2, 0), '7b', '"{"'],
+  [decimal(2, 3), '41', '"A"'],
+  [decimal(2_000_000_000, 2_000_000_000), '41', '"A"'],
+])('%j: the bytes %s are %s in JSON, and back', (type, hex, json) => {
+  const schema = schemaOf(type)
+  expect(schema.toJson(Buffer.from(hex, 'hex'), [], new Budget())).toBe(json)
+  expect(schema.encode(json, [], new Budget()).toString('hex')).toBe(hex)
+})
+
+test('a decimal is filled up to its scale, but never rounded', () => {
+  const encode = (json: string) => schemaOf(decimal(4, 2)).encode(json, [], new Budget()).toString('hex')
+  expect(['1', '1.0', '1.000', '"d"'].map(encode)).toEqual(['64', '64', '64', '64'])
+  for (const json of ['1.005', '100', '1e9'])
+    expect(() => encode(json)).toThrow('at most 2 digits before its point and 2 after it')
+})
