@@ -225,6 +225,34 @@ test('records with a schema are sent, searched, edited and imported as JSON', ()
     { settings: { 'loggerhead.schemas.listeners': 'http://broker-1:8081' } },
   ))
 
+test('a copy stays in the partition of its original, unless it gets another key or topic', () =>
+  ConsoleScene.play(async scene => {
+    for (const topic of ['t', 'other']) await scene.createTopic(topic, 7)
+    // librdkafka sends this key to partition 6, and Java's producer to partition 4.
+    const key = text('order-1')
+    const original = await scene.call('POST /records', { topic: 't', partition: 6, key })
+    const copy = async (changes: object) =>
+      (await scene.call('POST /records', { topic: 't', original, ...changes })).partition
+    expect(await copy({ value: text('edited') })).toBe(6)
+    expect([await copy({ key }), await copy({ topic: 'other' }), await copy({ partition: 1 })]).toEqual([
+      4, 4, 1,
+    ])
+  }))
+
+test('an import fits a topic for small batches, and says that a refused one may have left records', () =>
+  ConsoleScene.play(async scene => {
+    await scene.call('POST /topics', { name: 't', configs: [{ name: 'max.message.bytes', value: '20000' }] })
+    const line = (length: number) => `{"value":"${'x'.repeat(length)}"}\n`
+    const send = (lines: string) => scene.call('POST /records/import', { topic: 't', lines, firstLine: 7 })
+    expect(await send(line(1_000).repeat(30))).toEqual({ count: 30 })
+    await expect(send(line(1) + line(30_000))).rejects.toMatchObject({
+      status: 413,
+      error: 'MESSAGE_TOO_LARGE',
+      message: expect.stringContaining('from line 7 on may have been imported'),
+    })
+    expect((await search(scene, { topic: 't', limit: 1 })).values).toEqual(['x'])
+  }))
+
 test('a user reads, copies and sends back only what Kafka allows', () =>
   ConsoleScene.play(
     async scene => {

@@ -20,6 +20,8 @@ import { TopicReader } from './topic-reader.ts'
 
 /** A record of 1 MiB fits, even if JSON escapes most of its bytes. */
 const BODY_BYTES_MAX = 8 << 20
+/** The default of Java's producer. A topic's max.message.bytes limits whole batches, and may be small. */
+const BATCH_BYTES = 16 << 10
 
 const plain = [
   v.strictObject({ as: v.literal('text'), text: v.string() }),
@@ -65,18 +67,20 @@ export const sendingRoutes = {
     ],
     bodyBytesMax: BODY_BYTES_MAX,
     async serve(input, call) {
-      const { topic, partition } = input
+      const { topic } = input
       const original = input.original && (await readOriginal(input.original, input, call))
       const headers = input.headers?.map(({ key, value }) => ({
         key: bytesOf(key),
         value: value && bytesOf(value),
       }))
+      // Clients hash keys in different ways, so only the original knows the partition of its key.
+      const keepsKey = input.key === undefined && input.original?.topic === topic
       const record = {
         key: await contentsOf(input, 'key', original, call),
         value: await contentsOf(input, 'value', original, call),
         headers: headers ?? original?.headers ?? [],
         timestamp: call.host.clock.wall(),
-        partition,
+        partition: input.partition ?? (keepsKey ? input.original?.partition : undefined),
       }
       await TopicReader.open(call, topic)
       let place!: Place
@@ -104,15 +108,25 @@ export const sendingRoutes = {
       const reader = await TopicReader.open(call, topic)
       const records = await reader.inTurn(() => reader.run(importTask, { lines, firstLine }))
       if (keepsPartitions) for (const { partition = 0 } of records) reader.partitions(partition)
-      const producer = new Producer(await call.client())
+      const producer = new Producer(await call.client(), { batchBytes: BATCH_BYTES })
       const now = call.host.clock.wall()
-      for (const { partition, timestamp = now, ...record } of records)
-        await producer.send(topic, {
-          ...record,
-          timestamp: keepsTimestamps ? timestamp : now,
-          partition: keepsPartitions ? partition : undefined,
-        })
-      await producer.flush()
+      try {
+        for (const { partition, timestamp = now, ...record } of records)
+          await producer.send(topic, {
+            ...record,
+            timestamp: keepsTimestamps ? timestamp : now,
+            partition: keepsPartitions ? partition : undefined,
+          })
+        await producer.flush()
+      } catch (error) {
+        // Other batches may be stored, or still on their way. A second attempt would repeat them.
+        const { status, error: name, message } = failureOf(error, call.host)
+        throw refusal(
+          status,
+          name,
+          `${message}; some records from line ${firstLine} on may have been imported`,
+        )
+      }
       return { count: records.length }
     },
   }),
