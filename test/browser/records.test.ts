@@ -61,6 +61,28 @@ test('a user finds one record among many, edits it, and sends it again', async (
   expect(copy!.headers).toEqual({ trace: Buffer.of(0xff, 1_234 & 0xff) })
 })
 
+test('an edit keeps line ends, and bytes that are no text', async ({ site }) => {
+  const broker = await site.broker({ topics: ['mails'] })
+  const key = Buffer.of(0xe9)
+  await broker.produce('mails', { key, value: 'a\r\nb\r\n', headers: { stack: 'x\ny' } })
+  const page = await site.open(broker, 'records?topic=mails&keys=text')
+  await button(page, /^Open offset/).click()
+  await button(page, 'Edit and resend').click()
+  expect(await page.getByRole('textbox', { name: 'Key', exact: true }).inputValue()).toBe('')
+  for (const [name, added] of [
+    ['Value', 'c'],
+    ['Value of header 1', '7a'],
+  ] as const) {
+    const field = page.getByRole('textbox', { name, exact: true })
+    await field.fill((await field.inputValue()) + added)
+  }
+  await button(page, 'Send').click()
+  await page.getByRole('link', { name: 'Follow its way' }).waitFor()
+  expect(await broker.records('mails', { from: 1, as: 'buffer' })).toMatchObject([
+    { key, value: Buffer.from('a\r\nb\r\nc'), headers: { stack: Buffer.from('x\nyz') } },
+  ])
+})
+
 test('a user with few rights sends dead letters back, and reads why one stays', async ({ site }) => {
   const users = { ann: ['READ TOPIC letters', 'WRITE TOPIC orders'] } as const
   const broker = await site.broker({ topics: ['orders', 'payroll', 'letters'], users })

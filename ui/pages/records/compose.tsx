@@ -2,7 +2,7 @@
  * The dialog that sends a record: a new one, or a copy of another. It sends only the parts that the user has
  * edited, and the broker copies the others from the log.
  */
-import { useState } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { change, type Input, type Output } from '../../data/api.ts'
 import { Dialog, Field, type Values } from '../../parts/forms.tsx'
 import { Icon } from '../../parts/icon.tsx'
@@ -13,6 +13,8 @@ import type { Bytes, Shown } from './view.ts'
 interface Draft {
   readonly as: 'text' | 'hex' | 'schema' | 'null' | 'unchanged'
   readonly text: string
+  /** Whether the lines of the original end with CR LF. A browser's field knows only LF. */
+  readonly isCrlf?: boolean
 }
 
 interface HeaderDraft {
@@ -22,6 +24,7 @@ interface HeaderDraft {
 
 const BLANK: Draft = { as: 'text', text: '' }
 const NULL: Draft = { as: 'null', text: '' }
+const UNCHANGED: Draft = { as: 'unchanged', text: '' }
 const PLAIN = { text: 'Text', hex: 'Hex', null: 'Null' }
 
 export function Compose(props: {
@@ -39,7 +42,8 @@ export function Compose(props: {
       const { as, text } = drafts[part]
       const [subject, message] = [values(`${part}-subject`), values(`${part}-message`)]
       const keepsSchema = !subject && !message
-      if (as === 'unchanged' || (original && keepsSchema && drafts[part] === first[part])) return undefined
+      const isAsBefore = original && keepsSchema && as === first[part].as && text === first[part].text
+      if (as === 'unchanged' || isAsBefore) return undefined
       if (as !== 'schema') return plainOf(drafts[part])
       if (keepsSchema && original?.[part]?.schema) return { as, text }
       return { as, text, subject: subject || `${target}-${part}`, message: message || undefined }
@@ -68,7 +72,12 @@ export function Compose(props: {
           <input name="topic" defaultValue={topic} required spellcheck={false} />
         </Field>
         <Field label="To the partition">
-          <input name="partition" type="number" min={0} placeholder="Chosen by the key" />
+          <input
+            name="partition"
+            type="number"
+            min={0}
+            placeholder={original ? 'As before, for the same topic and key' : 'Chosen by the key'}
+          />
         </Field>
       </div>
       {(['key', 'value'] as const).map(part => (
@@ -91,7 +100,10 @@ function draftsOf(original: Shown | undefined): {
   headers: readonly HeaderDraft[] | undefined
 } {
   if (!original) return { key: NULL, value: BLANK, headers: [] }
-  const headers = original.headers.map(({ key, value }) => ({ key: draftOf(key), value: draftOf(value) }))
+  const headers = original.headers.map(({ key, value }) => ({
+    key: draftOf(key, 'line'),
+    value: draftOf(value, 'line'),
+  }))
   const isWhole =
     headers.length === original.headerCount &&
     headers.every(({ key, value }) => key.as === 'text' && value.as !== 'unchanged')
@@ -102,20 +114,30 @@ function draftsOf(original: Shown | undefined): {
   }
 }
 
-function draftOf(bytes: Bytes | null): Draft {
+/** Returns a draft that its field keeps byte for byte. */
+function draftOf(bytes: Bytes | null, field: 'line' | 'lines' = 'lines'): Draft {
   if (!bytes) return NULL
-  if (bytes.isCut) return { as: 'unchanged', text: '' }
+  if (bytes.isCut) return UNCHANGED
   if (bytes.schema) return { as: 'schema', text: indentJson(bytes.text) }
-  return { as: bytes.format === 'hex' ? 'hex' : 'text', text: bytes.text }
+  const { format, text } = bytes
+  if (format === 'hex') return { as: 'hex', text }
+  const encoded = new TextEncoder().encode(text)
+  // The user has demanded a text of bytes that are none.
+  if (encoded.length !== bytes.bytes) return UNCHANGED
+  if (!(field === 'line' ? /[\r\n]/ : /\r/).test(text)) return { as: 'text', text }
+  if (field === 'lines' && !/\r(?!\n)|(?<!\r)\n/.test(text))
+    return { as: 'text', text: text.replaceAll('\r', ''), isCrlf: true }
+  return { as: 'hex', text: Array.from(encoded, byte => byte.toString(16).padStart(2, '0')).join('') }
 }
 
-function plainOf({ as, text }: Draft) {
+function plainOf({ as, text, isCrlf }: Draft) {
+  if (as === 'text' && isCrlf) return { as, text: text.replaceAll('\n', '\r\n') }
   return as === 'text' || as === 'hex' ? { as, text } : null
 }
 
 /** Typing into a part that has no text makes it a text. */
-function typed({ as }: Draft, text: string): Draft {
-  return { as: as === 'null' || as === 'unchanged' ? 'text' : as, text }
+function typed({ as, isCrlf }: Draft, text: string): Draft {
+  return { as: as === 'null' || as === 'unchanged' ? 'text' : as, text, isCrlf }
 }
 
 function chosen({ text }: Draft, as: Draft['as']): Draft {
@@ -131,10 +153,11 @@ function PartEditor(props: {
 }) {
   const { topic, part, was, draft, onChange } = props
   const title = part === 'key' ? 'Key' : 'Value'
-  const options = { ...(was?.isCut && { unchanged: 'Unchanged' }), ...PLAIN, schema: 'JSON, by a schema' }
+  const isFixed = useMemo(() => draftOf(was ?? null) === UNCHANGED, [was])
+  const options = { ...(isFixed && { unchanged: 'Unchanged' }), ...PLAIN, schema: 'JSON, by a schema' }
   const placeholders: Partial<Record<Draft['as'], string>> = {
     null: part === 'key' ? 'null' : 'null: a tombstone, which deletes its key in a compacted topic',
-    unchanged: `The ${part} is too large for this field, and is sent as it is.`,
+    unchanged: `The ${part} ${was?.isCut ? 'is too large for this field' : 'is not the text that is shown'}, and is sent as it is.`,
   }
   return (
     <div class="records-editor">
