@@ -49,3 +49,10 @@ test('an operator moves a partition, elects its leader, sets a value, and sees a
   await expectAccessible(page)
   await expectFitsPhone(page)
 })
+
+test('saving the empty field of a secret does not erase it', async ({ site }) => {
+  const page = await site.open(await site.broker({}), 'cluster?tab=settings&filter=ssl.key.password')
+  await page.getByRole('button', { name: 'Edit ssl.key.password' }).click()
+  await page.getByRole('button', { name: 'Save' }).click()
+  expect(await page.locator('dialog input:invalid').count()).toBe(1)
+})

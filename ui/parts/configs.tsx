@@ -128,6 +128,8 @@ function EditFields({ config, mayInherit }: { config: Config; mayInherit: boolea
           name="value"
           {...(config.isSensitive ? ({ type: 'password' } as const) : ({ type: 'text' } as const))}
           autocomplete="off"
+          // The field of a secret begins empty, and saving that would erase the secret.
+          required={config.isSensitive}
           disabled={inherits}
           value={value}
           onInput={event => setValue(event.currentTarget.value)}
