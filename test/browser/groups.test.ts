@@ -64,3 +64,12 @@ test('hostile names of groups and clients stay text, and such a group can be del
   await page.getByRole('heading', { name: '7 groups' }).waitFor()
   expect((await listGroups(client)).map(one => one.group)).not.toContain(group)
 })
+
+test('a preview counts only records that exist, also for an offset beyond the end', async ({ site }) => {
+  const broker = await site.broker({ topics: ['orders'] })
+  await broker.produce('orders', [{ value: 'a' }, { value: 'b' }])
+  await commitOffsets(site.client(broker), 'mirrored', at(100))
+  const page = await site.open(broker, 'group?name=mirrored')
+  await page.getByRole('button', { name: 'Reset offsets' }).click()
+  expect(await page.getByText('The group will read').textContent()).toContain('read 2 records again')
+})

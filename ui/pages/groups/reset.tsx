@@ -110,7 +110,9 @@ function Fields(props: { topics: readonly string[]; choice: Choice; onChange(to:
 
 function Preview({ moves }: { moves: readonly Move[] }) {
   if (moves.length === 0) return <Notice>The group has no such partition.</Notice>
-  const shifts = moves.map(({ before, start, offset }) => offset - Math.max(before ?? 0, start))
+  const shifts = moves.map(
+    ({ before, start, end, offset }) => offset - Math.min(Math.max(before ?? 0, start), end),
+  )
   const sumOf = (sign: number) => shifts.reduce((sum, shift) => sum + Math.max(0, sign * shift), 0)
   return (
     <>
