@@ -25,6 +25,12 @@ export function refuseAll(
   { version }: { readonly version: number },
   { errorCode, errorMessage }: { readonly errorCode: number; readonly errorMessage: string | null },
 ): AnyBody {
+  if (api.name === 'AlterUserScramCredentials') {
+    // Two lists name the users. Without a result for each, a client would see no error.
+    const changes = [request.deletions, request.upsertions].flat() as { name: string }[]
+    const users = new Set(changes.map(({ name }) => name))
+    return { results: Array.from(users, user => ({ user, errorCode, errorMessage })) }
+  }
   // Nobody serves a part of the request. So the other lists, such as the brokers in Metadata, are empty.
   const shape = { ...shapeOf(api, version), hasOtherLists: false }
   const everywhere = { topic: undefined, partition: undefined }
