@@ -12,7 +12,7 @@ import { type Call, Download, type Host, onTopic, route } from './route.ts'
 
 /** Returns a console with routes for tests, and what they hold at the moment. */
 function sampleConsole() {
-  const held = { generators: 0, clients: 0, samples: 0 }
+  const held = { generators: 0, clients: 0, samples: 0, inTurn: 0 }
   const nothing = v.strictObject({})
   async function useClient({ client }: Call) {
     const own = await client()
@@ -48,6 +48,22 @@ function sampleConsole() {
       input: nothing,
       right: 'filtered',
       serve: () => ({ is: ++held.samples > 0 }),
+    }),
+    'GET /turn': route({
+      summary: '',
+      input: nothing,
+      right: 'filtered',
+      serve(_, { host }) {
+        host.clock.soon(() => held.inTurn--)
+        return { callsInTurn: ++held.inTurn }
+      },
+    }),
+    'POST /large': route({
+      summary: '',
+      input: v.strictObject({ any: v.unknown() }),
+      right: 'delegated',
+      bodyBytesMax: 1 << 20,
+      serve: () => ({}),
     }),
     'GET /file': route({
       summary: '',
@@ -168,6 +184,23 @@ test('a change needs a JSON body of limited size, and an error never repeats a v
     expect([asForm, large, wrong, bug].map(({ status }) => status)).toEqual([415, 413, 400, 500])
     expect(String(wrong.body)).toContain('pin: Invalid type: Expected number')
     expect(`${wrong.body}${bug.body}`).not.toContain('hunter2')
+  }, sampleConsole()))
+
+test('a large body may have long texts, but not so many values that parsing them blocks the broker', () =>
+  ConsoleScene.play(async scene => {
+    const statusOf = async (any: unknown) => (await scene.fetch('POST /large', { any })).status
+    expect(await statusOf('\\",[{'.repeat(60_000))).toBe(200)
+    expect(await statusOf(['\\', Array(60_000).fill({})])).toBe(413)
+  }, sampleConsole()))
+
+test('samples that are due together are taken in different turns of the event loop', () =>
+  ConsoleScene.play(async scene => {
+    const outputs = []
+    for await (const { data } of scene.stream('POST /live', {
+      watches: Array(16).fill({ route: 'GET /turn' }),
+    }))
+      if (data && outputs.push(data) === 16) break
+    expect(Math.max(...outputs.map(one => (one as { callsInTurn: number }).callsInTurn))).toBeLessThan(3)
   }, sampleConsole()))
 
 test('a browser saves a download, and never displays it', () =>

@@ -6,7 +6,9 @@
  *
  * `live` runs the routes that a tab watches through the same checks. No other code calls a route.
  */
+import { nextTurn } from '../../base/clock.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../base/http.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { nameOf, Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
@@ -31,6 +33,7 @@ export class Api {
   readonly #routes: ReadonlyMap<string, Route>
   readonly #singletons = new Map<unknown, { close?(): unknown }>()
   readonly #stop = new AbortController()
+  readonly #starts = new Semaphore(1)
 
   constructor(host: Host, routes: Readonly<Record<string, Route>>) {
     this.#host = host
@@ -53,7 +56,8 @@ export class Api {
           'READ_ONLY',
           'the console changes nothing, because loggerhead.console.mode=read-only',
         )
-      const input = checkInput(await readInput(request, route), route)
+      const input = checkInput(await readInput(request, route, this.#host.turnBudget), route)
+      await this.#ownTurn()
       this.#authorize(route, input, principal)
       const signal = AbortSignal.any([request.signal, this.#stop.signal])
       const responding = this.#respond(route, input, { principal, request, signal })
@@ -70,6 +74,11 @@ export class Api {
   async close(): Promise<void> {
     this.#stop.abort()
     await Promise.all([...this.#singletons.values()].map(singleton => singleton.close?.()))
+  }
+
+  /** Lets each call begin in a turn of its own. Otherwise hundreds of samples would be taken in one. */
+  #ownTurn(): Promise<void> {
+    return this.#starts.run(() => nextTurn(this.#host.clock))
   }
 
   #find(name: string): Route {
@@ -112,6 +121,8 @@ export class Api {
     const route = this.#find(name)
     if (!name.startsWith('GET ')) throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
     const input = checkInput(given, route)
+    await this.#ownTurn()
+    caller.signal.throwIfAborted()
     this.#authorize(route, input, caller.principal)
     const { call, end } = this.#begin(caller)
     try {

@@ -1,21 +1,43 @@
 /** Reads the input of a route from a request, and checks it. */
 import * as v from 'valibot'
+import type { TurnBudget } from '../../base/clock.ts'
 import type { HttpRequest } from '../../base/http.ts'
 import { type Route, refusal } from './route.ts'
 
 const BODY_BYTES_MAX = 64 << 10
+/** `JSON.parse` cannot pause, and needs a second for the millions of values that fit into a large body. */
+const VALUES_MAX = 40_000
+const SLICE_BYTES = 256 << 10
+const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 
 /** Returns the query of a GET request, or else its JSON body. `checkInput` must follow. */
-export async function readInput(request: HttpRequest, route: Route): Promise<unknown> {
+export async function readInput(request: HttpRequest, route: Route, budget: TurnBudget): Promise<unknown> {
   if (request.method === 'GET') return fromQuery(request.url.replace(/^[^?]*/, ''), route.input)
   // A form of another site cannot send this type.
   if (!/^application\/json *(?:;|$)/i.test(request.header('content-type') ?? ''))
     throw refusal(415, 'UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/json')
   const body = await request.body.read(route.bodyBytesMax ?? BODY_BYTES_MAX)
+  await requireFewValues(body, budget)
   try {
     return body.length === 0 ? {} : JSON.parse(String(body))
   } catch {
     throw refusal(400, 'INVALID_REQUEST', 'the body is not JSON')
+  }
+}
+
+async function requireFewValues(json: Buffer, budget: TurnBudget): Promise<void> {
+  let values = 0
+  let isInString = false
+  for (let at = 0; at < json.length; ) {
+    for (const end = Math.min(json.length, at + SLICE_BYTES); at < end; at++) {
+      const byte = json[at]
+      if (byte === QUOTE) isInString = !isInString
+      else if (byte === BACKSLASH) at++
+      else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) values++
+    }
+    if (values > VALUES_MAX)
+      throw refusal(413, 'REQUEST_TOO_LARGE', `the body has more than ${VALUES_MAX} values`)
+    await budget.pause()
   }
 }
 
