@@ -4,9 +4,9 @@ import type { ShownRecord } from '../../../client/records/shown-record.ts'
 import { copyTask, exportTask, findTask, showTask } from '../../../client/records/tasks.ts'
 import { Operation } from '../../../security/acl.ts'
 import { sleep } from '../live.ts'
-import { type Call, Download, onTopic, route } from '../route.ts'
+import { type Call, Download, onTopic, refusal, route } from '../route.ts'
 import { integer, PLACE, requireRecord, topicName } from './places.ts'
-import { type Bounds, type Cursor, findBounds, type Query, Search } from './search.ts'
+import { type Bounds, type Cursor, findBounds, type Query, Search, type Taken } from './search.ts'
 import { TopicReader } from './topic-reader.ts'
 
 const PROGRESS_MS = 100
@@ -14,6 +14,8 @@ const TAIL_MS = 500
 /** A tail shows at most this many records of each interval, and scans at most this much for them. */
 const TAIL_RECORDS = 100
 const TAIL_BYTES = 8 << 20
+/** Each tail holds records for its reader, and one stream of a tab could have 16 of them. */
+const TAILS_MAX = 32
 
 const phrase = v.optional(v.pipe(v.string(), v.maxLength(1_000)))
 const format = v.optional(v.picklist(['auto', 'text', 'json', 'hex', 'schema']), 'auto')
@@ -46,6 +48,12 @@ export interface Progress {
 
 type Event = { record: ShownRecord; progress?: never } | { progress: Progress; record?: never }
 
+type Tailed = Omit<Query, 'limit'> & { topic: string; partition?: number | undefined }
+
+class OpenTails {
+  count = 0
+}
+
 export const readingRoutes = {
   'POST /records/search': route({
     summary: 'Streams the records of a topic that have a text or pass a filter in CEL, and its progress.',
@@ -73,11 +81,11 @@ export const readingRoutes = {
       const { clock } = call.host
       for (let toldMs = clock.mono(); !isDone; ) {
         await search.scan()
-        const records = await search.take()
-        for (const record of records) yield { record }
+        const hits = search.take()
+        for await (const record of search.show(hits)) yield { record }
         // A round may end while a line is sent, and the last line must still have its progress.
         isDone = search.isDone
-        if (records.length === 0 && clock.mono() - toldMs < PROGRESS_MS && !isDone) continue
+        if (hits.length === 0 && clock.mono() - toldMs < PROGRESS_MS && !isDone) continue
         yield progress()
         toldMs = clock.mono()
       }
@@ -89,12 +97,14 @@ export const readingRoutes = {
     input: v.strictObject({ ...SELECTION, ...VIEW }),
     right: mayRead,
     async *serve(input, call): AsyncGenerator<Event> {
-      await openReader(call, input)
-      for (let { cursor } = input; !call.signal.aborted; await sleep(call.host.clock, TAIL_MS, call.signal)) {
-        const { records, progress } = await newestAfter(cursor, { ...input, limit: TAIL_RECORDS }, call)
-        for (const record of records.reverse()) yield { record }
-        yield { progress }
-        cursor = progress.cursor
+      const tails = call.singleton(OpenTails)
+      if (tails.count >= TAILS_MAX)
+        throw refusal(429, 'TOO_MANY_REQUESTS', `${TAILS_MAX} tails are open on this broker: close one`)
+      tails.count++
+      try {
+        yield* tail(input, call)
+      } finally {
+        tails.count--
       }
     },
   }),
@@ -170,14 +180,23 @@ async function openReader(call: Call, { topic, filter }: { topic: string; filter
   return reader
 }
 
-/** Returns the newest records after a cursor, and a cursor at the end of the topic. */
-async function newestAfter(
-  cursor: Cursor,
-  input: Query & { topic: string; partition?: number | undefined },
-  call: Call,
-) {
-  // A new reader knows new partitions, schemas and rights.
-  const reader = await TopicReader.open(call, input.topic)
+async function* tail(input: Tailed & { cursor: Cursor }, call: Call): AsyncGenerator<Event> {
+  const { topic } = input
+  const { topicId } = await openReader(call, input)
+  for (let { cursor } = input; !call.signal.aborted; await sleep(call.host.clock, TAIL_MS, call.signal)) {
+    // A new reader knows new partitions, schemas and rights.
+    const reader = await TopicReader.open(call, topic)
+    if (reader.topicId !== topicId)
+      throw refusal(404, 'UNKNOWN_TOPIC_ID', `the topic ${topic} was deleted and created again`)
+    const { records, progress } = await newestAfter(cursor, { ...input, limit: TAIL_RECORDS }, reader, call)
+    for await (const record of records) yield { record }
+    yield { progress }
+    cursor = progress.cursor
+  }
+}
+
+/** Returns the newest records after a cursor, oldest first, and a cursor at the end of the topic. */
+async function newestAfter(cursor: Cursor, input: Tailed & Query, reader: TopicReader, call: Call) {
   const bounds = await findBounds(reader, { ...input, from: 'newest' })
   for (const range of bounds.ranges) {
     // A partition that is new since the tail began is read from its start.
@@ -186,17 +205,17 @@ async function newestAfter(
   }
   const search = new Search(reader, bounds, input, 'backwards')
   const next = search.advance(cursor)
-  const records: ShownRecord[] = []
+  const hits: Taken[] = []
   const { clock } = call.host
   for (
     const endMs = clock.mono() + TAIL_MS;
     !search.isDone && search.bytes < TAIL_BYTES && clock.mono() < endMs;
   ) {
     await search.scan()
-    records.push(...(await search.take()))
+    hits.push(...search.take())
   }
-  records.push(...(await search.take({ isLast: true })))
-  return { records, ...progressOf(search, bounds, next) }
+  hits.push(...search.take({ isLast: true }))
+  return { records: search.show(hits.reverse()), ...progressOf(search, bounds, next) }
 }
 
 function progressOf(

@@ -181,6 +181,63 @@ test('a tail sends what is new, and skips ahead if that is too much', () =>
     await tail.return()
   }))
 
+test('a tail ends when its topic is created again, because its offsets mean nothing there', () =>
+  ConsoleScene.play(async scene => {
+    await scene.createTopic('t')
+    await scene.produce('t', numbers(5))
+    const tail = scene.stream('GET /records/tail', { topic: 't' })
+    await tail.next()
+    await scene.call('DELETE /topic', { name: 't' })
+    await scene.createTopic('t')
+    await expect(tail.next()).rejects.toMatchObject({ error: 'UNKNOWN_TOPIC_ID' })
+  }))
+
+test('a broker has at most 32 tails, however many of them a tab asks for', () =>
+  ConsoleScene.play(async scene => {
+    await scene.createTopic('t')
+    const watches = Array(16).fill({ route: 'GET /records/tail', input: { topic: 't' } })
+    const tabs = [await scene.open('POST /live', { watches }), await scene.open('POST /live', { watches })]
+    await scene.cluster.pause(100)
+    const open = () => scene.stream('GET /records/tail', { topic: 't' }).next()
+    await expect(open()).rejects.toMatchObject({ status: 429 })
+    for (const tab of tabs) tab.cancel()
+    await scene.cluster.pause(100)
+    expect((await open()).value).toHaveProperty('progress')
+  }))
+
+test('a search reads large records only as fast as its caller takes them', () =>
+  ConsoleScene.play(async scene => {
+    await scene.createTopic('t')
+    const values = numbers(60).map(n => n.padEnd(60_000, '.'))
+    await scene.produce('t', values)
+    expect((await search(scene, { topic: 't', limit: 60 })).values).toEqual(values.toReversed())
+    const unread = await scene.open('POST /records/search', { topic: 't', limit: 60 })
+    await scene.cluster.pause(500)
+    await scene.call('DELETE /topic/records', { name: 't' })
+    const lines = String((await unread.whole()).body).split('\n')
+    expect(lines.length).toBeLessThan(50)
+  }))
+
+test('readers that wait for a frozen broker do not hold up the others', () =>
+  ConsoleScene.play(
+    async scene => {
+      await scene.cluster.createTopic('t', [[1], [3]])
+      await scene.cluster.pause(200)
+      await scene.produce('t', ['a'])
+      const { clock } = scene.cluster.client
+      scene.cluster.hosts.get(3)!.clock.pause()
+      const read = (partition: number) => scene.fetch('GET /record', { topic: 't', partition, offset: 0 })
+      const stuck = [read(1), read(1)]
+      await scene.cluster.pause(100)
+      const beganMs = clock.mono()
+      expect((await read(0)).status).toBe(200)
+      expect(clock.mono() - beganMs).toBeLessThan(1_000)
+      scene.cluster.hosts.get(3)!.clock.resume()
+      await Promise.all(stuck)
+    },
+    { brokers: 3 },
+  ))
+
 test('records with a schema are sent, searched, edited and imported as JSON', () =>
   ConsoleScene.play(
     async scene => {

@@ -52,6 +52,8 @@ export interface Bounds {
 /** An offset for each partition, by its number. −1 means that the search has not begun there. */
 export type Cursor = number[]
 
+export type Taken = Hit & { readonly partition: number }
+
 /** A partition. Its range is what has not been scanned. */
 interface Lane extends Range {
   /** The hits that were not taken yet, in the order of the result. */
@@ -71,6 +73,8 @@ const FIRST_FETCH_BYTES = 32 << 10
 const GROWTH = 4
 /** Hits wait until their window has been read to its end. So a window of this size grows no further. */
 const WINDOW_BYTES = 8 << 20
+/** The characters that a search holds for its reader, who may never take them. */
+const SHOWN_LENGTH_MAX = 1 << 20
 
 /** Returns the committed offsets of the partitions, from an origin on. */
 export async function findBounds(reader: TopicReader, { partition, from, at = 0 }: Origin): Promise<Bounds> {
@@ -165,9 +169,9 @@ export class Search {
     await this.#rounds.shift()?.done
   }
 
-  /** Returns the records that are known to come next. With `isLast`, it waits for no other partition. */
-  async take({ isLast = false } = {}): Promise<ShownRecord[]> {
-    const taken: (Hit & { partition: number })[] = []
+  /** Returns the hits that are known to come next. With `isLast`, it waits for no other partition. */
+  take({ isLast = false } = {}): Taken[] {
+    const taken: Taken[] = []
     const lanes = this.#open().filter(({ hits }) => !isLast || hits.length > 0)
     for (; this.#wanted > 0 && lanes.length > 0; this.#wanted--) {
       const first = lanes.reduce((a, b) => (this.#precedes(b, a) ? b : a))
@@ -177,18 +181,38 @@ export class Search {
       if (first.hits.length === 0 && (isLast || first.start >= first.end))
         lanes.splice(lanes.indexOf(first), 1)
     }
+    return taken
+  }
+
+  /** Yields the records of hits, in their order. It holds only a few large ones while its reader waits. */
+  async *show(hits: readonly Taken[]): AsyncGenerator<ShownRecord> {
+    const records = await this.#showIfSmall(hits)
+    if (records) return yield* records
+    const half = hits.length >> 1
+    yield* this.show(hits.slice(0, half))
+    yield* this.show(hits.slice(half))
+  }
+
+  async #showIfSmall(hits: readonly Taken[]): Promise<ShownRecord[] | undefined> {
     const formats = { key: this.#query.keyFormat, value: this.#query.valueFormat }
     const shown = new Map<string, ShownRecord>()
+    let length = 0
+    const isTooMuch = () => length > SHOWN_LENGTH_MAX && hits.length > 1
     await forEachConcurrently(
       2,
-      Map.groupBy(taken, hit => hit.partition),
-      async ([partition, hits]) => {
-        const offsets = hits.map(({ offset }) => offset)
-        for await (const record of this.#reader.records(showTask, { partition, offsets, formats }))
+      Map.groupBy(hits, hit => hit.partition),
+      async ([partition, some]) => {
+        if (isTooMuch()) return
+        const offsets = some.map(({ offset }) => offset)
+        for await (const record of this.#reader.records(showTask, { partition, offsets, formats })) {
           shown.set(`${partition} ${record.offset}`, record)
+          length += lengthOf(record)
+          if (isTooMuch()) return
+        }
       },
     )
-    return taken.flatMap(({ partition, offset, isAborted }) => {
+    if (isTooMuch()) return undefined
+    return hits.flatMap(({ partition, offset, isAborted }) => {
       const record = shown.get(`${partition} ${offset}`)
       return record ? { ...record, isAborted } : []
     })
@@ -306,6 +330,12 @@ export class Search {
     this.failures.first ??= found.failures.first
     return found
   }
+}
+
+function lengthOf(record: ShownRecord): number {
+  // An object takes about as much memory as 100 characters.
+  const parts = [record, ...record.headers].flatMap(({ key, value }) => [key, value])
+  return parts.reduce((sum, part) => sum + 100 + (part?.text.length ?? 0), 0)
 }
 
 function sampleOf(batches: Buffer): Lane['sample'] {

@@ -4,7 +4,7 @@
  * Invariants:
  * - It joins no group and commits nothing. Only writes fill the tail cache, so no read displaces it.
  * - At most two readers of a broker hold fetched batches at a time. The others wait for their turn, and none
- *   keeps its turn while it waits for its browser.
+ *   keeps its turn while it waits for its browser, or for a leader that is slow.
  * - A leader that does not answer makes only its own partitions fail.
  */
 import { withinTime } from '../../../base/clock.ts'
@@ -13,7 +13,7 @@ import { Semaphore } from '../../../base/semaphore.ts'
 import type { Thread } from '../../../base/threads/thread.ts'
 import type { BrokerConnection, RequestOptions } from '../../../client/broker-connection.ts'
 import { ConnectionError } from '../../../client/connection-error.ts'
-import { errorOf, topicErrorOf } from '../../../client/error-response.ts'
+import { topicErrorOf } from '../../../client/error-response.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { askLeaders, type Outcome } from '../../../client/leader-requests.ts'
 import {
@@ -44,6 +44,8 @@ const SPARE_MAX = 6
 const SPARE_BYTES = FETCH_BYTES_MAX + (64 << 10)
 const OFFSETS_TIMEOUT_MS = 3_000
 const FETCH_TIMEOUT_MS = 8_000
+/** A reader whose leader is frozen, or throttles it, gives up its turn after this time. */
+const PATIENCE_MS = 250
 /** Each task gets a copy of all schemas that its reader has met. */
 const SCHEMAS_MAX = 200
 const SCHEMA_BYTES_MAX = 4 << 20
@@ -76,6 +78,7 @@ class Shared {
 
 export class TopicReader {
   readonly topic: string
+  readonly topicId: string
   readonly partitionCount: number
   readonly #call: Call
   readonly #client: KafkaClient
@@ -86,6 +89,7 @@ export class TopicReader {
     this.#call = call
     this.#client = client
     this.topic = topic
+    this.topicId = client.view.topicIdOf(topic)
     this.partitionCount = client.view.topics.get(topic)!.partitions.length
   }
 
@@ -132,8 +136,8 @@ export class TopicReader {
       taken.push(spare.pop() ?? Buffer.from(new SharedArrayBuffer(SPARE_BYTES)))
       return taken.at(-1)!.subarray(0, bytes)
     }
-    return this.inTurn(async () => {
-      const answers = await this.#fetch(wanted, 'read-committed', allocate)
+    const fetch = () => this.#fetch(wanted, 'read-committed', allocate)
+    return this.#fetchInTurn(fetch, async answers => {
       await use(answers)
       // After a timeout, a response may still be arriving in its buffer.
       if (answers.values().some(answer => answer instanceof KafkaError)) return
@@ -166,10 +170,9 @@ export class TopicReader {
       const bytesMax = offsets
         ? Math.min(FETCH_BYTES_MAX, 1 + (offsets.filter(one => one > from).length << 14))
         : FETCH_BYTES_MAX
-      const { output, nextOffset } = await this.inTurn(async () => {
-        const fetched = (await this.#fetch([{ partition, offset: from, bytesMax }], isolation)).get(
-          partition,
-        )!
+      const fetch = () => this.#fetch([{ partition, offset: from, bytesMax }], isolation)
+      const { output, nextOffset } = await this.#fetchInTurn(fetch, async answers => {
+        const fetched = answers.get(partition)!
         if (fetched instanceof KafkaError) throw fetched
         if (fetched.bytes.length === 0) return { nextOffset: fetched.nextOffset }
         const output = await this.run(task, { ...(job as Job), ...fetched, from })
@@ -187,6 +190,21 @@ export class TopicReader {
   ): AsyncGenerator<Item> {
     const range = { from: Math.min(...job.offsets), to: Math.max(...job.offsets) + 1 }
     for await (const { records } of this.read(task, { ...(job as unknown as Job), ...range })) yield* records
+  }
+
+  async #fetchInTurn<Answers extends object, Result>(
+    fetch: () => Promise<Answers>,
+    use: (answers: Answers) => Promise<Result>,
+  ): Promise<Result> {
+    const first = await this.inTurn(async () => {
+      const fetching = fetch()
+      const waiting = withinTime(this.#client.clock, PATIENCE_MS, fetching, () => new Error(), 'console')
+      const answers = await waiting.catch(() => undefined)
+      return answers ? { result: await use(answers) } : { fetching }
+    })
+    if (!first.fetching) return first.result
+    const answers = await first.fetching
+    return this.inTurn(() => use(answers))
   }
 
   async #askEachLeader<Item extends { partition: number }, Answer>(
@@ -262,7 +280,7 @@ export class TopicReader {
       }
       outcomes.set(
         keyOf({ topic, partition }),
-        (!isOutside && errorOf(code, `${topic}-${partition}`)) || fetched,
+        (!isOutside && topicErrorOf(topic, code, `${topic}-${partition} cannot be read`)) || fetched,
       )
     }
     return outcomes
