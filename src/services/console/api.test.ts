@@ -186,7 +186,7 @@ test('a change needs a JSON body of limited size, and an error never repeats a v
     expect(`${wrong.body}${bug.body}`).not.toContain('hunter2')
   }, sampleConsole()))
 
-test('a large body may have long texts, but not so many values that parsing them blocks the broker', () =>
+test('a large body may have long texts, but only 40,000 values, because parsing blocks the broker', () =>
   ConsoleScene.play(async scene => {
     const statusOf = async (any: unknown) => (await scene.fetch('POST /large', { any })).status
     expect(await statusOf('\\",[{'.repeat(60_000))).toBe(200)
