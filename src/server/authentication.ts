@@ -80,6 +80,8 @@ export async function authenticateAsListener(request: Credentials, broker: Authe
   const { context, logins, jaas } = broker
   const host = request.clientHost
   const { reachable, withPasswords, withTokens, isOpen } = listenersOf(host, context)
+  if (context.config.listeners.length === 0)
+    throw new HttpError(json(403, { error: 'this node is only a controller: use the address of a broker' }))
   if (reachable.length === 0)
     throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }

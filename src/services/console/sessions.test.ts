@@ -116,3 +116,15 @@ test('a token is worthless on a broker whose listeners would not take the passwo
         nodeId === 1 ? {} : { listeners: 'SASL_PLAINTEXT://localhost:9092,CONTROLLER://broker-2:9093' },
     },
   ))
+
+test('a node that is only a controller says so, and shows nothing', () =>
+  ConsoleScene.play(
+    async scene => {
+      await expect(userOf(scene.on(2))).rejects.toThrow('this node is only a controller')
+    },
+    {
+      brokers: 2,
+      settings: nodeId =>
+        nodeId === 1 ? {} : { 'process.roles': 'controller', listeners: 'CONTROLLER://broker-2:9093' },
+    },
+  ))
