@@ -47,6 +47,8 @@ test('an operator moves a partition, elects its leader, sets a value, and sees a
     .getByRole('row', { name: /^3 Unreachable/ })
     .waitFor()
   await expectAccessible(page)
+  await page.getByRole('link', { name: 'Overview' }).click()
+  await page.getByText('some brokers are missing').first().waitFor()
   await expectFitsPhone(page)
 })
 

@@ -67,7 +67,7 @@ function Figures(group: Described) {
   )
 }
 
-function Partitions({ type, partitions: { rows, total } }: Described) {
+function Partitions({ type, isPartial, partitions: { rows, total } }: Described) {
   const owner: Column<PartitionRow> = {
     title: 'Member',
     kind: 'wide',
@@ -93,7 +93,11 @@ function Partitions({ type, partitions: { rows, total } }: Described) {
     { title: 'End', kind: 'number', cell: row => formatCount(row.end) },
     ...lagColumns(rows),
   ]
-  const empty = (
+  const empty = isPartial ? (
+    <Empty icon="topics" title="The offsets of the group are unknown">
+      They did not come from its coordinator. <a href={href('')}>The overview</a> says why.
+    </Empty>
+  ) : (
     <Empty icon="topics" title="The group has no offsets that you may see">
       They appear when a member gets partitions.
     </Empty>

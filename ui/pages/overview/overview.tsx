@@ -57,6 +57,7 @@ function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /group
   const { brokers, controllerId, topics, partitions, groups, load, leaderless } = cluster
   const lag = groups?.rows[0]?.lag
   const answering = brokers.filter(({ silence }) => !silence).length
+  const unheard = answering < brokers.length && 'some brokers are missing'
   return (
     <Stats
       items={[
@@ -69,15 +70,18 @@ function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /group
         { label: 'Topics', value: formatCount(topics), note: plural(partitions, 'partition') },
         {
           label: 'Groups',
-          value: formatPartial(groups?.total, groups?.isIncomplete),
+          value: formatPartial(groups?.total, groups?.isIncomplete || Boolean(unheard)),
           note: groups?.isIncomplete
             ? 'some have no coordinator'
-            : groups && (lag ? `the largest lag is ${formatCount(lag)}` : 'none lags'),
+            : unheard || (groups && (lag ? `the largest lag is ${formatCount(lag)}` : 'none lags')),
         },
         {
           label: 'Records',
-          value: formatPartial(load.records, leaderless > 0, formatCompact),
-          note: leaderless > 0 ? 'some partitions have no leader' : `${formatBytes(load.bytes)} in one copy`,
+          value: formatPartial(load.records, leaderless > 0 || Boolean(unheard), formatCompact),
+          note:
+            leaderless > 0
+              ? 'some partitions have no leader'
+              : unheard || `${formatBytes(load.bytes)} in one copy`,
         },
       ]}
     />
@@ -117,10 +121,10 @@ function SlowestGroups({ query }: { query: Query<Output<'GET /groups'>> }) {
   return (
     <Card title={title} actions={<More href={href('groups', { sort: '-lag' })}>All groups</More>}>
       <Loaded query={query}>
-        {({ rows, isIncomplete }) => {
+        {({ rows, isIncomplete, silent }) => {
           const why = isIncomplete
             ? 'Some groups have no coordinator now.'
-            : 'There is no group that you may see.'
+            : (silent[0]?.message ?? 'There is no group that you may see.')
           const empty = <p class="muted">{why}</p>
           return <Table label={title} {...{ rows, columns, empty }} keyOf={row => row.name} />
         }}
