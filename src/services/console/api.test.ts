@@ -127,7 +127,7 @@ test('a stream ends when its right is taken away, also inside the stream of a ta
       const live = scene.as('ann').stream('POST /live', { watches: [{ route: 'GET /ticks' }] })
       while (!(await live.next()).value?.data);
       await deleteAcls(scene.cluster.client, [aclOf('ann', 'DESCRIBE TOPIC orders')])
-      const refused = { status: 403, message: 'ann needs the right DESCRIBE on the topic orders' }
+      const refused = { status: 403, message: 'the user ann needs the right DESCRIBE on the topic orders' }
       const lines = []
       while (lines.length < 10 && !lines.at(-1)?.failure) lines.push((await live.next()).value!)
       expect(lines.at(-1)?.failure).toMatchObject(refused)

@@ -10,12 +10,11 @@ import { nextTurn } from '../../base/clock.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../base/http.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { nameOf, Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { json } from '../router.ts'
 import { failureOf } from './failure.ts'
 import { checkInput, readInput } from './input.ts'
-import { type Call, Download, type Host, type Route, refusal } from './route.ts'
+import { type Call, Download, type Host, lackOf, type Route, refusal } from './route.ts'
 import { authenticate } from './sessions.ts'
 
 const PREFIX = '/api/v1'
@@ -88,12 +87,9 @@ export class Api {
   }
 
   #authorize({ right }: Route, input: unknown, principal: Principal): void {
-    for (const { operation, resource } of typeof right === 'function' ? right(input) : []) {
-      if (this.#host.authorize(principal, operation, resource)) continue
-      const type = nameOf(ResourceType, resource.type)
-      const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
-      const message = `${principal.user} needs the right ${nameOf(Operation, operation)} on ${what}`
-      throw refusal(403, `${type}_AUTHORIZATION_FAILED`, message)
+    for (const one of typeof right === 'function' ? right(input) : []) {
+      const lack = lackOf(one, { host: this.#host, principal })
+      if (lack) throw refusal(403, lack.error, lack.message)
     }
   }
 

@@ -26,7 +26,7 @@ const STORE_STATUSES: Readonly<Record<number, number>> = {
 export function failureOf(error: unknown, { logger }: Host): Failure & { status: number } {
   if (error instanceof HttpError) return { status: error.response.status, ...bodyOf(error) }
   if (error instanceof KafkaError)
-    return { status: statusOfKafka(error), error: error.error, message: error.message }
+    return { status: statusOfKafka(error), error: error.error, message: sentenceOf(error) }
   if (error instanceof KvError) {
     const message = error.message.replace(/^etcdserver: /, '')
     return { status: STORE_STATUSES[error.code] ?? 400, error: error.error, message }
@@ -38,6 +38,14 @@ export function failureOf(error: unknown, { logger }: Host): Failure & { status:
   const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
   logger.limited('service console', fields, `the service console has a bug: ${String(error)}`, 'error')
   return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: 'the console has a bug: see the log' }
+}
+
+/** Most errors of Kafka's protocol are only a code. */
+function sentenceOf({ error, detail }: KafkaError): string {
+  if (detail !== null) return detail
+  if (error.endsWith('_AUTHORIZATION_FAILED')) return 'you lack a right for this: the page Refusals names it'
+  if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 'there is no such topic or partition'
+  return `the broker has answered with ${error}`
 }
 
 function bodyOf({ response: { status, headers, body } }: HttpError): Failure {

@@ -10,7 +10,8 @@
 import type * as v from 'valibot'
 import { HttpError, type HttpRequest } from '../../base/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
+import { CLUSTER_NAME, nameOf, Operation, ResourceType } from '../../security/acl.ts'
+import type { Principal } from '../../security/authorizer.ts'
 import { json } from '../router.ts'
 import type { Caller, ServiceHost } from '../service.ts'
 import type { settings } from './settings.ts'
@@ -102,6 +103,18 @@ export function onTopic(name: string, operation: number = Operation.DESCRIBE): R
 
 export function onGroup(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.GROUP, name } }
+}
+
+/** Returns the failure for a user who lacks a right, and records the refusal. */
+export function lackOf(
+  { operation, resource }: RequiredRight,
+  { host, principal }: { host: Host; principal: Principal },
+): Failure | undefined {
+  if (host.authorize(principal, operation, resource)) return undefined
+  const type = nameOf(ResourceType, resource.type)
+  const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
+  const message = `the user ${principal.user} needs the right ${nameOf(Operation, operation)} on ${what}`
+  return { error: `${type}_AUTHORIZATION_FAILED`, message }
 }
 
 /** The body of each response that is no success, and the last line of a stream that fails. */

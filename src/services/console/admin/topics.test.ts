@@ -103,3 +103,14 @@ test('a user sees and counts only the topics that they may describe, and changes
     },
     { users: { ann: ['READ TOPIC orders'] } },
   ))
+
+test('an error that is only a code in the protocol gets a sentence', () =>
+  ConsoleScene.play(
+    async scene => {
+      await expect(scene.as('ann').call('POST /topics', { name: 'orders' })).rejects.toMatchObject({
+        error: 'TOPIC_AUTHORIZATION_FAILED',
+        message: 'you lack a right for this: the page Refusals names it',
+      })
+    },
+    { users: { ann: [] } },
+  ))

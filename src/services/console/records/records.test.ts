@@ -371,9 +371,13 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
         { value: { text: 'spring' }, headers: [] },
       ])
       expect((await search(scene, { topic: 'secret' })).values).toEqual(['x'])
+      expect(
+        await scene.as('bob').call('POST /records/send-back', { topic: 'letters', letters: [letters[0]!] }),
+      ).toMatchObject({ unsent: [{ reason: 'the user bob needs the right WRITE on the topic orders' }] })
     },
     {
       users: {
+        bob: ['READ TOPIC letters', 'READ TOPIC orders'],
         ann: ['READ TOPIC letters', 'READ TOPIC orders', 'WRITE TOPIC orders', 'DESCRIBE TOPIC secret'],
       },
     },

@@ -14,7 +14,7 @@ import type { RecordPart } from '../../../schemas/wire-format.ts'
 import { Operation } from '../../../security/acl.ts'
 import { statusOf } from '../../router.ts'
 import { failureOf } from '../failure.ts'
-import { type Call, onTopic, refusal, route } from '../route.ts'
+import { type Call, lackOf, onTopic, refusal, route } from '../route.ts'
 import { integer, PLACE, type Place, requireRecord, topicName } from './places.ts'
 import { TopicReader } from './topic-reader.ts'
 
@@ -207,6 +207,9 @@ class LetterSender {
     if (!letter) return 'no header names a topic'
     const { topic } = letter
     if (!v.is(topicName, topic)) return 'its header has no name of a topic'
+    // A producer that may write nowhere fails before it names a topic, and blames the cluster.
+    const lack = lackOf(onTopic(topic, Operation.WRITE), this.#call)
+    if (lack) return lack.message
     try {
       if (!this.#topics.has(topic)) this.#topics.set(topic, TopicReader.open(this.#call, topic))
       const reader = await this.#topics.get(topic)!
@@ -229,7 +232,7 @@ class LetterSender {
       if (!(error instanceof KafkaError) || statusOf(error) === 503) throw error
       // The first error of a producer is final.
       this.#producer = undefined
-      return error.message
+      return failureOf(error, this.#call.host).message
     }
   }
 
