@@ -35,6 +35,12 @@ function Console() {
   const identity = JSON.stringify([path, page?.identity?.map(name => parameters[name])])
   const main = useRef<HTMLElement>(null)
   useLayoutEffect(() => scrollTo(0, 0), [path])
+  const shown = useRef(identity)
+  // The link that had the focus is gone, so a user of the keyboard would begin at the menu again.
+  useLayoutEffect(() => {
+    if (shown.current !== identity) main.current!.focus({ preventScroll: true })
+    shown.current = identity
+  }, [identity])
   return (
     <>
       <button type="button" class="skip" onClick={() => main.current!.focus()}>

@@ -48,3 +48,12 @@ test('markup and invisible characters from a link appear as plain text', async (
   expect(heading).toContain('left')
   expect(heading).not.toMatch(/\p{Cc}|\p{Cf}/u)
 })
+
+test('a link moves the focus to its page, whose example names this broker', async ({ site }) => {
+  const broker = await site.broker()
+  const page = await site.open(broker)
+  await page.getByRole('link', { name: 'Groups', exact: true }).press('Enter')
+  await page.getByText(new RegExp(`--group readers -b .*:${broker.port}$`)).waitFor()
+  await page.keyboard.press('Tab')
+  expect(await page.locator(':focus').getAttribute('aria-label')).toBe('Filter groups')
+})

@@ -45,6 +45,8 @@ test('a user finds one record among many, edits it, and sends it again', async (
   expect(await rowsOf(page).count()).toBe(1)
   await expect.poll(() => page.evaluate(`CSS.highlights.get('records-hit')?.size`)).toBe(1)
 
+  await button(page, /^[\d,]+$/).click()
+  await button(page, 'Close').click()
   await button(page, /^Open offset/).press('Enter')
   expect(await page.getByRole('dialog').textContent()).toContain(
     '"id": 9223372036854775807,\n  "2": 1.50,\n  "1": "needle"',
@@ -100,9 +102,7 @@ test('a user with few rights sends dead letters back, and reads why one stays', 
     '1 record to payroll',
   ])
   await button(page, 'Send back').click()
-  expect(await page.getByRole('alert').textContent()).toMatch(
-    /^2 of 3 records went back.1 did not: .*payroll/,
-  )
+  expect(await page.getByRole('alert').textContent()).toMatch(/^2 records went back.1 did not: .*payroll/)
   expect(await broker.records('orders')).toMatchObject([{ value: 'tea' }, { value: 'milk' }])
   expect(await broker.records('payroll')).toEqual([])
   await button(page, 'Cancel').click()

@@ -8,7 +8,7 @@ test('a newcomer finds the address, and creates, configures and deletes a topic'
   const page = await site.open(broker)
   const button = (name: string) => page.getByRole('button', { name, exact: true })
   const port = broker.address.split(':').at(-1)
-  await page.getByText(new RegExp(`produce greetings --brokers \\S+:${port}`)).waitFor()
+  await page.getByText(new RegExp(`produce greetings -b \\S+:${port}`)).waitFor()
   await page.getByRole('link', { name: 'create a topic here' }).click()
 
   await button('Create topic').press('Enter')
@@ -36,7 +36,7 @@ test('a newcomer finds the address, and creates, configures and deletes a topic'
   expect(await button('Delete').isDisabled()).toBe(true)
   await page.getByLabel('Type __proto__ to confirm').fill('__proto__')
   await button('Delete').click()
-  await page.getByText('There is no topic that you may see').waitFor()
+  await page.getByText('No topics yet').waitFor()
   expect((await client.refresh(null)).map(({ name }) => name)).not.toContain('__proto__')
 })
 

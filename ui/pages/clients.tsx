@@ -3,9 +3,10 @@ import type { Output } from '../data/api.ts'
 import { useLive } from '../data/hooks.ts'
 import { href, useView } from '../data/view.ts'
 import { formatBytes, formatCompact, formatCount, formatDuration, formatTime } from '../parts/format.ts'
-import { Badge, Card, Code, Empty, Loaded, Page, Stats } from '../parts/layout.tsx'
+import { Badge, Card, Empty, Loaded, Page, Stats } from '../parts/layout.tsx'
 import { SilentBrokers } from '../parts/silent.tsx'
 import { type Column, Filter, Table, TwoLines, useListing } from '../parts/table.tsx'
+import { Command } from './overview/command.tsx'
 
 type Client = Output<'GET /clients'>['rows'][number]
 
@@ -19,7 +20,7 @@ export default function Clients() {
   ) : (
     <Empty icon="clients" title="No client is connected">
       <p>Producers and consumers appear here as soon as they connect. This command starts one:</p>
-      <Code>npx loggerhead consume orders</Code>
+      <Command>npx loggerhead consume greetings</Command>
     </Empty>
   )
   return (

@@ -85,10 +85,11 @@ function optionsOf(element: HTMLElement, { series, format }: ChartProps): UPlot.
   const style = getComputedStyle(element)
   const color = (name: string) => style.getPropertyValue(`--${name}`)
   const axis = { stroke: color('muted'), font: `11px ${style.fontFamily}`, ticks: { show: false } }
-  const timeRange = (from: number | null, to: number): [number, number] => [
-    Math.min(from ?? to, to - SHOWN_MS_MIN),
-    to,
-  ]
+  // Around a single point, uPlot's own range reaches into the future.
+  const timeRange = ({ data: [times] }: UPlot): [number, number] => {
+    const to = times[times.length - 1] ?? Date.now()
+    return [Math.min(times[0] ?? to, to - SHOWN_MS_MIN), to]
+  }
   return {
     width: element.clientWidth,
     height: HEIGHT,
@@ -97,7 +98,7 @@ function optionsOf(element: HTMLElement, { series, format }: ChartProps): UPlot.
     cursor: { y: false, drag: { x: false }, points: { size: 7 } },
     legend: { show: false },
     scales: {
-      x: { range: (_, from, to) => timeRange(from, to ?? Date.now()) },
+      x: { range: timeRange },
       y: { range: (_, __, max) => [0, Math.max(4, (max ?? 0) * 1.2)] },
     },
     axes: [

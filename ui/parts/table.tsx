@@ -11,6 +11,8 @@ export interface Column<Row> {
   cell(row: Row): ComponentChildren
   /** `number` aligns to the right, `actions` also hides the title, and `wide` takes the free width. */
   readonly kind?: 'number' | 'actions' | 'wide'
+  /** Whether a phone leaves it out, to have room for the others. */
+  readonly isMinor?: boolean
   /** The value of the view's parameter `sort` that sorts by this column. A second click puts `-` before it. */
   readonly sort?: string
 }
@@ -39,8 +41,8 @@ export function Table<Row>(props: {
         <tbody>
           {rows.map(row => (
             <tr key={keyOf(row)}>
-              {columns.map(({ title, kind, cell }) => (
-                <td key={title} class={kind}>
+              {columns.map(({ title, kind, isMinor, cell }) => (
+                <td key={title} class={kind} data-minor={isMinor}>
                   {cell(row)}
                 </td>
               ))}
@@ -52,15 +54,19 @@ export function Table<Row>(props: {
   )
 }
 
-function Heading({ title, kind, sort }: Omit<Column<unknown>, 'cell'>) {
+function Heading({ title, kind, isMinor, sort }: Omit<Column<unknown>, 'cell'>) {
   const current = useView().parameters.sort
   if (sort === undefined)
-    return <th class={kind}>{kind === 'actions' ? <span class="unseen">{title}</span> : title}</th>
+    return (
+      <th class={kind} data-minor={isMinor}>
+        {kind === 'actions' ? <span class="unseen">{title}</span> : title}
+      </th>
+    )
   const order = current === sort ? 'ascending' : current === `-${sort}` ? 'descending' : undefined
   // Users look for the largest numbers first.
   const isDescendingNext = order ? order === 'ascending' : kind === 'number'
   return (
-    <th class={kind} aria-sort={order}>
+    <th class={kind} data-minor={isMinor} aria-sort={order}>
       <button
         type="button"
         onClick={() => setParameters({ sort: isDescendingNext ? `-${sort}` : sort, skip: '' })}

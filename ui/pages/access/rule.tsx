@@ -90,7 +90,10 @@ export function ResourceTypes() {
 export function NoAuthorizer({ icon }: { icon: 'access' | 'refusals' }) {
   return (
     <Empty icon={icon} title="Everyone may do everything">
-      <p>This broker checks no access rules. To switch them on, start every broker with these settings:</p>
+      <p>
+        This broker checks no access rules. To switch them on, first set up logins, or you lock everybody out.
+        Then start every broker with these settings:
+      </p>
       <Code>
         {
           'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:admin'

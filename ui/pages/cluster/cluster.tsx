@@ -115,7 +115,7 @@ const BROKER_COLUMNS: Column<Broker>[] = [
   },
   { title: 'Address', cell: ({ registration }) => <code>{registration?.addresses.join(', ') || '–'}</code> },
   { title: 'Rack', cell: ({ registration }) => registration?.rack ?? '–' },
-  { title: 'Leaders', kind: 'number', cell: ({ state }) => formatCount(state?.leaders) },
+  { title: 'Leads', kind: 'number', cell: ({ state }) => formatCount(state?.leaders) },
   {
     title: 'Replicas',
     kind: 'number',

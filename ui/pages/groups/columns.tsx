@@ -62,9 +62,15 @@ export function GroupList(props: {
       sort: 'state',
       cell: row => <Badge tone={stateOf(row).tone}>{stateOf(row).text}</Badge>,
     },
-    { title: 'Type', sort: 'type', cell: row => row.type },
-    { title: 'Topics', kind: 'wide', cell: row => <Topics {...row} /> },
-    { title: 'Members', kind: 'number', sort: 'members', cell: row => formatCount(row.members) },
+    { title: 'Type', isMinor: true, sort: 'type', cell: row => row.type },
+    { title: 'Topics', kind: 'wide', isMinor: true, cell: row => <Topics {...row} /> },
+    {
+      title: 'Members',
+      kind: 'number',
+      isMinor: true,
+      sort: 'members',
+      cell: row => formatCount(row.members),
+    },
     ...lagColumns(query.data?.rows ?? [], 'lag'),
   ]
   const columns = all.filter(({ title }) => title !== without)

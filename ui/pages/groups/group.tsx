@@ -71,6 +71,7 @@ function Partitions({ type, isPartial, partitions: { rows, total } }: Described)
   const owner: Column<PartitionRow> = {
     title: 'Member',
     kind: 'wide',
+    isMinor: true,
     cell: ({ owner }) => <span class={owner === undefined ? 'muted' : 'clip'}>{owner ?? 'none'}</span>,
   }
   const columns: Column<PartitionRow>[] = [
@@ -90,7 +91,7 @@ function Partitions({ type, isPartial, partitions: { rows, total } }: Described)
           <a href={href('records', { topic, partition, from: offset })}>{formatCount(offset)}</a>
         ),
     },
-    { title: 'End', kind: 'number', cell: row => formatCount(row.end) },
+    { title: 'End', kind: 'number', isMinor: true, cell: row => formatCount(row.end) },
     ...lagColumns(rows),
   ]
   const empty = isPartial ? (

@@ -2,9 +2,10 @@
 import { useLive } from '../../data/hooks.ts'
 import { useView } from '../../data/view.ts'
 import { plural } from '../../parts/format.ts'
-import { Card, Code, Empty, Notice, Page } from '../../parts/layout.tsx'
+import { Card, Empty, Notice, Page } from '../../parts/layout.tsx'
 import { SilentBrokers } from '../../parts/silent.tsx'
 import { Filter, useListing } from '../../parts/table.tsx'
+import { Command } from '../overview/command.tsx'
 import { GroupList } from './columns.tsx'
 
 export default function Groups() {
@@ -12,7 +13,7 @@ export default function Groups() {
   const query = useLive('GET /groups', { ...listing, sort: useView().parameters.sort })
   const { total, silent = [], isIncomplete } = query.data ?? {}
   return (
-    <Page title="Groups">
+    <Page title="Groups" about="The groups that you may see, and how far they are behind.">
       <SilentBrokers silent={silent} />
       {isIncomplete && (
         <Notice tone="bad">Some groups have no coordinator now, and are not in this list.</Notice>
@@ -25,10 +26,10 @@ export default function Groups() {
           {listing.filter ? (
             <Empty icon="search" title="No group has this name" />
           ) : (
-            <Empty icon="groups" title="There is no group that you may see">
+            <Empty icon="groups" title="No groups yet">
               The consumers of a group share the partitions of their topics. The group remembers how far they
               have read.
-              <Code>npx loggerhead consume greetings --group readers</Code>
+              <Command>npx loggerhead consume greetings --group readers</Command>
             </Empty>
           )}
         </GroupList>

@@ -24,7 +24,12 @@ const COLUMNS: Column<Move>[] = [
   { title: 'Partition', kind: 'number', cell: move => move.partition },
   { title: 'Now', kind: 'number', cell: move => formatCount(move.before) },
   { title: 'Afterwards', kind: 'number', cell: move => <strong>{formatCount(move.offset)}</strong> },
-  { title: 'Lag afterwards', kind: 'number', cell: move => formatCount(move.end - move.offset) },
+  {
+    title: 'Lag afterwards',
+    kind: 'number',
+    isMinor: true,
+    cell: move => formatCount(move.end - move.offset),
+  },
 ]
 
 export function ResetOffsets(props: Props) {

@@ -60,7 +60,7 @@ function Name({ broker, controllerId }: { broker: Broker; controllerId: number }
       <strong class={tone}>{broker.nodeId}</strong>
       {listener && <span>{addressOf(listener)}</span>}
       {trouble && <Badge tone={tone}>{trouble}</Badge>}
-      {broker.nodeId === controllerId && <Badge>controller</Badge>}
+      {broker.nodeId === controllerId && <Badge>Controller</Badge>}
     </span>
   )
 }

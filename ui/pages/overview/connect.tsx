@@ -1,16 +1,16 @@
 /** Shows a newcomer how to write and read a first record, with the address of this broker. */
 import type { Output } from '../../data/api.ts'
-import { session } from '../../data/session.ts'
 import { href } from '../../data/view.ts'
 import { Card, Code, Notice, Tabs } from '../../parts/layout.tsx'
 import { addressOf } from './brokers.tsx'
+import { nearestListener } from './command.tsx'
 
 const EXAMPLES: Record<string, { title: string; codeFor(address: string): string }> = {
   command: {
     title: 'Command line',
-    codeFor: address => `npx loggerhead topic create greetings --brokers ${address}
-echo hello | npx loggerhead produce greetings --brokers ${address}
-npx loggerhead consume greetings --exit --brokers ${address}`,
+    codeFor: address => `npx loggerhead topic create greetings -b ${address}
+echo hello | npx loggerhead produce greetings -b ${address}
+npx loggerhead consume greetings --exit -b ${address}`,
   },
   kafkajs: {
     title: 'KafkaJS',
@@ -29,12 +29,7 @@ kcat -b ${address} -C -t greetings -e`,
 }
 
 export function Connect({ brokers, seesCluster }: Output<'GET /overview'>) {
-  const { nodeId } = session.value!
-  // A node that is only a controller has no listeners.
-  const listeners = [...brokers]
-    .sort((a, b) => Number(b.nodeId === nodeId) - Number(a.nodeId === nodeId))
-    .flatMap(broker => (broker.silence ? [] : broker.listeners))
-  const listener = listeners.find(({ host }) => host === '' || host === location.hostname) ?? listeners[0]
+  const listener = nearestListener(brokers)
   if (!listener) return null
   const address = addressOf(listener)
   const tabs = Object.entries(EXAMPLES).map(([name, { title, codeFor }]) => [

@@ -73,7 +73,7 @@ function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /group
           value: formatPartial(groups?.total, groups?.isIncomplete || Boolean(unheard)),
           note: groups?.isIncomplete
             ? 'some have no coordinator'
-            : unheard || (groups && (lag ? `the largest lag is ${formatCount(lag)}` : 'none lags')),
+            : unheard || (groups && (lag ? `the largest lag is ${formatCount(lag)}` : 'no lag')),
         },
         {
           label: 'Records',

@@ -79,7 +79,7 @@ function Elections({ group: { elections, electionsSince, voters } }: { group: Gr
         title="One replica needs no elections"
         about="To watch one, start three brokers, create a topic with three replicas, and stop its leader."
       >
-        <Code>loggerhead start --nodes 3 --dev</Code>
+        <Code>npx loggerhead start --nodes 3 --dev</Code>
       </Card>
     )
   const since =

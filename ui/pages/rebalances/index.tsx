@@ -4,9 +4,10 @@ import type { Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { href, useView } from '../../data/view.ts'
 import { formatCount, formatDuration, formatTime } from '../../parts/format.ts'
-import { Card, Code, Empty, Loaded, Page, Stats } from '../../parts/layout.tsx'
+import { Card, Empty, Loaded, Page, Stats } from '../../parts/layout.tsx'
 import { SilentBrokers } from '../../parts/silent.tsx'
 import { type Column, Filter, Table, useListing } from '../../parts/table.tsx'
+import { Command } from '../overview/command.tsx'
 import { Duration, Timeline } from './timeline.tsx'
 import { type Rebalance, Sentence, wordsOf } from './words.tsx'
 
@@ -66,7 +67,7 @@ function AllGroups() {
                   >
                     A group rebalances when a consumer joins or leaves. Run this in two terminals, and stop
                     one:
-                    <Code>loggerhead consume orders --group billing</Code>
+                    <Command>npx loggerhead consume greetings --group readers</Command>
                   </Empty>
                 }
               />

@@ -6,8 +6,9 @@ import { session } from '../../data/session.ts'
 import { href } from '../../data/view.ts'
 import { formatBytes, formatCount, formatTime } from '../../parts/format.ts'
 import { ChangeButton, Dialog } from '../../parts/forms.tsx'
-import { Badge, Card, Code, Empty, Loaded, Notice, Page } from '../../parts/layout.tsx'
+import { Badge, Card, Empty, Loaded, Notice, Page } from '../../parts/layout.tsx'
 import { type Column, Filter, Pager, Table, useListing } from '../../parts/table.tsx'
+import { Command } from '../overview/command.tsx'
 import { Compose } from './compose.tsx'
 import { RecordContents } from './contents.tsx'
 import { Controls, DisplayMenus } from './controls.tsx'
@@ -45,7 +46,7 @@ function TopicChoice() {
   ) : (
     <Empty icon="records" title="No topics yet">
       <p>A topic is created with its first record:</p>
-      <Code>echo hello | npx loggerhead produce greetings</Code>
+      <Command>echo hello | npx loggerhead produce greetings</Command>
     </Empty>
   )
   return (

@@ -1,12 +1,12 @@
 /** The table of records, with what the search has done so far and what it could not read. */
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { href } from '../../data/view.ts'
 import { formatBytes, formatCount, formatTime, plural } from '../../parts/format.ts'
 import { fieldsOf } from '../../parts/json-tokens.ts'
 import { JsonLine } from '../../parts/json-view.tsx'
-import { Badge, Code, Empty, Loaded, Meter, Notice } from '../../parts/layout.tsx'
+import { Badge, Empty, Loaded, Meter, Notice } from '../../parts/layout.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
+import { Command } from '../overview/command.tsx'
 import { BytesLine, FormatBadge, Nothing } from './contents.tsx'
 import type { Records } from './use-records.ts'
 import { placeOf, type RecordsView, type Shown } from './view.ts'
@@ -17,7 +17,6 @@ export function RecordList(
   props: Props & { selector: Column<Shown> | undefined; onOpen(record: Shown): void },
 ) {
   const { view, records, selector, onOpen } = props
-  const { topic } = view.selection
   const { rows, progress, error, isRunning, hasDropped } = records
   const isWaiting = rows.length === 0 && (isRunning || error !== undefined)
   const columns: Column<Shown>[] = [
@@ -30,10 +29,11 @@ export function RecordList(
     {
       title: 'Offset',
       kind: 'number',
-      cell: ({ partition, offset }) => (
-        <a href={href('record', { topic, partition, offset })} title="Follow the way of this record">
-          {formatCount(offset)}
-        </a>
+      cell: record => (
+        // The value opens the record too, so the keyboard needs no second stop.
+        <button type="button" class="records-offset" tabIndex={-1} onClick={() => onOpen(record)}>
+          {formatCount(record.offset)}
+        </button>
       ),
     },
     {
@@ -113,7 +113,12 @@ export function Status({ view: { isSearch, isLive }, records }: Props) {
   return (
     <div class="row records-status">
       {isLive && <Badge tone="good">● Live</Badge>}
-      {progress && <strong>{plural(rows.length, isSearch ? 'hit' : 'record')}</strong>}
+      {progress && (isSearch || rows.length > 0 || !isRunning) && (
+        <strong>{plural(rows.length, isSearch ? 'hit' : 'record')}</strong>
+      )}
+      {!isSearch && !isLive && !isRunning && !!progress?.remaining && (
+        <span class="muted">and {formatCount(progress.remaining)} more to load</span>
+      )}
       {progress && isSearch && (isRunning || !(isLive || records.hasDropped)) && (
         <span class="muted">
           in {formatCount(scanned)} of {plural(total, 'record')} · {formatBytes(bytes)}
@@ -183,7 +188,7 @@ function NoRecords({ view: { selection, origin, isSearch, isLive }, records: { p
       }
     >
       <p>Send one from this page, or from a terminal:</p>
-      <Code>{`echo hello | npx loggerhead produce ${selection.topic}`}</Code>
+      <Command>{`echo hello | npx loggerhead produce ${selection.topic}`}</Command>
     </Empty>
   )
 }

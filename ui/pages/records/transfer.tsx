@@ -138,7 +138,7 @@ export function SendBack(props: {
     setLetters(letters.filter(letter => failed.has(placeOf(letter))))
     const byReason = [...Map.groupBy(unsent, ({ reason }) => reason)]
     setReasons([
-      `${formatCount(sent)} of ${plural(places.length, 'record')} went back.`,
+      `${plural(sent, 'record')} went back.`,
       ...byReason.map(([reason, { length }]) => `${formatCount(length)} did not: ${reason}.`),
     ])
     return false

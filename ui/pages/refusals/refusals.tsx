@@ -33,7 +33,7 @@ export default function Refusals() {
     </Empty>
   )
   return (
-    <Page title="Why was I refused?" about="What the access rules have refused, on all brokers, and why.">
+    <Page title="Refusals" about="What the access rules have refused, on all brokers, and why.">
       <Loaded query={refusals}>
         {({ rows, seesAll, since, silent }) =>
           since === null ? (

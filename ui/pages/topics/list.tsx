@@ -39,12 +39,16 @@ export default function Topics() {
   const empty = listing.filter ? (
     <Empty icon="search" title="No topic has this name" />
   ) : (
-    <Empty icon="topics" title="There is no topic that you may see">
+    <Empty icon="topics" title="No topics yet">
       A topic is a log of records with a name. Create one here, or let a producer write to it.
     </Empty>
   )
   return (
-    <Page title="Topics" actions={<CreateTopic />}>
+    <Page
+      title="Topics"
+      about="The topics that you may see, with their size and their traffic."
+      actions={<CreateTopic />}
+    >
       <SilentBrokers silent={query.data?.silent ?? []} />
       <Card title={query.data ? plural(query.data.total, 'topic') : 'Topics'} actions={controls}>
         <Loaded query={query}>

@@ -113,7 +113,7 @@ function Replicas({ leader, replicas, inSync }: PartitionRow) {
         if (id === leader)
           return (
             <Badge key={id} tone="accent">
-              {id} leads
+              leader {id}
             </Badge>
           )
         const isBehind = leader >= 0 && !inSync.includes(id)
