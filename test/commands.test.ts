@@ -27,6 +27,8 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^npm pack$|^npm install --save-dev /, 'takes long; test/package.test.ts installs the package this way'],
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],
   [/^LOGGERHEAD_EFFORT=ci |^npm run compat -- --long /, 'the long form of a test'],
+  [/^loggerhead demo$/, 'runs until Ctrl-C: src/cli/demo tests it'],
+  [/^ssh /, 'needs another machine'],
   [/^git clone …/, 'has no public address yet'],
   [/partition-counts|guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],
   [

@@ -35,7 +35,7 @@ const printFirst = (mark: string) =>
   )
 
 beforeAll(() => {
-  for (const name of ['bin', 'scripts', 'src', 'package.json', 'package-lock.json', 'tsconfig.json'])
+  for (const name of ['bin', 'scripts', 'src', 'ui', 'package.json', 'package-lock.json', 'tsconfig.json'])
     cpSync(join(root, name), join(checkout, name), { recursive: true })
   symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
 })

@@ -42,7 +42,7 @@ const changes: readonly (readonly [file: string, before: string, after: string])
 ]
 
 async function copyNextBuild(folder: string): Promise<void> {
-  for (const path of ['src', 'bin', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json'])
+  for (const path of ['src', 'ui', 'bin', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json'])
     await cp(join(repository, path), join(folder, path), { recursive: true })
   await symlink(join(repository, 'node_modules'), join(folder, 'node_modules'))
   for (const [file, before, after] of changes) {
