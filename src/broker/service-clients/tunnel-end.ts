@@ -48,6 +48,8 @@ export class TunnelEnd implements Connection {
   readonly #unsent = new Queue<Uint8Array>()
   /** The callbacks of `send`, each with the value of `sendProgress` at which it is due. */
   readonly #callbacks = new Queue<{ readonly position: number; readonly onSent: () => void }>()
+  /** The memory of chunks that join several parts. New memory for each would cause full collections. */
+  #gathered = NO_BYTES
   /** The chunk that has arrived during a pause. */
   #unread: Buffer | undefined
   /** Sends the receipt that is held back. */
@@ -138,7 +140,9 @@ export class TunnelEnd implements Connection {
       this.#unsent.replace(0, first.subarray(CHUNK_BYTES))
       return Buffer.from(first.buffer, first.byteOffset, CHUNK_BYTES)
     }
-    const chunk = Buffer.allocUnsafe(Math.min(this.pendingBytes, CHUNK_BYTES))
+    const bytes = Math.min(this.pendingBytes, CHUNK_BYTES)
+    if (this.#gathered.length < bytes) this.#gathered = Buffer.allocUnsafe(bytes)
+    const chunk = this.#gathered.subarray(0, bytes)
     for (let at = 0; at < chunk.length; ) {
       const part = this.#unsent.peek()!
       const taken = part.subarray(0, chunk.length - at)
