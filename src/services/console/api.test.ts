@@ -2,6 +2,7 @@ import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { CONSOLE_PORT, ConsoleScene } from '../../../test/support/console-scene.ts'
 import { aclOf } from '../../../test/support/console-users.ts'
+import type { HttpHandler } from '../../base/http.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { deleteAcls } from '../../client/admin/acls.ts'
 import type { Service } from '../service.ts'
@@ -12,7 +13,7 @@ import { type Call, Download, type Host, onTopic, route } from './route.ts'
 
 /** Returns a console with routes for tests, and what they hold at the moment. */
 function sampleConsole() {
-  const held = { generators: 0, clients: 0, samples: 0, inTurn: 0 }
+  const held = { generators: 0, clients: 0, samples: 0, inTurn: 0, writes: 0 }
   const nothing = v.strictObject({})
   async function useClient({ client }: Call) {
     const own = await client()
@@ -41,6 +42,14 @@ function sampleConsole() {
         } finally {
           held.generators--
         }
+      },
+    }),
+    'GET /burst': route({
+      summary: '',
+      input: nothing,
+      right: 'filtered',
+      async *serve() {
+        yield* Array(100).keys()
       },
     }),
     'GET /constant': route({
@@ -89,7 +98,12 @@ function sampleConsole() {
   }
   const open = (host: Host): Service => {
     const api = new Api(host, routes)
-    return { http: request => api.serve(request), close: () => api.close() }
+    const http: HttpHandler = async request => {
+      const { body, ...head } = await api.serve(request)
+      if (typeof body !== 'function') return { ...head, body }
+      return { ...head, body: write => body(part => write(part).finally(() => held.writes++)) }
+    }
+    return { http, close: () => api.close() }
   }
   return { held, services: [{ ...webConsole, load: async () => ({ open }) }] }
 }
@@ -115,6 +129,17 @@ test('a request that ends in any way closes its generators and its Kafka clients
       await scene.cluster.portOf(1, CONSOLE_PORT).close()
       await scene.cluster.pause(100)
       expect(held).toMatchObject({ generators: 0, clients: 0 })
+    },
+    { services },
+  )
+})
+
+test('lines that are ready together leave in one write', () => {
+  const { held, services } = sampleConsole()
+  return ConsoleScene.play(
+    async scene => {
+      expect(await Array.fromAsync(scene.stream('GET /burst' as typeof TICKS, {} as never))).toHaveLength(100)
+      expect(held.writes).toBe(1)
     },
     { services },
   )

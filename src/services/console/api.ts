@@ -24,6 +24,8 @@ const LOGGED_FIELDS = ['name', 'topic', 'group', 'subject', 'key', 'user', 'brok
 const CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 /** The interval at which a stream checks its login again. */
 const RECHECK_MS = 1_000
+/** Lines are joined until they have this many characters. */
+const JOINED_LENGTH = 64 << 10
 
 type Origin = Pick<Call, 'principal' | 'request' | 'signal'>
 
@@ -103,7 +105,7 @@ export class Api {
       const guard = <Item>(items: AsyncIterable<Item> | Iterable<Item>) =>
         this.#guard(items, route, input, caller)
       const parts = await started(
-        output instanceof Download ? guard(output.parts) : lines(guard(output), call),
+        output instanceof Download ? guard(output.parts) : joined(lines(guard(output), call), this.#host),
       )
       isStreamed = true
       return { status: 200, headers: headersOf(output), body: write => send(parts, write, call).finally(end) }
@@ -214,6 +216,26 @@ async function* lines(events: AsyncIterable<unknown>, { host, signal }: Call): A
   } catch (error) {
     if (!hasBegun) throw error
     if (!signal.aborted) yield `${JSON.stringify({ failure: failureOf(error, host) })}\n`
+  }
+}
+
+/** Joins the lines that are ready in one turn. Otherwise each record of a tail would cost a system call. */
+async function* joined(lines: AsyncGenerator<string>, { clock }: Host): AsyncGenerator<string> {
+  try {
+    let coming = lines.next()
+    while (!(await coming).done) {
+      const turn = nextTurn(clock)
+      let text = ''
+      while (text.length < JOINED_LENGTH) {
+        const next = await Promise.race([coming, turn])
+        if (!next || next.done) break
+        text += next.value
+        coming = lines.next()
+      }
+      yield text
+    }
+  } finally {
+    await lines.return(undefined)
   }
 }
 
