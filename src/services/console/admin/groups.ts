@@ -16,10 +16,10 @@ import { Operation, ResourceType } from '../../../security/acl.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
 import { type Call, onGroup, route } from '../route.ts'
 import { describable, forEachInTurns, orderOf, sortsOf } from './gather.ts'
-import { GroupCensus, lagsOf, mostBehind, offsetsOf, type PartitionLag, rangesOf, totalOf } from './lags.ts'
-import { TopicCensus } from './topic-census.ts'
+import { GroupStats, lagsOf, mostBehind, offsetsOf, type PartitionLag, rangesOf, totalOf } from './lags.ts'
+import { TopicStats } from './topic-stats.ts'
 
-type Listed = Awaited<ReturnType<GroupCensus['groups']['read']>>['rows'][number]
+type Listed = Awaited<ReturnType<GroupStats['groups']['read']>>['rows'][number]
 type Ranked = { group: Listed; lag: number }
 
 const KEYS = {
@@ -46,15 +46,15 @@ export const groupRoutes = {
     }),
     right: 'filtered',
     async serve({ sort, topic, ...listing }, call) {
-      const census = call.singleton(GroupCensus)
+      const stats = call.singleton(GroupStats)
       const [maySee, maySeeTopic] = [
         describable(call, ResourceType.GROUP),
         describable(call, ResourceType.TOPIC),
       ]
       const counts = (one: { topic: string }) => (topic ?? one.topic) === one.topic && maySeeTopic(one.topic)
       const [{ rows: all, silent }, lags] = await Promise.all([
-        census.groups.read(),
-        topic !== undefined || sort.endsWith('lag') ? census.lags.read() : undefined,
+        stats.groups.read(),
+        topic !== undefined || sort.endsWith('lag') ? stats.lags.read() : undefined,
       ])
       const ranked: Ranked[] = []
       await forEachInTurns(call.host, all, group => {
@@ -87,7 +87,7 @@ export const groupRoutes = {
         () => 0,
       )
       const timed = new Set([...page.rows, ...mostBehind(partitions, TIMES_MAX)])
-      await call.singleton(GroupCensus).addTimes(timed, ranges)
+      await call.singleton(GroupStats).addTimes(timed, ranges)
       const { type, state, assignor, coordinator } = group
       const members = pageOf(group.members, listing, one => `${one.clientId} ${one.memberId}`)
       const lags = new Map(partitions.map(one => [keyOf(one), one]))
@@ -114,7 +114,7 @@ export const groupRoutes = {
     bodyBytesMax: 256 << 10,
     async serve({ name }, call) {
       const error = await deleteGroup(await call.client(), name)
-      call.singleton(GroupCensus).forget()
+      call.singleton(GroupStats).forget()
       if (error?.error === 'NON_EMPTY_GROUP')
         throw new KafkaError(error.error, 'the group has members: stop them first')
       if (error) throw error
@@ -131,7 +131,7 @@ export async function findGroup({ client, host }: Call, name: string): Promise<D
 
 /** Returns whether some groups have no coordinator, and so are in nobody's list. */
 async function lacksCoordinators(call: Call): Promise<boolean> {
-  const topics = await call.singleton(TopicCensus).topics.read()
+  const topics = await call.singleton(TopicStats).topics.read()
   return topics.some(({ name, leaderless }) => name === '__consumer_offsets' && leaderless > 0)
 }
 
@@ -145,7 +145,7 @@ async function withLags(call: Call, groups: readonly Listed[], counts: (one: { t
     const partitions: PartitionLag[] = []
     await forEachInTurns(call.host, read[at]!, one => partitions.push(...lagsOf(one, ranges)))
     const timed = mostBehind(partitions, Math.ceil(TIMES_MAX / groups.length))
-    await call.singleton(GroupCensus).addTimes(timed, ranges)
+    await call.singleton(GroupStats).addTimes(timed, ranges)
     const topics = read[at]!.map(({ topic }) => topic)
     const isPartial = offsets[at]!.isPartial || partitions.some(({ lag }) => lag === null)
     rows.push({
@@ -168,7 +168,7 @@ async function partitionsOf(call: Call, { group: name, coordinator, type, member
   )
   for (const { topic } of topics) assigned.delete(topic)
   // In a classic group, a member writes the assignment, so it may name any topics and partitions.
-  const existing = assigned.size > 0 ? await call.singleton(TopicCensus).topics.read() : []
+  const existing = assigned.size > 0 ? await call.singleton(TopicStats).topics.read() : []
   const unread = existing
     .filter(({ name }) => assigned.has(name))
     .map(({ name: topic, partitions: length }) => ({

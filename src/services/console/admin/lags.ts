@@ -77,7 +77,7 @@ export function mostBehind(partitions: readonly PartitionLag[], count: number): 
 }
 
 /** Knows all groups, and roughly how far each is behind in each topic. */
-export class GroupCensus {
+export class GroupStats {
   readonly groups
   /** The lags by group and topic. Reading all offsets costs much, so this only chooses and orders rows. */
   readonly lags: Cached<ReadonlyMap<string, readonly { topic: string; lag: number }[]>>

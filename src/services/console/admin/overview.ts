@@ -5,7 +5,7 @@
 import * as v from 'valibot'
 import type { ViewOutput } from '../../../broker/insight/insight.ts'
 import { onCluster, route } from '../route.ts'
-import { type Rates, visibleTopics } from './topic-census.ts'
+import { type Rates, visibleTopics } from './topic-stats.ts'
 
 export const overviewRoutes = {
   'GET /overview': route({

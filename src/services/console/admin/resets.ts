@@ -14,7 +14,7 @@ import { Operation } from '../../../security/acl.ts'
 import { kafkaString, natural } from '../listing.ts'
 import { onGroup, onTopic, route } from '../route.ts'
 import { findGroup } from './groups.ts'
-import { GroupCensus } from './lags.ts'
+import { GroupStats } from './lags.ts'
 import { findTopic } from './topics.ts'
 
 const PARTITIONS_MAX = 2_000
@@ -85,7 +85,7 @@ export const resetRoutes = {
           'the group has members: stop them, or they overwrite the offsets',
         )
       await (type === 'share' ? alterShareOffsets : commitOffsets)(await call.client(), name, offsets)
-      call.singleton(GroupCensus).forget()
+      call.singleton(GroupStats).forget()
     },
   }),
 }

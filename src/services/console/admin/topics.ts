@@ -10,7 +10,7 @@ import { kafkaString, LISTING, natural, pageOf } from '../listing.ts'
 import { type Call, onTopic, route } from '../route.ts'
 import { orderOf, sortsOf } from './gather.ts'
 import { rangesOf } from './lags.ts'
-import { TopicCensus, visibleTopics } from './topic-census.ts'
+import { TopicStats, visibleTopics } from './topic-stats.ts'
 
 type Topic = Awaited<ReturnType<typeof visibleTopics>>['topics'][number]
 
@@ -49,7 +49,7 @@ export const topicRoutes = {
       const [{ isInternal, partitions }, ranges, loads] = await Promise.all([
         call.client().then(client => findTopic(client, name)),
         rangesOf(call.host, [name]),
-        call.singleton(TopicCensus).loads.read(),
+        call.singleton(TopicStats).loads.read(),
       ])
       const all = partitions.map(({ partition, leader, replicas, inSync }) => {
         const { start = null, end = null, bytes = null } = ranges.get(keyOf({ topic: name, partition })) ?? {}
@@ -152,6 +152,6 @@ async function changeTopic(
   change: (client: KafkaClient) => Promise<readonly { error: KafkaError | undefined }[]>,
 ): Promise<void> {
   const [outcome] = await change(await call.client())
-  call.singleton(TopicCensus).topics.forget()
+  call.singleton(TopicStats).topics.forget()
   if (outcome?.error) throw outcome.error
 }

@@ -45,7 +45,7 @@ const SPARE_BYTES = FETCH_BYTES_MAX + (64 << 10)
 const OFFSETS_TIMEOUT_MS = 3_000
 const FETCH_TIMEOUT_MS = 8_000
 /** A reader whose leader is frozen, or throttles it, gives up its turn after this time. */
-const PATIENCE_MS = 250
+const SLOW_LEADER_MS = 250
 /** Each task gets a copy of all schemas that its reader has met. */
 const SCHEMAS_MAX = 200
 const SCHEMA_BYTES_MAX = 4 << 20
@@ -198,7 +198,7 @@ export class TopicReader {
   ): Promise<Result> {
     const first = await this.inTurn(async () => {
       const fetching = fetch()
-      const waiting = withinTime(this.#client.clock, PATIENCE_MS, fetching, () => new Error(), 'console')
+      const waiting = withinTime(this.#client.clock, SLOW_LEADER_MS, fetching, () => new Error(), 'console')
       const answers = await waiting.catch(() => undefined)
       return answers ? { result: await use(answers) } : { fetching }
     })

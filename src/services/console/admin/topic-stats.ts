@@ -29,7 +29,7 @@ const PAUSE_MS_MAX = 10_000
 const REST_MS_PER_ROW = 0.3
 const NO_LOAD: Load = { bytes: 0, records: 0, recordsIn: 0, bytesIn: 0, bytesOut: 0 }
 
-export class TopicCensus {
+export class TopicStats {
   readonly topics: Cached<ViewOutput<'topicList'>['rows']>
   readonly loads: Cached<Loads>
   readonly #host: Host
@@ -92,8 +92,8 @@ function sumOf(a: Load, b = NO_LOAD): Load {
  * internal ones.
  */
 export async function visibleTopics(call: Call) {
-  const census = call.singleton(TopicCensus)
-  const [all, loads] = await Promise.all([census.topics.read(), census.loads.read()])
+  const stats = call.singleton(TopicStats)
+  const [all, loads] = await Promise.all([stats.topics.read(), stats.loads.read()])
   const maySee = describable(call, ResourceType.TOPIC)
   const topics: ((typeof all)[number] & { load: Load })[] = []
   let total = NO_LOAD
