@@ -161,3 +161,18 @@ test('a user without any right sees no secret and changes nothing, on any route'
       shown.filter(({ status, body }) => status === 200 && body.includes(SECRET)).length,
     ).toBeGreaterThan(10)
   }))
+
+test('without a majority, no change looks like a success', () =>
+  ConsoleScene.play(
+    async scene => {
+      await scene.createTopic(SECRET)
+      for (const nodeId of [2, 3]) await scene.cluster.brokers.get(nodeId)!.close()
+      const names = namesWhere(({ isSafe, exists }, name) => !name.startsWith('GET ') && !isSafe && !exists)
+      const answers = await callAll(scene, names)
+      // Two routes work on many items, and report the failure of each.
+      expect(
+        answers.filter(({ status }) => status === 200).map(({ body }) => JSON.parse(body)),
+      ).toMatchObject([{ elected: 0, failed: 1 }, { sent: 0 }])
+    },
+    { brokers: 3, users: { [SECRET]: ['READ TOPIC hidden'] } },
+  ))
