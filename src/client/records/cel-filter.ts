@@ -22,7 +22,7 @@ type Value = cel.CelValue
 const LOOP_DEPTH_MAX = 2
 const STEPS_MAX = 2_000_000
 const PATTERN_STEPS = 10_000
-const VARIABLES = ['key', 'value', 'headers', 'partition', 'offset', 'timestamp']
+const PARTS = ['key', 'value', 'headers', 'partition', 'offset', 'timestamp']
 const TYPES = ['bool', 'bytes', 'double', 'int', 'list', 'map', 'null_type', 'string', 'type', 'uint']
 /** No expression can name this function. */
 const COUNT = '@count'
@@ -32,15 +32,20 @@ const patterns = new LRUCache<string, LinearPattern>({ maxSize: 8 << 20, sizeCal
 export class CelFilter {
   readonly #codec: RecordCodec
   readonly #evaluate: (variables: Record<string, cel.CelInput>) => cel.CelResult
+  readonly #variables: ReadonlyMap<string, string>
   readonly #used = new Set<string>()
   /** The sizes of the lists and maps of a record, with all that is in them. */
   readonly #sizes = new WeakMap<object, number>()
   #steps = 0
   #converted = 0
 
-  /** Throws a `RecordError` if the expression is invalid. */
-  constructor(expression: string, codec: RecordCodec) {
+  /**
+   * Throws a `RecordError` if the expression is invalid. `variables` has the part of a record for each name
+   * that the expression may use.
+   */
+  constructor(expression: string, codec: RecordCodec, variables = new Map(PARTS.map(part => [part, part]))) {
     this.#codec = codec
+    this.#variables = variables
     const { DYN } = cel.CelScalar
     const count = cel.celFunc(COUNT, [DYN], DYN, operand => {
       this.#spend(this.#sizeOf(operand))
@@ -55,7 +60,10 @@ export class CelFilter {
   /** Returns whether a record passes, or why the expression has no result for it. */
   test(record: BatchRecord, partition: number): boolean | { fault: string } {
     this.#steps = 0
-    const variables = [...this.#used].map(name => [name, this.#variable(name, record, partition)])
+    const variables = [...this.#used].map(name => [
+      name,
+      this.#part(this.#variables.get(name)!, record, partition),
+    ])
     const result = this.#evaluate(Object.fromEntries(variables))
     this.#codec.steps += this.#steps + this.#converted + 10
     this.#converted = 0
@@ -64,7 +72,7 @@ export class CelFilter {
     return { fault: cel.isCelError(result) ? result.message : 'the filter is neither true nor false' }
   }
 
-  #variable(name: string, record: BatchRecord, partition: number): cel.CelInput {
+  #part(name: string, record: BatchRecord, partition: number): cel.CelInput {
     if (name === 'key' || name === 'value') return this.#contentsOf(record, name)
     if (name === 'timestamp') return timestampFromMs(record.timestamp)
     if (name !== 'headers') return BigInt(name === 'offset' ? record.offset : partition)
@@ -133,8 +141,9 @@ export class CelFilter {
       if (child) wrapInCount(child)
     }
     if (kind === 'identExpr' && !bound.includes(node.name) && !TYPES.includes(node.name)) {
-      if (!VARIABLES.includes(node.name))
-        throw new RecordError(`the filter names ${node.name}, but a record has only ${VARIABLES.join(', ')}`)
+      const names = [...this.#variables.keys()]
+      if (!names.includes(node.name))
+        throw new RecordError(`the filter names ${node.name}, but a record has only ${names.join(', ')}`)
       this.#used.add(node.name)
     } else if (kind === 'selectExpr') visit(node.operand)
     else if (kind === 'listExpr') node.elements.forEach(count)

@@ -34,6 +34,7 @@ export const showTask = task('show-records', ({ showRecords }) => showRecords)
 export const copyTask = task('copy-records', ({ copyRecords }) => copyRecords)
 export const exportTask = task('export-records', ({ exportRecords }) => exportRecords)
 export const importTask = task('import-records', ({ importRecords }) => importRecords)
+export const matchTask = task('match-events', ({ matchEvents }) => matchEvents)
 
 export const RECORD_TASKS: readonly Task<never, unknown>[] = [
   findTask,
@@ -41,4 +42,5 @@ export const RECORD_TASKS: readonly Task<never, unknown>[] = [
   copyTask,
   exportTask,
   importTask,
+  matchTask,
 ]

@@ -7,13 +7,19 @@ import type { RecordPart } from '../../schemas/wire-format.ts'
 import { type DecodingJob, type Outcome, RecordCodec, RecordError } from './record-codec.ts'
 import { csvLine, type ImportedRecord, parseRecordLine } from './record-files.ts'
 import { recordJson } from './record-json.ts'
-import { type Chunk, HEADERS_MAX, type Hit, Scan, type Selection } from './scan.ts'
+import { type Chunk, HEADERS_MAX, type Hit, loadCel, Scan, type Selection } from './scan.ts'
 import { type Format, type ShownRecord, showRecord } from './shown-record.ts'
 
 type Job = Chunk & Selection
 
 /** The number of records and headers in one import. The event loop must copy and send each of them. */
 const IMPORTED_MAX = 5_000
+/** After this work for one filter of events, the others get their turn in the thread. */
+const MATCH_STEPS_MAX = 100_000
+const EVENT_VARIABLES = new Map([
+  ['data', 'value'],
+  ['attributes', 'headers'],
+])
 
 export async function withCodec<Output>(
   job: DecodingJob,
@@ -108,6 +114,31 @@ export function importRecords(
       )
   }
   return records
+}
+
+/** Returns the result of each CEL expression for the first events, at least for one. An error is undefined. */
+export async function matchEvents(
+  job: {
+    expressions: readonly string[]
+    events: readonly { attributes: ReadonlyMap<string, string>; data: Buffer | null }[]
+  },
+  codec: RecordCodec,
+) {
+  const { CelFilter } = await loadCel()
+  const filters = job.expressions.map(expression => new CelFilter(expression, codec, EVENT_VARIABLES))
+  const results: (boolean | undefined)[][] = []
+  for (const { attributes, data } of job.events) {
+    const headers = [...attributes].map(([key, value]) => ({
+      key: Buffer.from(key),
+      value: Buffer.from(value),
+    }))
+    const record = { key: null, value: data, headers, offset: 0, timestamp: 0 }
+    results.push(
+      filters.map(filter => filter.test(record, 0)).map(one => (typeof one === 'boolean' ? one : undefined)),
+    )
+    if (codec.steps > MATCH_STEPS_MAX) break
+  }
+  return results
 }
 
 function requireHeaders({ headerCount, ...record }: BatchRecord & { headerCount: number }): BatchRecord {
