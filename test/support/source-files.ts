@@ -169,3 +169,11 @@ function strip(text: string): { code: string; bare: string } {
   keep(text.length)
   return { code, bare }
 }
+
+/** Returns a finding `path:line: match what` for each match in a file. */
+export function linesMatching(path: string, pattern: RegExp, what: string): string[] {
+  const text = readFileSync(join(root, path), 'utf8')
+  return [...text.matchAll(pattern)].map(
+    match => `${path}:${text.slice(0, match.index).split('\n').length}: ${match[0]} ${what}`,
+  )
+}
