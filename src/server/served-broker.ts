@@ -17,7 +17,7 @@ import type { Services } from '../services/catalogue.ts'
 import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { json } from '../services/router.ts'
-import type { PastTopics, Service } from '../services/service.ts'
+import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
 import { authorizeMetrics } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
@@ -91,7 +91,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const closeServices = () => Promise.all(services.map(service => service.close()))
   try {
     const broker = await startBroker({ ...start, extensions })
-    serveSharedLogs(broker, services)
+    serveCalls(broker, services)
     phase.begin(broker)
     started.resolve(broker)
     return {
@@ -137,14 +137,22 @@ function siblingsOf(
   }
 }
 
-/** Passes each request for a shared log to the service whose topic it names. */
-function serveSharedLogs({ context }: Broker, services: readonly HostedService[]): void {
-  context.cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async ({ body }) => {
+/** Passes the calls of other brokers to the services. A call begins with a name and a zero byte. */
+function serveCalls({ context: { cluster } }: Broker, services: readonly HostedService[]): void {
+  const route = (body: Buffer, nameOf: (definition: ServiceDefinition) => string | undefined) => {
     const end = body.indexOf(0)
     const name = body.toString('utf8', 0, end)
-    const service = services.find(({ definition }) => definition.sharedTopic?.name === name)
+    const service = services.find(({ definition }) => nameOf(definition) === name)
     if (!service) throw new KafkaError('UNSUPPORTED_VERSION')
-    return (await service.sharedLog()).serve(body.subarray(end + 1))
+    return { service, request: body.subarray(end + 1) }
+  }
+  cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async ({ body }) => {
+    const { service, request } = route(body, ({ sharedTopic }) => sharedTopic?.name)
+    return (await service.sharedLog()).serve(request)
+  })
+  cluster.peers.handle(PeerMethod.CALL_SERVICE, async ({ body }) => {
+    const { service, request } = route(body, ({ name }) => name)
+    return (await service.require()).serve!(request)
   })
 }
 

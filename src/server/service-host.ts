@@ -3,6 +3,7 @@
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { askingOf, isAllowed, isGranted } from '../broker/requests/access.ts'
+import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
@@ -28,6 +29,7 @@ export function serviceHostOf(
   const authenticator = { context, logins, jaas: new JaasCredentials(context.config, broker.clusterId) }
   return {
     ...shared,
+    name,
     metrics: broker.registry,
     membership: membershipOf(broker, port),
     insight: broker.insight,
@@ -46,6 +48,13 @@ export function serviceHostOf(
     client: principal => broker.clientFor(principal, { clientId: name }),
     machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
       context.machines.of(topic.name, partition) as Promise<Machine>,
+    callBroker: (nodeId, request, timeoutMs) =>
+      context.cluster.peers.call(
+        nodeId,
+        PeerMethod.CALL_SERVICE,
+        Buffer.concat([Buffer.from(`${name}\0`), request]),
+        timeoutMs,
+      ),
     kv: () => context.store.node(),
   }
 }

@@ -94,7 +94,7 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
 export interface Service extends Partial<PortHandlers> {
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
-  /** Answers `SharedLog.callLeader` of any broker. Callers get only the code of a `KafkaError`. */
+  /** Answers `ServiceHost.callBroker` and `SharedLog.callLeader`. Callers get only the code of an error. */
   serve?(request: Buffer): Promise<Buffer>
   /** Checks the records of a batch for a topic that demands schemas, as `CheckRecords` says. */
   checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
@@ -136,6 +136,8 @@ export interface ServiceContext<Settings extends SettingGroup = Record<never, Se
 /** The broker, as a service sees it. */
 export interface ServiceHost<Settings extends SettingGroup = Record<never, Setting>>
   extends ServiceContext<Settings> {
+  /** The name in the service's definition. */
+  readonly name: string
   readonly metrics: Metrics
   readonly membership: Membership
   /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
@@ -174,6 +176,11 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.
    */
   machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
+  /**
+   * Lets `serve` of this service answer on a broker, which loads the service if necessary. Rejects as
+   * docs/internals/peer-calls.md says. In a cluster, it needs feature level 16.
+   */
+  callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
   /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
   sharedLog(): Promise<SharedLog>
   /** Returns a file of the console's page; see `World.readAsset`. */

@@ -63,7 +63,7 @@ export const consoleMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the console takes a change from a form',
-    file: `${CONSOLE}/input.ts`,
+    file: 'src/services/api/input.ts',
     text: '/^application\\/json *(?:;|$)/i',
     instead: '/./',
   },

@@ -2,7 +2,7 @@
 import type { InferInput } from 'valibot'
 import { Producer } from '../../src/client/producer.ts'
 import { loadWork } from '../../src/client/records/tasks.ts'
-import type { Failure } from '../../src/services/console/route.ts'
+import type { Failure } from '../../src/services/api/failure.ts'
 import type { ROUTES } from '../../src/services/console/routes.ts'
 import { AUTHORIZER, basicLogin, grant, passwordsOf, type Users } from './console-users.ts'
 import type { PortClient, SentHeaders } from './port-client.ts'

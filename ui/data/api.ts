@@ -3,7 +3,7 @@
  * page works under any path of a proxy.
  */
 import type { InferInput } from 'valibot'
-import type { Failure } from '../../src/services/console/route.ts'
+import type { Failure } from '../../src/services/api/failure.ts'
 import type { ROUTES } from '../../src/services/console/routes.ts'
 import { Store } from './store.ts'
 

@@ -59,6 +59,8 @@ export const PeerMethod = {
   CALL_SHARED_LOG: numbered(7, FeatureLevel.SCHEMAS),
   /** Asks a broker for one of the views that the console shows; see `insight`. */
   ASK_VIEW: numbered(8, FeatureLevel.INSIGHT),
+  /** A request of a service to the same service on another broker; see `ServiceHost.callBroker`. */
+  CALL_SERVICE: numbered(9, FeatureLevel.EVENT_BUS),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

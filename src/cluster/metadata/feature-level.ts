@@ -68,6 +68,8 @@ export const FeatureLevel = {
   SCHEMAS: 14,
   /** Brokers ask each other for the views that the console shows. */
   INSIGHT: 15,
+  /** The event bus. An older broker would neither answer its calls nor deliver its subscriptions. */
+  EVENT_BUS: 16,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -87,10 +89,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   13: 'share groups (KIP-932), which read a topic as a queue',
   14: 'the schema registry, and the check of records against it',
   15: 'the console of each broker can look inside the others',
+  16: 'the event bus: subscriptions, mirrors, and requests that any broker serves',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 15
+export const NEWEST_LEVEL = 16
 
 /** The levels that a build supports. */
 export interface LevelRange {

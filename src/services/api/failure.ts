@@ -1,11 +1,29 @@
-/** Gives all errors of the API one form, `Failure`. */
+/** Gives all errors of the services' own JSON APIs one form, `Failure`. */
 import { isError } from '../../base/built-ins.ts'
-import { HttpError } from '../../base/http.ts'
+import { HttpError, type HttpResponse } from '../../base/http.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KvError, Status } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { statusOf } from '../router.ts'
-import type { Failure, Host } from './route.ts'
+import { json, statusOf } from '../router.ts'
+import type { ServiceHost } from '../service.ts'
+
+/** The body of each response that is no success, and the last line of a stream that fails. */
+export interface Failure {
+  /** A constant for programs, such as `TOPIC_AUTHORIZATION_FAILED`. */
+  readonly error: string
+  /** A sentence for people. */
+  readonly message: string
+}
+
+/** Returns the error with which a route refuses a request. A route may also throw a `KafkaError`. */
+export function refusal(
+  status: number,
+  error: string,
+  message: string,
+  headers?: HttpResponse['headers'],
+): HttpError {
+  return new HttpError(json(status, { error, message } satisfies Failure, headers))
+}
 
 /** The errors for the statuses with which the server and its authentication refuse a request. */
 const ERRORS: Readonly<Record<number, string>> = {
@@ -23,7 +41,10 @@ const STORE_STATUSES: Readonly<Record<number, number>> = {
 }
 
 /** Returns what the caller learns of an error. The message of a bug may have secrets, and is only logged. */
-export function failureOf(error: unknown, { logger }: Host): Failure & { status: number } {
+export function failureOf(
+  error: unknown,
+  { name: service, logger }: Pick<ServiceHost, 'name' | 'logger'>,
+): Failure & { status: number } {
   if (error instanceof HttpError) return { status: error.response.status, ...bodyOf(error) }
   if (error instanceof KafkaError)
     return { status: statusOfKafka(error), error: error.error, message: sentenceOf(error) }
@@ -36,14 +57,22 @@ export function failureOf(error: unknown, { logger }: Host): Failure & { status:
     return { status: 503, error: name, message: error.message }
   }
   const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
-  logger.limited('service console', fields, `the service console has a bug: ${String(error)}`, 'error')
-  return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: 'the console has a bug: see the log' }
+  logger.limited(`service ${service}`, fields, `the service ${service} has a bug: ${String(error)}`, 'error')
+  return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `the ${service} has a bug: see the log` }
+}
+
+/** Returns the response to an error. It keeps the headers of an `HttpError`, such as a challenge. */
+export function responseToFailure(error: unknown, host: Pick<ServiceHost, 'name' | 'logger'>): HttpResponse {
+  const { status, ...failure } = failureOf(error, host)
+  const { 'content-type': _, ...headers } = (error instanceof HttpError && error.response.headers) || {}
+  return json(status, failure, headers)
 }
 
 /** Most errors of Kafka's protocol are only a code. */
 function sentenceOf({ error, detail }: KafkaError): string {
   if (detail !== null) return detail
-  if (error.endsWith('_AUTHORIZATION_FAILED')) return 'you lack a right for this: the page Refusals names it'
+  if (error.endsWith('_AUTHORIZATION_FAILED'))
+    return 'you lack a right for this: the console names it under Refusals'
   if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 'there is no such topic or partition'
   return `the broker has answered with ${error}`
 }

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { TurnBudget } from '../../base/clock.ts'
 import type { HttpRequest } from '../../base/http.ts'
-import { type Route, refusal } from './route.ts'
+import { refusal } from './failure.ts'
 
 const BODY_BYTES_MAX = 64 << 10
 /** `JSON.parse` cannot pause, and needs a second for the millions of values that fit into a large body. */
@@ -10,13 +10,16 @@ const VALUES_MAX = 40_000
 const SLICE_BYTES = 256 << 10
 const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 
-/** Returns the query of a GET request, or else its JSON body. `checkInput` must follow. */
-export async function readInput(request: HttpRequest, route: Route, budget: TurnBudget): Promise<unknown> {
-  if (request.method === 'GET') return fromQuery(request.url.replace(/^[^?]*/, ''), route.input)
+/** Returns the JSON body of a request. `checkInput` must follow. */
+export async function readJson(
+  request: HttpRequest,
+  budget: TurnBudget,
+  bytesMax = BODY_BYTES_MAX,
+): Promise<unknown> {
   // A form of another site cannot send this type.
   if (!/^application\/json *(?:;|$)/i.test(request.header('content-type') ?? ''))
     throw refusal(415, 'UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/json')
-  const body = await request.body.read(route.bodyBytesMax ?? BODY_BYTES_MAX)
+  const body = await request.body.read(bytesMax)
   await requireFewValues(body, budget)
   try {
     return body.length === 0 ? {} : JSON.parse(String(body))
@@ -42,8 +45,11 @@ async function requireFewValues(json: Buffer, budget: TurnBudget): Promise<void>
 }
 
 /** Returns an input with its defaults. Throws an `HttpError` that names the first wrong field. */
-export function checkInput(input: unknown, route: Route): unknown {
-  const result = v.safeParse(route.input, input, { abortEarly: true })
+export function checkInput<Schema extends v.GenericSchema>(
+  input: unknown,
+  schema: Schema,
+): v.InferOutput<Schema> {
+  const result = v.safeParse(schema, input, { abortEarly: true })
   if (result.success) return result.output
   const [issue] = result.issues
   const field = v.getDotPath(issue) ?? 'the input'
@@ -60,9 +66,9 @@ interface Shape {
   readonly entries?: Readonly<Record<string, Shape>>
 }
 
-/** Converts the texts of a query to the types that a schema demands. An array repeats its name. */
-function fromQuery(search: string, { entries = {} }: Shape): object {
-  const query = new URLSearchParams(search)
+/** Returns the query of a URL, with the types that a schema demands. An array repeats its name. */
+export function readQuery(url: string, { entries = {} }: Shape): object {
+  const query = new URLSearchParams(url.replace(/^[^?]*/, ''))
   const fields = [...new Set(query.keys())].map(name => [name, convert(query.getAll(name), entries[name])])
   return Object.fromEntries(fields)
 }

@@ -5,11 +5,12 @@ import { aclOf } from '../../../test/support/console-users.ts'
 import type { HttpHandler } from '../../base/http.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { deleteAcls } from '../../client/admin/acls.ts'
+import { onTopic } from '../api/rights.ts'
 import type { Service } from '../service.ts'
 import { Api } from './api.ts'
 import { webConsole } from './definition.ts'
 import { liveRoutes, sleep } from './live.ts'
-import { type Call, Download, type Host, onTopic, route } from './route.ts'
+import { type Call, Download, type Host, route } from './route.ts'
 
 /** Returns a console with routes for tests, and what they hold at the moment. */
 function sampleConsole() {

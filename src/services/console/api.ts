@@ -11,10 +11,11 @@ import type { HttpRequest, HttpResponse, WritePart } from '../../base/http.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Principal } from '../../security/authorizer.ts'
+import { failureOf, refusal } from '../api/failure.ts'
+import { checkInput, readJson, readQuery } from '../api/input.ts'
+import { requireRights } from '../api/rights.ts'
 import { json } from '../router.ts'
-import { failureOf } from './failure.ts'
-import { checkInput, readInput } from './input.ts'
-import { type Call, Download, type Host, lackOf, type Route, refusal } from './route.ts'
+import { type Call, Download, type Host, type Route } from './route.ts'
 import { authenticate } from './sessions.ts'
 
 const PREFIX = '/api/v1'
@@ -57,7 +58,11 @@ export class Api {
           'READ_ONLY',
           'the console changes nothing, because loggerhead.console.mode=read-only',
         )
-      const input = checkInput(await readInput(request, route, this.#host.turnBudget), route)
+      const given =
+        request.method === 'GET'
+          ? readQuery(request.url, route.input)
+          : await readJson(request, this.#host.turnBudget, route.bodyBytesMax)
+      const input = checkInput(given, route.input)
       await this.#ownTurn()
       this.#authorize(route, input, principal)
       const signal = AbortSignal.any([request.signal, this.#stop.signal])
@@ -89,10 +94,7 @@ export class Api {
   }
 
   #authorize({ right }: Route, input: unknown, principal: Principal): void {
-    for (const one of typeof right === 'function' ? right(input) : []) {
-      const lack = lackOf(one, { host: this.#host, principal })
-      if (lack) throw refusal(403, lack.error, lack.message)
-    }
+    if (typeof right === 'function') requireRights(right(input), { host: this.#host, principal })
   }
 
   async #respond(route: Route, input: unknown, caller: Origin): Promise<HttpResponse> {
@@ -118,7 +120,7 @@ export class Api {
   async *#follow(name: string, given: unknown, caller: Origin): AsyncGenerator<unknown> {
     const route = this.#find(name)
     if (!name.startsWith('GET ')) throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
-    const input = checkInput(given, route)
+    const input = checkInput(given, route.input)
     await this.#ownTurn()
     caller.signal.throwIfAborted()
     this.#authorize(route, input, caller.principal)

@@ -1,6 +1,7 @@
 /** Serves the files of the page. `scripts/bundle-console.mjs` builds, names and compresses them. */
 import type { HttpRequest, HttpResponse } from '../../base/http.ts'
-import { type Host, refusal } from './route.ts'
+import { refusal } from '../api/failure.ts'
+import type { Host } from './route.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',

@@ -12,8 +12,8 @@
  */
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.ts'
-import { failureOf } from './failure.ts'
-import { type Call, type Failure, refusal, route } from './route.ts'
+import { type Failure, failureOf, refusal } from '../api/failure.ts'
+import { type Call, route } from './route.ts'
 
 const HEARTBEAT_MS = 3_000
 /** Streams hold their connections, and health checks must still find a free one on this port. */

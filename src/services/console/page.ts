@@ -7,10 +7,10 @@
  * - Every response has a policy under which a browser runs only the files of our build.
  */
 import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../../base/http.ts'
+import type { Failure } from '../api/failure.ts'
 import { json } from '../router.ts'
 import type { IdleBroker } from '../service.ts'
 import { type Assets, serveAsset } from './assets.ts'
-import type { Failure } from './route.ts'
 
 const POLICY = [
   "default-src 'none'",

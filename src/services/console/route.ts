@@ -8,20 +8,13 @@
  * No path has a parameter. A group may be called `..`, and browsers remove such a segment from a path.
  */
 import type * as v from 'valibot'
-import { HttpError, type HttpRequest } from '../../base/http.ts'
+import type { HttpRequest } from '../../base/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { CLUSTER_NAME, nameOf, Operation, ResourceType } from '../../security/acl.ts'
-import type { Principal } from '../../security/authorizer.ts'
-import { json } from '../router.ts'
+import type { RequiredRight } from '../api/rights.ts'
 import type { Caller, ServiceHost } from '../service.ts'
 import type { settings } from './settings.ts'
 
 export type Host = ServiceHost<typeof settings>
-
-export interface RequiredRight {
-  readonly operation: number
-  readonly resource: { readonly type: number; readonly name: string }
-}
 
 /**
  * The right that a caller needs:
@@ -91,41 +84,4 @@ export interface Route<Schema extends v.GenericSchema = v.GenericSchema, Output 
  */
 export function route<Schema extends v.GenericSchema, Output>(definition: Route<Schema, Output>) {
   return definition
-}
-
-export function onCluster(operation: number = Operation.DESCRIBE): RequiredRight {
-  return { operation, resource: { type: ResourceType.CLUSTER, name: CLUSTER_NAME } }
-}
-
-export function onTopic(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
-  return { operation, resource: { type: ResourceType.TOPIC, name } }
-}
-
-export function onGroup(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
-  return { operation, resource: { type: ResourceType.GROUP, name } }
-}
-
-/** Returns the failure for a user who lacks a right, and records the refusal. */
-export function lackOf(
-  { operation, resource }: RequiredRight,
-  { host, principal }: { host: Host; principal: Principal },
-): Failure | undefined {
-  if (host.authorize(principal, operation, resource)) return undefined
-  const type = nameOf(ResourceType, resource.type)
-  const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
-  const message = `the user ${principal.user} needs the right ${nameOf(Operation, operation)} on ${what}`
-  return { error: `${type}_AUTHORIZATION_FAILED`, message }
-}
-
-/** The body of each response that is no success, and the last line of a stream that fails. */
-export interface Failure {
-  /** A constant for programs, such as `TOPIC_AUTHORIZATION_FAILED`. */
-  readonly error: string
-  /** A sentence for people. */
-  readonly message: string
-}
-
-/** Returns the error with which a route refuses a request. A route may also throw a `KafkaError`. */
-export function refusal(status: number, error: string, message: string): HttpError {
-  return new HttpError(json(status, { error, message } satisfies Failure))
 }

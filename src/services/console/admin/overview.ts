@@ -4,7 +4,8 @@
  */
 import * as v from 'valibot'
 import type { ViewOutput } from '../../../broker/insight/insight.ts'
-import { onCluster, route } from '../route.ts'
+import { onCluster } from '../../api/rights.ts'
+import { route } from '../route.ts'
 import { type Rates, visibleTopics } from './topic-stats.ts'
 
 export const overviewRoutes = {

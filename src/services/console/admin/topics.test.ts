@@ -109,7 +109,7 @@ test('an error that is only a code in the protocol gets a sentence', () =>
     async scene => {
       await expect(scene.as('ann').call('POST /topics', { name: 'orders' })).rejects.toMatchObject({
         error: 'TOPIC_AUTHORIZATION_FAILED',
-        message: 'you lack a right for this: the page Refusals names it',
+        message: 'you lack a right for this: the console names it under Refusals',
       })
     },
     { users: { ann: [] } },

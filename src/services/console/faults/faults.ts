@@ -7,9 +7,11 @@ import { pause } from '../../../base/clock.ts'
 import type { FaultSpec } from '../../../broker/insight/faults.ts'
 import type { Answer, ViewOutput } from '../../../broker/insight/insight.ts'
 import { Operation } from '../../../security/acl.ts'
+import { refusal } from '../../api/failure.ts'
+import { onCluster } from '../../api/rights.ts'
 import { BROKER_ACTIONS, FAULT_LIFETIME_MS, type OutageControl } from '../../outages.ts'
 import { askOwn } from '../replicas/partition.ts'
-import { type Host, onCluster, refusal, route } from '../route.ts'
+import { type Host, route } from '../route.ts'
 
 const ALTER_CLUSTER = onCluster(Operation.ALTER)
 const FOR_DEVELOPERS = { exists: (host: Host) => host.allowsFaults, right: () => [ALTER_CLUSTER] }

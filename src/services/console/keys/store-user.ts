@@ -16,7 +16,8 @@ import { ALL_RIGHTS, type ClientRights } from '../../../kv/access/kv-authorizer.
 import { KvError } from '../../../kv/errors.ts'
 import type { Span } from '../../../kv/mvcc/keys.ts'
 import { intersect } from '../../../kv/mvcc/spans.ts'
-import { type Call, refusal } from '../route.ts'
+import { refusal } from '../../api/failure.ts'
+import type { Call } from '../route.ts'
 
 /** Without a leader, the store would let a reader wait much longer. */
 const READ_MS = 3_000

@@ -6,8 +6,9 @@ import { deleteUser, listUsers, mechanismName, setPassword } from '../../../clie
 import { KafkaError } from '../../../protocol/errors.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../../security/acl.ts'
 import type { AclFilter } from '../../../security/acl-filter.ts'
+import { refusal } from '../../api/failure.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
-import { refusal, route } from '../route.ts'
+import { route } from '../route.ts'
 import { aclOf, namesOf, ruleOf } from './rule.ts'
 
 const filled = v.pipe(kafkaString, v.nonEmpty('must not be empty'))

@@ -1,8 +1,9 @@
 /** Lists the connections of Kafka clients to all brokers. */
 import * as v from 'valibot'
 import type { ClientOrder } from '../../../broker/insight/clients.ts'
+import { onCluster } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
-import { onCluster, route } from '../route.ts'
+import { route } from '../route.ts'
 import { split } from './answers.ts'
 
 const ROWS_MAX = 100

@@ -11,9 +11,11 @@ import { describeTransaction, listTransactionsOn } from '../../../client/admin/t
 import { ConnectionError } from '../../../client/connection-error.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { refusal } from '../../api/failure.ts'
+import { onCluster } from '../../api/rights.ts'
 import { kafkaString, LISTING, natural, pageOf } from '../listing.ts'
 import { sleep } from '../live.ts'
-import { type Call, type Host, onCluster, refusal, route } from '../route.ts'
+import { type Call, type Host, route } from '../route.ts'
 import { split } from './answers.ts'
 
 const MOVES_MAX = 100

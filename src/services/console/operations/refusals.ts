@@ -7,8 +7,10 @@
 import * as v from 'valibot'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../security/acl.ts'
 import type { Verdict } from '../../../security/refusal-log.ts'
+import { refusal } from '../../api/failure.ts'
+import { onCluster } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
-import { type Call, onCluster, refusal, route } from '../route.ts'
+import { type Call, route } from '../route.ts'
 import { split } from './answers.ts'
 import { nameIn, namesOf, ruleOf } from './rule.ts'
 

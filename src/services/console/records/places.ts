@@ -1,6 +1,6 @@
 /** The fields by which the input of a route names a record. */
 import * as v from 'valibot'
-import { refusal } from '../route.ts'
+import { refusal } from '../../api/failure.ts'
 
 export const topicName = v.pipe(v.string(), v.maxLength(249))
 export const integer = v.pipe(v.number(), v.safeInteger(), v.minValue(0))

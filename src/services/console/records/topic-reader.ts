@@ -30,8 +30,8 @@ import { keyOf } from '../../../client/topic-partition.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { Fetch } from '../../../protocol/messages/fetch.ts'
 import { lengthOf, type SchemaLookup } from '../../../schemas/tasks.ts'
-import { failureOf } from '../failure.ts'
-import { type Call, type Host, refusal } from '../route.ts'
+import { failureOf, refusal } from '../../api/failure.ts'
+import type { Call, Host } from '../route.ts'
 
 /** The bytes of one Fetch request. The event loop copies them in less than 5 ms. */
 export const FETCH_BYTES_MAX = 2 << 20

@@ -3,8 +3,10 @@ import * as v from 'valibot'
 import type { ViewInput, ViewName, ViewOutput } from '../../../broker/insight/insight.ts'
 import type { PartitionName } from '../../../broker/insight/replicas.ts'
 import { METADATA_TOPIC } from '../../../client/cluster-nodes.ts'
+import { refusal } from '../../api/failure.ts'
+import { onCluster, onTopic, type RequiredRight } from '../../api/rights.ts'
 import { natural } from '../listing.ts'
-import { type Host, onCluster, onTopic, type RequiredRight, refusal } from '../route.ts'
+import type { Host } from '../route.ts'
 
 export const PARTITION = {
   topic: v.pipe(v.string(), v.description(`A topic, or ${METADATA_TOPIC} for the metadata log.`)),

@@ -4,9 +4,10 @@
  */
 import * as v from 'valibot'
 import type { Answer } from '../../../broker/insight/insight.ts'
+import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING } from '../listing.ts'
 import { split } from '../operations/answers.ts'
-import { onGroup, onTopic, route } from '../route.ts'
+import { route } from '../route.ts'
 
 const ROWS_MAX = 50
 

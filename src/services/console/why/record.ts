@@ -6,10 +6,12 @@
 import * as v from 'valibot'
 import { listTransactions } from '../../../client/admin/transactions.ts'
 import { Operation } from '../../../security/acl.ts'
+import { refusal } from '../../api/failure.ts'
+import { onCluster, onTopic } from '../../api/rights.ts'
 import { kafkaString, natural } from '../listing.ts'
 import { split } from '../operations/answers.ts'
 import { askOwn } from '../replicas/partition.ts'
-import { onCluster, onTopic, refusal, route } from '../route.ts'
+import { route } from '../route.ts'
 
 const READERS_MAX = 50
 /** A broker looks at each of its groups, and there may be thousands. */

@@ -1,0 +1,47 @@
+/** Names the rights that the routes of a JSON API demand, and words the refusal. */
+import { CLUSTER_NAME, nameOf, Operation, ResourceType } from '../../security/acl.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import type { ServiceHost } from '../service.ts'
+import { type Failure, refusal } from './failure.ts'
+
+export interface RequiredRight {
+  readonly operation: number
+  readonly resource: { readonly type: number; readonly name: string }
+}
+
+interface Asker {
+  readonly host: Pick<ServiceHost, 'authorize'>
+  readonly principal: Principal
+}
+
+export function onCluster(operation: number = Operation.DESCRIBE): RequiredRight {
+  return { operation, resource: { type: ResourceType.CLUSTER, name: CLUSTER_NAME } }
+}
+
+export function onTopic(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
+  return { operation, resource: { type: ResourceType.TOPIC, name } }
+}
+
+export function onGroup(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
+  return { operation, resource: { type: ResourceType.GROUP, name } }
+}
+
+/** Returns the failure for a user who lacks a right, and records the refusal. */
+export function lackOf(
+  { operation, resource }: RequiredRight,
+  { host, principal }: Asker,
+): Failure | undefined {
+  if (host.authorize(principal, operation, resource)) return undefined
+  const type = nameOf(ResourceType, resource.type)
+  const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
+  const message = `the user ${principal.user} needs the right ${nameOf(Operation, operation)} on ${what}`
+  return { error: `${type}_AUTHORIZATION_FAILED`, message }
+}
+
+/** Throws a refusal with status 403 that names the first right which a user lacks. */
+export function requireRights(rights: readonly RequiredRight[], asker: Asker): void {
+  for (const right of rights) {
+    const lack = lackOf(right, asker)
+    if (lack) throw refusal(403, lack.error, lack.message)
+  }
+}
