@@ -1,9 +1,10 @@
 /**
  * The list of all services. Settings, documentation, ports, internal topics and `reset()` follow from it.
  */
+import { eventBus } from './bus/definition.ts'
 import { webConsole } from './console/definition.ts'
 import { etcd } from './etcd/definition.ts'
 import { registry } from './registry/definition.ts'
 import type { ServiceDefinition } from './service.ts'
 
-export const SERVICES = [etcd, registry, webConsole] as const satisfies readonly ServiceDefinition[]
+export const SERVICES = [etcd, registry, eventBus, webConsole] as const satisfies readonly ServiceDefinition[]

@@ -1,0 +1,50 @@
+/**
+ * Serves `/events/v1`. Every request takes the same steps, whatever its route:
+ *
+ *     find the route ─► authenticate ─► check the path, the query and a JSON body ─► serve
+ */
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import { refusal, responseToFailure } from '../api/failure.ts'
+import { checkInput, readJson, readQuery } from '../api/input.ts'
+import { type Routes, routeFinder } from '../router.ts'
+import type { Bus } from './core/context.ts'
+import type { Route } from './core/route.ts'
+
+export const PREFIX = '/events/v1'
+
+export class Api {
+  readonly #bus: Bus
+  readonly #find: ReturnType<typeof routeFinder<Route>>
+
+  constructor(bus: Bus, routes: Routes<Route>) {
+    this.#bus = bus
+    this.#find = routeFinder(routes)
+  }
+
+  /** Answers a request. With `given`, the caller has authenticated the client already. */
+  async serve(request: HttpRequest, given?: Principal): Promise<HttpResponse> {
+    const bus = this.#bus
+    const { host } = bus
+    try {
+      const { handler: route, parameters } = this.#routeOf(request)
+      const principal = given ?? (await (route.authenticate?.(request, bus) ?? host.authenticate(request)))
+      const input = checkInput({ ...readQuery(request.url, route.input), ...parameters }, route.input)
+      const body = route.body && checkInput(await readJson(request, host.turnBudget), route.body)
+      return await route.serve(input, { bus, host, principal, request }, body)
+    } catch (error) {
+      // A client that has gone makes its handler fail in many ways, and none of them is a bug.
+      if (request.signal.aborted) throw error
+      return responseToFailure(error, host)
+    }
+  }
+
+  #routeOf({ method, url }: HttpRequest) {
+    const path = url.split('?', 1)[0]!
+    const found = this.#find(method, path.slice(PREFIX.length).split('/'))
+    if ('handler' in found) return found
+    const allow = found.methods.join(', ')
+    if (allow) throw refusal(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
+    throw refusal(404, 'NOT_FOUND', `there is no such route: ${PREFIX}/openapi.json lists them`)
+  }
+}

@@ -1,0 +1,25 @@
+/**
+ * Opens the event bus. Its own API is below `/events/v1`, and that of Confluent's REST Proxy at all other
+ * paths.
+ *
+ * Invariant: the bus has no rights of its own. It reads and writes topics as the user who has logged in, or
+ * who has created a subscription or a mirror.
+ */
+import type { Service } from '../service.ts'
+import { Api } from './api.ts'
+import { Bus, type Host } from './core/context.ts'
+import { serveBroker } from './core/remote.ts'
+import { REMOTES, ROUTES } from './routes.ts'
+
+export function open(host: Host): Service {
+  const bus = new Bus(host)
+  const api = new Api(bus, ROUTES)
+  return {
+    http: request => api.serve(request),
+    serve: request => serveBroker(request, REMOTES, bus),
+    needsLogin: () => host.needsLogin,
+    health: () => bus.health(),
+    reset: () => bus.reset(),
+    close: () => bus.close(),
+  }
+}

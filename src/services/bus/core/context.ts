@@ -1,0 +1,57 @@
+/**
+ * Holds the parts of the event bus on one broker. A part is created when it is first needed, so a broker pays
+ * only for the features that its clients use.
+ */
+import type { HealthCheck } from '../../../broker/metrics/health.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { settings } from '../settings.ts'
+
+export type Host = ServiceHost<typeof settings>
+
+/** A part needs none of these methods. `Service` says when each is called. */
+export type Part = object & {
+  health?(): readonly HealthCheck[]
+  reset?(): Promise<void> | void
+  close?(): Promise<void> | void
+}
+
+export class Bus {
+  readonly host: Host
+  readonly #parts = new Map<unknown, Part>()
+  readonly #stop = new AbortController()
+
+  constructor(host: Host) {
+    this.host = host
+  }
+
+  /** Aborted when the broker stops. */
+  get signal(): AbortSignal {
+    return this.#stop.signal
+  }
+
+  /** Returns this broker's only instance of a class. */
+  part<Instance extends Part>(of: new (bus: Bus) => Instance): Instance {
+    let part = this.#parts.get(of) as Instance | undefined
+    if (!part) {
+      // Nobody would close a part that is created after the stop.
+      if (this.signal.aborted) throw new KafkaError('BROKER_NOT_AVAILABLE', 'the broker stops')
+      part = new of(this)
+      this.#parts.set(of, part)
+    }
+    return part
+  }
+
+  health(): HealthCheck[] {
+    return [...this.#parts.values()].flatMap(part => part.health?.() ?? [])
+  }
+
+  async reset(): Promise<void> {
+    await Promise.all([...this.#parts.values()].map(part => part.reset?.()))
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort()
+    await Promise.all([...this.#parts.values()].map(part => part.close?.()))
+  }
+}

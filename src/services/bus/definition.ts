@@ -1,0 +1,20 @@
+/**
+ * The event bus: topics over HTTP, streams for browsers, and webhooks. docs/internals/event-bus.md follows an
+ * event through its parts.
+ */
+import type { ServiceDefinition } from '../service.ts'
+import { settings } from './settings.ts'
+
+export const eventBus = {
+  name: 'bus',
+  settings,
+  limits: Object.keys(settings).filter(name => name.endsWith('.max')),
+  port: {
+    name: 'events',
+    title: 'the event bus',
+    setting: 'loggerhead.events.listeners',
+    contents: 'events',
+    clients: 'events over HTTP',
+  },
+  load: () => import('./bus.ts'),
+} satisfies ServiceDefinition

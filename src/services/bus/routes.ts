@@ -1,0 +1,19 @@
+/** The lists of all routes of `/events/v1`, and of all methods that other brokers call. */
+import type { Routes } from '../router.ts'
+import type { Remote } from './core/remote.ts'
+import type { Route } from './core/route.ts'
+
+export const ROUTES: Routes<Route> = {
+  // publish
+  // streams
+  // queues
+  // subscriptions
+  // mirrors
+}
+
+export const REMOTES: readonly Remote[] = [
+  // publish
+  // proxy
+  // queues
+  // state
+]
