@@ -2,16 +2,16 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatProperty } from '../../broker/settings/properties-file.ts'
-import { ClientSettings, type ConnectOptions, REGISTRY_URL, readFileOf } from '../connect/client-settings.ts'
+import { ClientSettings, type ConnectOptions, readFileOf } from '../connect/client-settings.ts'
 import { addressesIn, withSecurityOptions } from '../connect/cluster-options.ts'
 import { readNewPassword } from '../connect/passwords.ts'
+import { EVENT_BUS, REGISTRY, urlsIn } from '../connect/rest-servers.ts'
 import { UsageError } from '../failure.ts'
 import { printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { chooseProfile, PROTECTED, protectedError } from '../profiles/chosen-profile.ts'
 import { ProfileFolder } from '../profiles/profile-folder.ts'
-import { urlsIn } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface CreateOptions extends ConnectOptions {
@@ -26,7 +26,7 @@ interface OutputOptions {
 
 /** The settings whose values may be printed. An imported file can have secrets under any other name. */
 const HARMLESS =
-  /^(?:bootstrap\.servers|schema\.registry\.url|security\.protocol|sasl\.(?:mechanism|username|login\.module)|loggerhead\.protected|ssl\..*\.(?:location|type|algorithm|protocols))$/
+  /^(?:bootstrap\.servers|schema\.registry\.url|security\.protocol|sasl\.(?:mechanism|username|login\.module)|loggerhead\.(?:protected|events\.url)|ssl\..*\.(?:location|type|algorithm|protocols))$/
 
 const examples = `
 Examples:
@@ -49,6 +49,7 @@ export function register(program: Command, terminal: Terminal): void {
       .argument('<name>', 'the name of the profile')
       .option('-b, --brokers <list>', 'host:port, separated by commas')
       .option('--registry <url>', 'the schema registry of the cluster')
+      .option('--events-url <url>', 'the event bus of the cluster')
       .option('--save-password', "save the user's password too, which is typed or on standard input")
       .option('--protected', 'let only --profile choose this profile, and no default')
       .option('--replace', 'replace the profile if it exists'),
@@ -92,8 +93,10 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   const brokers = settings.get('bootstrap.servers')
   if (!brokers) throw new UsageError('a profile needs the address of its cluster: name it with --brokers')
   addressesIn(brokers)
-  const registry = settings.get(REGISTRY_URL)
-  if (registry) urlsIn(registry)
+  for (const server of [REGISTRY, EVENT_BUS]) {
+    const urls = settings.get(server.setting)
+    if (urls) urlsIn(urls, server)
+  }
   const saved = new Map([['bootstrap.servers', brokers.text]])
   for (const [setting, value] of settings.entries()) {
     const isFile = /^ssl\..*\.location$/.test(setting)

@@ -110,7 +110,7 @@ async function namesOf(
         (await listGroups(client)).map(({ group }) => group),
       )
     case 'subject': {
-      const { connectRegistry } = await import('../schemas/connect.ts')
+      const { connectRegistry } = await import('../schemas/registry-client.ts')
       return (await connectRegistry({ ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)).send(
         'GET',
         '/subjects',

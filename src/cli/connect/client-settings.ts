@@ -7,8 +7,8 @@
  * 3. options such as `--brokers` and `--user`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
  *    LOGGERHEAD_TOKEN
  *
- * LOGGERHEAD_BROKERS and LOGGERHEAD_SCHEMA_REGISTRY count more than the file of a variable, and less than the
- * file of an option.
+ * LOGGERHEAD_BROKERS, LOGGERHEAD_SCHEMA_REGISTRY and LOGGERHEAD_EVENTS_URL count more than the file of a
+ * variable, and less than the file of an option.
  */
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
@@ -20,6 +20,7 @@ import { parseJaas } from './jaas.ts'
 export interface ConnectOptions {
   brokers?: string
   registry?: string
+  eventsUrl?: string
   profile?: string
   commandConfig?: string
   property?: readonly string[]
@@ -52,6 +53,7 @@ const otherNames: Readonly<Record<string, string>> = {
 }
 
 export const REGISTRY_URL = 'schema.registry.url'
+export const EVENTS_URL = 'loggerhead.events.url'
 export const TOKEN_URL = 'sasl.oauthbearer.token.endpoint.url'
 
 const CREDENTIALS = ['sasl.username', 'sasl.password', 'sasl.tokenauth', 'sasl.token', 'sasl.unsecured.user']
@@ -109,7 +111,7 @@ export class ClientSettings {
 
   static async #load(file: ClientSetting | undefined, options: ConnectOptions, env: Variables) {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
-    const { brokers, registry, property = [], user, tlsCa, tlsCert, tlsKey } = options
+    const { brokers, registry, eventsUrl, property = [], user, tlsCa, tlsCert, tlsKey } = options
     if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
       settings.#add(
         await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
@@ -117,6 +119,7 @@ export class ClientSettings {
     settings.#add([
       ['bootstrap.servers', env.LOGGERHEAD_BROKERS || undefined, 'LOGGERHEAD_BROKERS'],
       [REGISTRY_URL, env.LOGGERHEAD_SCHEMA_REGISTRY || undefined, 'LOGGERHEAD_SCHEMA_REGISTRY'],
+      [EVENTS_URL, env.LOGGERHEAD_EVENTS_URL || undefined, 'LOGGERHEAD_EVENTS_URL'],
     ])
     if (file) settings.#add(await readSettings(file))
     settings.#add(property.map(entryOf))
@@ -124,6 +127,7 @@ export class ClientSettings {
     settings.#add([
       ['bootstrap.servers', brokers, '--brokers'],
       [REGISTRY_URL, registry, '--registry'],
+      [EVENTS_URL, eventsUrl, '--events-url'],
       user === undefined
         ? ['sasl.username', env.LOGGERHEAD_USER || undefined, 'LOGGERHEAD_USER']
         : ['sasl.username', user, '--user'],

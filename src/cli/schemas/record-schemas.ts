@@ -12,10 +12,11 @@ import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/w
 import { Code } from '../../services/registry/state/errors.ts'
 import { REGISTRY_URL } from '../connect/client-settings.ts'
 import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'
+import { knowsServer, restSettingsFor } from '../connect/rest-client.ts'
+import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError, UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
-import { connectRegistry, hasRegistry, registrySettingsFor } from './connect.ts'
-import type { RegistryClient, Version } from './registry-client.ts'
+import { connectRegistry, type RegistryClient, type Version } from './registry-client.ts'
 import { UnfitRecordError } from './registry-options.ts'
 
 /** Returns a key or a value that names a schema as JSON, or undefined if it is to be printed as it is. */
@@ -34,10 +35,10 @@ export async function openDecoder(
 ): Promise<DecodePart> {
   const { decode: isDemanded = false } = options
   const quiet = withoutNotes(terminal)
-  const settings = await registrySettingsFor(options, quiet)
+  const settings = await restSettingsFor(REGISTRY, options, quiet)
   const isNamed = isDemanded || settings.get(REGISTRY_URL) !== undefined
   // Any program may have the default port. It gets no password, and little time.
-  if (!isNamed && (!hasRegistry(settings) || settings.usesLogin)) {
+  if (!isNamed && (!knowsServer(REGISTRY, settings) || settings.usesLogin)) {
     terminal.note(
       'records that seem to have a schema are not decoded: name their registry with --registry or LOGGERHEAD_SCHEMA_REGISTRY',
     )

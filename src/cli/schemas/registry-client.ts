@@ -1,10 +1,12 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
 
-import { sendRequest } from '../../base/node/http/http-client.ts'
-import { type TlsClient, TlsError } from '../../base/tls.ts'
 import type { Dependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
 import { path } from '../../schemas/registry-path.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
+import type { ClientSettings } from '../connect/client-settings.ts'
+import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'
+import { RestClient, type RestOptions, restOptionsFor } from '../connect/rest-client.ts'
+import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError } from '../failure.ts'
 
 export interface Reference {
@@ -30,14 +32,6 @@ export interface Version extends Definition {
   readonly aliases?: readonly string[]
 }
 
-export interface RegistryClientOptions {
-  /** The servers of one registry. The next one is tried if one refuses the connection. */
-  readonly urls: readonly URL[]
-  readonly timeoutMs: number
-  readonly tls: TlsClient | undefined
-  readonly authorization: string | undefined
-}
-
 /** The registry has refused a request. */
 export class RegistryRefusal extends InputError {
   /** Confluent's `error_code`. Its first three digits are the status. */
@@ -56,34 +50,37 @@ const ADVICE: Readonly<Record<string, string>> = {
   40401: ': loggerhead schema list shows the existing subjects',
 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
-const NOT_CONNECTED = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(?:HOST|NET)UNREACH)$/
 /** The most entries that a registry returns for `/schemas`. */
 const PAGE_ENTRIES = 1_000
 
+/** Returns a client. It connects with its first request. */
+export async function connectRegistry(
+  options: ClusterOptions,
+  terminal: ConnectTerminal,
+  known?: ClientSettings,
+): Promise<RegistryClient> {
+  return new RegistryClient(await restOptionsFor(REGISTRY, options, terminal, known))
+}
+
 /** Its methods reject with a `RegistryRefusal`, or with an `InputError` if no registry answers. */
 export class RegistryClient {
-  readonly #options: RegistryClientOptions
-  #urls: readonly URL[]
+  readonly hasLogin: boolean
+  readonly #rest: RestClient
 
-  constructor(options: RegistryClientOptions) {
-    this.#options = options
-    this.#urls = options.urls
-  }
-
-  get hasLogin(): boolean {
-    return this.#options.authorization !== undefined
+  constructor(options: RestOptions) {
+    this.hasLogin = options.authorization !== undefined
+    this.#rest = new RestClient(REGISTRY, MEDIA_TYPE, options)
   }
 
   async send<Result>(method: string, path: string, request?: object): Promise<Result> {
-    const { url, status, body } = await this.#exchange(method, path, request && JSON.stringify(request))
-    const result = parseJson(body) as { error_code?: number; message?: string } | undefined
+    const { origin, status, ...response } = await this.#rest.exchange(method, path, request)
+    const result = response.result as { error_code?: number; message?: string } | undefined
     if (status === 200 && result !== undefined) return result as Result
     if (typeof result?.error_code === 'number')
       throw new RegistryRefusal(result.error_code, String(result.message))
-    if (status === 401 || status === 403)
-      throw new RegistryRefusal(status, `${url.origin} refuses the request`)
+    if (status === 401 || status === 403) throw new RegistryRefusal(status, `${origin} refuses the request`)
     throw new InputError(
-      `${url.origin} has answered with status ${status}, and not as a schema registry: check --registry`,
+      `${origin} has answered with status ${status}, and not as a schema registry: check --registry`,
     )
   }
 
@@ -148,55 +145,8 @@ export class RegistryClient {
     await visit(subject, definition)
     return { type: definition.schemaType ?? 'AVRO', text: definition.schema, dependencies }
   }
-
-  async #exchange(method: string, path: string, body: string | undefined) {
-    const { timeoutMs, tls, authorization } = this.#options
-    const headers = {
-      accept: MEDIA_TYPE,
-      'content-type': MEDIA_TYPE,
-      ...(authorization && { authorization }),
-    }
-    for (let urls = this.#urls; ; urls = urls.slice(1)) {
-      const url = urls[0]!
-      try {
-        const request = {
-          method,
-          path: url.pathname.replace(/\/$/, '') + path,
-          headers,
-          body,
-          timeoutMs,
-          tls,
-        }
-        const response = await sendRequest(url, request)
-        this.#urls = [...new Set([url, ...this.#urls])]
-        return { url, ...response }
-      } catch (error) {
-        const { code = '' } = error as NodeJS.ErrnoException
-        if (urls.length === 1 || !NOT_CONNECTED.test(code)) throw unreachable(url, error as Error)
-      }
-    }
-  }
 }
 
 export function keyOf({ subject, version }: Pick<Version, 'subject' | 'version'>): string {
   return `version ${version} of ${subject}`
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
-function unreachable({ origin }: URL, error: NodeJS.ErrnoException): InputError {
-  const advice =
-    error instanceof TlsError
-      ? 'check the URL, --tls-ca, --tls-cert and --tls-key'
-      : error.code === 'ETIMEDOUT'
-        ? 'wait longer with --timeout'
-        : 'set another address with --registry or LOGGERHEAD_SCHEMA_REGISTRY'
-  const reason = error.code === 'ECONNREFUSED' ? 'connection refused' : error.message
-  return new InputError(`no schema registry at ${origin} (${reason}): ${advice}`)
 }
