@@ -71,7 +71,11 @@ test('after the remedy for internal topics with one replica, a lost disk loses n
       '__transaction_state has one replica, so a lost disk takes some transactional ids',
     ),
   ])
-  const node = { nodeId: 1, nodeIds: [1, 2, 3], ports: { clients: 0, store: undefined, registry: undefined } }
+  const node = {
+    nodeId: 1,
+    nodeIds: [1, 2, 3],
+    ports: { clients: 0, store: undefined, registry: undefined, events: undefined },
+  }
   const atStart = nodeConfigOf({ config }, node).notices.flatMap(({ text }) => commandIn(text) ?? [])
   expect(notes.map(commandIn).toSorted(), 'the start recommends the same').toEqual(atStart)
   for (const warning of notes) await follow(warning)

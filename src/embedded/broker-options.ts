@@ -24,7 +24,7 @@ export interface BrokerOptions {
   tls?: boolean
   /**
    * The password of each user, such as `{ app: 'secret' }`. Clients must then log in, with PLAIN,
-   * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd and of the schema registry must log in, too.
+   * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd, the schema registry and the event bus must log in, too.
    */
   users?: Readonly<Record<string, string>>
   /**
@@ -47,6 +47,11 @@ export interface BrokerOptions {
    * and a number means that port. The default is false.
    */
   schemaRegistry?: boolean | number
+  /**
+   * Whether the event bus listens, at the URL in `broker.eventsUrl`. `true` means any free port, and a number
+   * means that port. The default is false.
+   */
+  events?: boolean | number
   /**
    * Whether the console is served, at the URL in `broker.consoleUrl`. `true` means any free port, and a
    * number means that port. Health and metrics share it. The default is false.
@@ -85,6 +90,7 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   httpPort: true,
   kvPort: true,
   schemaRegistry: true,
+  events: true,
   console: true,
   topics: true,
   config: true,
@@ -140,12 +146,30 @@ export function securityOf(
 /** Returns the port that an option asks for, which is 0 for any free one. Undefined if it stays closed. */
 export function optionalPortOf(
   options: BrokerOptions,
-  name: 'schemaRegistry' | 'console',
+  name: 'schemaRegistry' | 'events' | 'console',
 ): number | undefined {
   const { [name]: value = false } = options
   if (typeof value === 'boolean') return value ? 0 : undefined
   if (!Number.isInteger(value)) refuse(name, value, 'true, false or a port')
   return value
+}
+
+/** The ports of the services. 0 means any free port, and undefined that the port stays closed. */
+export type ServicePorts = Readonly<Record<keyof typeof LISTENERS, number | undefined>>
+
+const LISTENERS = {
+  store: 'loggerhead.kv.listeners',
+  registry: 'loggerhead.schemas.listeners',
+  events: 'loggerhead.events.listeners',
+}
+
+/** Returns the settings that open these ports. */
+export function serviceListenersOf(host: string, ports: ServicePorts): Record<string, string> {
+  const entries = Object.entries(LISTENERS).flatMap(([service, setting]) => {
+    const port = ports[service as keyof ServicePorts]
+    return port === undefined ? [] : [[setting, `http://${formatAddress({ host, port })}`]]
+  })
+  return Object.fromEntries(entries)
 }
 
 /** Returns the settings of a broker with these options. */
@@ -163,7 +187,6 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
   if (consolePort && consolePort !== httpPort)
     refuse('console', consolePort, `true or ${httpPort}, because it shares httpPort`)
   const security = securityOf(options, issued)
-  const registryPort = optionalPortOf(options, 'schemaRegistry')
   const overrides = {
     listeners: `${security.protocol}://${formatAddress({ host, port })}`,
     ...security.settings,
@@ -172,11 +195,10 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),
     'loggerhead.http.port': httpPort,
     ...closedPorts(services),
-    ...(kvPort !== undefined && {
-      'loggerhead.kv.listeners': `http://${formatAddress({ host, port: kvPort })}`,
-    }),
-    ...(registryPort !== undefined && {
-      'loggerhead.schemas.listeners': `http://${formatAddress({ host, port: registryPort })}`,
+    ...serviceListenersOf(host, {
+      store: kvPort,
+      registry: optionalPortOf(options, 'schemaRegistry'),
+      events: optionalPortOf(options, 'events'),
     }),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),

@@ -3,7 +3,14 @@
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
-import { type BrokerOptions, optionalPortOf, requireKnownOptions, securityOf } from './broker-options.ts'
+import {
+  type BrokerOptions,
+  optionalPortOf,
+  requireKnownOptions,
+  type ServicePorts,
+  securityOf,
+  serviceListenersOf,
+} from './broker-options.ts'
 import { settingTextsOf } from './settings.ts'
 
 /** The options of `createCluster`. Those without a comment are the same as for `createBroker`. */
@@ -27,17 +34,15 @@ export interface ClusterOptions extends Omit<BrokerOptions, 'host' | 'httpPort'>
    * first broker, and the others count up. The default is false.
    */
   schemaRegistry?: boolean | number
+  /** Whether each broker serves the event bus. The ports are as for `schemaRegistry`. */
+  events?: boolean | number
   /** Whether each broker serves the console, health and metrics. The ports are as for `schemaRegistry`. */
   console?: boolean | number
 }
 
 /** The ports of one broker. 0 means any free port. */
-export interface NodePorts {
+export interface NodePorts extends ServicePorts {
   readonly clients: number
-  /** The port of the key-value store. Undefined if it is not served. */
-  readonly store: number | undefined
-  /** The port of the schema registry. Undefined if it is not served. */
-  readonly registry: number | undefined
   /** The port of the console, health and metrics. Without one, they are not served. */
   readonly http?: number | undefined
 }
@@ -59,6 +64,7 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   users: true,
   kvPort: true,
   schemaRegistry: true,
+  events: true,
   console: true,
   dev: true,
   topics: true,
@@ -80,9 +86,10 @@ export function nodeIdsOf(options: ClusterOptions): number[] {
   if (!Number.isInteger(nodes) || nodes < 2 || nodes > NODES_MAX)
     throw new RangeError(`nodes is ${nodes}, but must be a whole number from 2 to ${NODES_MAX}`)
   const schemaRegistry = optionalPortOf(options, 'schemaRegistry') ?? 0
+  const events = optionalPortOf(options, 'events') ?? 0
   const console = optionalPortOf(options, 'console') ?? 0
   const portMax = 65_536 - nodes
-  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry, console })) {
+  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry, events, console })) {
     if (!Number.isInteger(value) || value < 0 || value > portMax)
       throw new RangeError(`${name} is ${value}, but must be a whole number from 0 to ${portMax}`)
   }
@@ -96,6 +103,7 @@ export function firstPortsOf(options: ClusterOptions, nodeId: number): NodePorts
     clients: countUp(options.port) ?? 0,
     store: countUp(options.kvPort),
     registry: countUp(optionalPortOf(options, 'schemaRegistry')),
+    events: countUp(optionalPortOf(options, 'events')),
     http: countUp(optionalPortOf(options, 'console')),
   }
 }
@@ -117,10 +125,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),
     'loggerhead.http.port': ports.http ?? -1,
     ...closedPorts(),
-    ...(ports.store !== undefined && { 'loggerhead.kv.listeners': `http://localhost:${ports.store}` }),
-    ...(ports.registry !== undefined && {
-      'loggerhead.schemas.listeners': `http://localhost:${ports.registry}`,
-    }),
+    ...serviceListenersOf('localhost', ports),
     // The brokers have names in their own network, but clients find all of them on this machine.
     ...Object.fromEntries(advertised.map(name => [name, 'http://localhost:0'])),
     // Tests expect a partition to stay on the brokers where they have seen it.

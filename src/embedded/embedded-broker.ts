@@ -46,6 +46,15 @@ export interface EmbeddedBroker extends Contents {
    */
   readonly schemaRegistry: string
   /**
+   * The URL of the event bus, such as `http://127.0.0.1:8082`. Throws without the option `events`.
+   *
+   * @example
+   * ```ts
+   * await fetch(`${broker.eventsUrl}/events/v1/topics/orders`, { method: 'POST', body: 'tea' })
+   * ```
+   */
+  readonly eventsUrl: string
+  /**
    * The URL of the console, such as `http://127.0.0.1:9644`. Throws without the option `console`.
    *
    * @example
@@ -57,7 +66,8 @@ export interface EmbeddedBroker extends Contents {
   /**
    * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
    * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY
-   * have its URL. With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
+   * have its URL. With the option `events`, LOGGERHEAD_EVENTS_URL has that of the event bus. With the option
+   * `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
    */
   readonly env: Readonly<Record<string, string>>
   /** Injects errors, delays and dropped connections into the requests that you choose. */
@@ -124,11 +134,19 @@ export async function startEmbeddedBroker(
 /** Returns the variables in which applications, and our own commands, look for their brokers. */
 export function envOf(brokers: readonly Embedded[]): Record<string, string> {
   const list = brokers.map(({ address }) => address).join(',')
-  const env = { KAFKA_BROKERS: list, KAFKA_BOOTSTRAP_SERVERS: list, LOGGERHEAD_BROKERS: list }
-  const urls = brokers.flatMap(({ registryAddress }) => registryAddress ?? [])
-  if (urls.length === 0) return env
-  // Many clients take only one URL.
-  return { ...env, SCHEMA_REGISTRY_URL: urls[0]!, LOGGERHEAD_SCHEMA_REGISTRY: urls.join(',') }
+  const registries = brokers.flatMap(({ registryAddress }) => registryAddress ?? [])
+  const bus = brokers[0]?.eventsAddress
+  return {
+    KAFKA_BROKERS: list,
+    KAFKA_BOOTSTRAP_SERVERS: list,
+    LOGGERHEAD_BROKERS: list,
+    // Many clients take only one URL.
+    ...(registries[0] && {
+      SCHEMA_REGISTRY_URL: registries[0],
+      LOGGERHEAD_SCHEMA_REGISTRY: registries.join(','),
+    }),
+    ...(bus && { LOGGERHEAD_EVENTS_URL: bus }),
+  }
 }
 
 /** Operations that a broker in a cluster does not do alone. */
@@ -154,6 +172,8 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly kvAddress: string | undefined
   /** The URL of the schema registry. Undefined if it is not served. */
   readonly registryAddress: string | undefined
+  /** The URL of the event bus. Undefined if it is not served. */
+  readonly eventsAddress: string | undefined
   readonly env: Readonly<Record<string, string>>
   readonly faults: Faults
   readonly #consoleUrl: string | undefined
@@ -176,6 +196,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     }
     this.kvAddress = urlOf('loggerhead.kv.listeners', ports.kv)
     this.registryAddress = urlOf('loggerhead.schemas.listeners', ports.schemas)
+    this.eventsAddress = urlOf('loggerhead.events.listeners', ports.events)
     this.listeners = broker.listeners
     this.clusterId = broker.clusterId
     this.env = envOf([this])
@@ -191,6 +212,13 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     if (this.registryAddress !== undefined) return this.registryAddress
     throw new Error(
       'the schema registry does not listen: start the broker with the option `schemaRegistry: true`, or with `loggerhead run --schema-registry`',
+    )
+  }
+
+  get eventsUrl(): string {
+    if (this.eventsAddress !== undefined) return this.eventsAddress
+    throw new Error(
+      'the event bus does not listen: start the broker with the option `events: true`, or with `loggerhead run --events`',
     )
   }
 

@@ -39,6 +39,11 @@ export interface EmbeddedCluster extends Contents {
    */
   readonly schemaRegistry: string
   /**
+   * The URL of the event bus on the first broker that runs. Each broker serves it:
+   * `cluster.node(2).eventsUrl`. Throws without the option `events`.
+   */
+  readonly eventsUrl: string
+  /**
    * The URL of the console on the first broker that runs. Each broker shows the whole cluster:
    * `cluster.node(2).consoleUrl`. Throws without the option `console`.
    *
@@ -188,6 +193,10 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   get schemaRegistry(): string {
     return (this.#serving[0] ?? this.node(1)).schemaRegistry
+  }
+
+  get eventsUrl(): string {
+    return (this.#serving[0] ?? this.node(1)).eventsUrl
   }
 
   get consoleUrl(): string {

@@ -16,7 +16,11 @@ test('a new cluster elects its first controller as soon as the brokers know each
     const brokers = NODE_IDS.map(nodeId => {
       const config = nodeConfigOf(
         {},
-        { nodeId, nodeIds: NODE_IDS, ports: { clients: 9092, store: undefined, registry: undefined } },
+        {
+          nodeId,
+          nodeIds: NODE_IDS,
+          ports: { clients: 9092, store: undefined, registry: undefined, events: undefined },
+        },
       )
       const world = new SimulatedHost(simulation, peerHostOf(nodeId)).boot()
       return startBroker({ ...world, config, logger: silentLogger })

@@ -22,6 +22,7 @@ interface RunOptions {
   port?: string
   kvPort?: string
   schemaRegistry?: string | true
+  events?: string | true
   data?: string
   logLevel?: BrokerOptions['logLevel']
 }
@@ -30,6 +31,7 @@ const examples = `
 The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS. With
 LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
 With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY have the URL of the registry.
+With --events, LOGGERHEAD_EVENTS_URL has the URL of the event bus.
 
 Examples:
   loggerhead run -- npm test
@@ -56,6 +58,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
     .option('--kv-port <port>', 'serve clients of etcd on this port')
     .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
+    .option('--events [port]', 'serve the event bus, on this port or on any free one')
     .option('-d, --data <folder>', 'keep the data in this folder (default: in memory)')
     .addOption(
       new Option('--log-level <level>', 'let the broker log').choices(['debug', 'info', 'warn', 'error']),
@@ -82,7 +85,7 @@ async function run(command: readonly string[], options: RunOptions, terminal: Te
 }
 
 function brokerOptionsOf(options: RunOptions): ClusterOptions {
-  const { topic, set, user, nodes, port, kvPort, schemaRegistry, data, logLevel } = options
+  const { topic, set, user, nodes, port, kvPort, schemaRegistry, events, data, logLevel } = options
   return {
     control: true,
     topics: topic.map(parseTopic),
@@ -91,13 +94,15 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
     ...(port !== undefined && { port: parseWhole(port, '--port') }),
     ...(kvPort !== undefined && { kvPort: parseWhole(kvPort, '--kv-port') }),
-    schemaRegistry:
-      typeof schemaRegistry === 'string'
-        ? parseWhole(schemaRegistry, '--schema-registry')
-        : schemaRegistry === true,
+    schemaRegistry: parseOptionalPort(schemaRegistry, '--schema-registry'),
+    events: parseOptionalPort(events, '--events'),
     ...(data !== undefined && { dataDir: data }),
     ...(logLevel !== undefined && { logLevel }),
   }
+}
+
+function parseOptionalPort(value: string | true | undefined, flag: string): number | boolean {
+  return typeof value === 'string' ? parseWhole(value, flag) : value === true
 }
 
 function parseUser(text: string): [name: string, password: string] {
