@@ -26,6 +26,10 @@ tls:
   # The entry with the authority.
   truststore: ca.crt
 
+events:
+  # Serves the event bus on port 8082: topics over HTTP, streams and webhooks.
+  enabled: false
+
 # Kubernetes does not let an upgrade change these.
 storage:
   size: 20Gi

@@ -53,6 +53,9 @@ ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}
 loggerhead.kv.listeners: https://:2379
 loggerhead.schemas.listeners: https://:8081
 {{- end }}
+{{- if .Values.events.enabled }}
+loggerhead.events.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:8082
+{{- end }}
 {{- /* The console shares its port with the metrics, so it would let in those whom `clients` keeps out. */}}
 {{- if and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
 loggerhead.console.mode: "off"

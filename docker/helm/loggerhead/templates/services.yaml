@@ -11,6 +11,9 @@ spec:
     - { name: kafka, port: 9092, targetPort: kafka }
     - { name: kv, port: 2379, targetPort: kv }
     - { name: schemas, port: 8081, targetPort: schemas }
+    {{- if .Values.events.enabled }}
+    - { name: events, port: 8082, targetPort: events }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -68,6 +68,9 @@ spec:
             - { name: controller, containerPort: 9093 }
             - { name: kv, containerPort: 2379 }
             - { name: schemas, containerPort: 8081 }
+            {{- if .Values.events.enabled }}
+            - { name: events, containerPort: 8082 }
+            {{- end }}
             - { name: http, containerPort: 9644 }
             {{- if .Values.external.domain }}
             - { name: external, containerPort: 9094 }
