@@ -16,7 +16,9 @@ export interface HttpRequest<Body = HttpBody> {
   readonly url: string
   /** The client's address. */
   readonly clientHost: string
-  /** Returns a header. Its name is in lower case. */
+  /**
+   * Returns a header. Its name is in lower case, or one that `rpc` defines, such as `CERTIFICATE_SUBJECT`.
+   */
   readonly header: (name: string) => string | undefined
   readonly body: Body
   /** Aborted when nobody reads the response any more, for example because the client has gone. */

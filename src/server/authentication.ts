@@ -2,12 +2,13 @@
  * Authenticates the clients of HTTP, and decides who may read more than a broker's health.
  *
  * A client sends its name and password with each request, as browsers and scrapers do (Basic authentication,
- * RFC 7617). A client of a service may send a bearer token instead (RFC 6750). The users are those who log in
- * to Kafka's listeners.
+ * RFC 7617). A client of a service may send a bearer token instead (RFC 6750), or show a certificate. The
+ * users are those who log in to Kafka's listeners.
  */
 
 import { HttpError, type HttpRequest } from '../base/http.ts'
 import { canonicalIp } from '../base/ip-address.ts'
+import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
 import { clientCertificatesOf } from '../broker/listener-tls.ts'
@@ -16,6 +17,7 @@ import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import type { ScramCredential } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/guess-limits.ts'
 import { readBasic } from '../security/password-logins.ts'
+import { PrincipalRules } from '../security/principal-rules.ts'
 import { json } from '../services/router.ts'
 import type { Caller } from '../services/service.ts'
 import type { JaasCredentials } from './jaas-credentials.ts'
@@ -34,6 +36,7 @@ export interface Authenticator extends Pick<Broker, 'logins'> {
 }
 
 const CHALLENGE = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-8"' }
+const TRUST_SETTINGS = ['ssl.truststore.location', 'ssl.truststore.certificates'] as const
 const TOKEN_CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 
 /**
@@ -76,15 +79,23 @@ export function bearerTokenOf({ header }: Credentials): string | undefined {
  * stricter ones count, because the others may be on a private network. Throws an `HttpError` with status 403
  * if HTTP cannot prove what they demand, and otherwise like `requirePassword`.
  */
-export async function authenticateAsListener(request: Credentials, broker: Authenticator): Promise<Caller> {
+export async function authenticateAsListener(
+  request: Credentials,
+  broker: Authenticator,
+  port?: string,
+): Promise<Caller> {
   const { context, logins, jaas } = broker
   const host = request.clientHost
-  const { reachable, withPasswords, withTokens, isOpen } = listenersOf(host, context)
+  const { reachable, withPasswords, withTokens, withCertificates, isOpen } = listenersOf(host, context)
   if (context.config.listeners.length === 0)
     throw new HttpError(json(403, { error: 'this node is only a controller: use the address of a broker' }))
   if (reachable.length === 0)
     throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
+  if (port !== undefined && request.header('authorization') === undefined) {
+    const user = userOfCertificate(request, withCertificates, port, context)
+    if (user !== undefined) return { user, host, proof: 'certificate' }
+  }
   const token = bearerTokenOf(request)
   if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0)) {
     const login = requireBasic(request)
@@ -92,17 +103,38 @@ export async function authenticateAsListener(request: Credentials, broker: Authe
     await requirePassword({ ...login, configured }, host, context)
     return { user: login.user, host, proof: configured ? 'jaas' : 'password' }
   }
-  if (withTokens.length === 0)
-    throw new HttpError(
-      json(403, {
-        error: 'the listeners demand certificates, and this port accepts only passwords and tokens',
-      }),
-    )
+  if (withTokens.length === 0) {
+    const remedy =
+      port === undefined || withCertificates.length === 0
+        ? ', and this port accepts only passwords and tokens'
+        : `: show one to an https:// address that has their truststore, and listener.name.${port}.ssl.client.auth=required`
+    throw new HttpError(json(403, { error: `the listeners demand certificates${remedy}` }))
+  }
   for (const { name } of token === undefined ? [] : withTokens) {
     const user = await logins.checkToken(name, token!)
     if (user !== undefined) return { user, host, proof: 'oauth' }
   }
   throw new HttpError(json(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
+}
+
+/**
+ * Returns the user whom a listener would see in a client's certificate. The port has checked the certificate,
+ * so only a listener counts that trusts the same authorities.
+ */
+function userOfCertificate(
+  { header }: Credentials,
+  listeners: readonly ListenerConfig[],
+  port: string,
+  { config, settings }: LoginSettings,
+): string | undefined {
+  const listener = listeners.find(({ name }) =>
+    TRUST_SETTINGS.every(setting => settings.valueFor(name, setting) === config.valueFor(port, setting)),
+  )
+  const subject = listener && header(CERTIFICATE_SUBJECT)
+  if (!listener || subject === undefined) return undefined
+  return PrincipalRules.parse(settings.valueFor(listener.name, 'ssl.principal.mapping.rules'))?.nameOf(
+    subject,
+  )
 }
 
 /** Returns whether `authenticateAsListener` takes no client for ANONYMOUS. */
@@ -139,6 +171,7 @@ function listenersFor(isLocal: boolean, { config, settings }: LoginSettings) {
     reachable,
     withPasswords: taking(name => name !== 'OAUTHBEARER'),
     withTokens: taking(name => name === 'OAUTHBEARER'),
+    withCertificates: reachable.filter(listener => !hasSasl(listener) && needsCertificate(listener)),
     isOpen:
       reachable.length > 0 && !reachable.some(listener => hasSasl(listener) || needsCertificate(listener)),
   }

@@ -36,7 +36,7 @@ export function serviceHostOf(
     turnBudget: context.turnBudget,
     allowsFaults: broker.allowsFaults,
     noteLimit: setting => context.limitHits.note<string>(setting),
-    authenticate: request => authenticateAsListener(request, authenticator),
+    authenticate: request => authenticateAsListener(request, authenticator, port?.name),
     sessions: sessionsOf(name, authenticator),
     get needsLogin() {
       return needsLogin(context)

@@ -155,8 +155,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   noteLimit(setting: (keyof Settings & string) | EffectiveName): void
   /**
    * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that
-   * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617) or a token (RFC 6750). Throws an
-   * `HttpError` with status 401, 403 or 429.
+   * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617), a token (RFC 6750) or a client
+   * certificate. Throws an `HttpError` with status 401, 403 or 429.
    */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Caller>
   readonly sessions: Sessions
@@ -201,7 +201,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
 /** The client of a request. */
 export interface Caller extends Principal {
   /** How it has proved its name. A `password` is one that the cluster stores. */
-  readonly proof: 'none' | 'password' | 'jaas' | 'oauth'
+  readonly proof: 'none' | 'password' | 'jaas' | 'oauth' | 'certificate'
 }
 
 /** Logins for a page, which must not keep a password. No other service accepts their tokens. */

@@ -54,7 +54,7 @@ export class GrpcServer {
     const open: OpenStream = (stream, headers) =>
       isGrpc(headers)
         ? new GrpcCall({ stream, headers, methods, clock, budget, messageBytes, client })
-        : new HttpCall(stream, headers, this.#handler, client.remote.host, budget)
+        : new HttpCall(stream, headers, this.#handler, client, budget)
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open)
     this.#checkStallsLater()
     this.#connections.add(http2)

@@ -17,7 +17,8 @@ import {
   responseTo,
   streamBody,
 } from '../http-exchange.ts'
-import { CLIENT_HOST } from '../rpc.ts'
+import type { Connection } from '../network.ts'
+import { CERTIFICATE_SUBJECT, CLIENT_HOST } from '../rpc.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import type { Headers } from './header-decoder.ts'
 import { Http2Error } from './http2-frames.ts'
@@ -26,11 +27,13 @@ import { type Http2Stream, REQUEST_WINDOW, SMALL_REQUEST_BYTES, type StreamEvent
 /** Number of bytes by which a client may be ahead of a handler that reads part by part, if there is room. */
 const READ_AHEAD_BYTES = 256 << 10
 
+type Client = Pick<Connection, 'remote' | 'certificateSubject'>
+
 export class HttpCall implements StreamEvents, BodySource {
   hasBegun = false
   readonly #stream: Http2Stream
   readonly #headers: Headers
-  readonly #clientHost: string
+  readonly #client: Client
   readonly #budget: TurnBudget
   /** The bytes of the body that the handler has not taken yet. */
   #unread = new GrowingBuffer()
@@ -44,13 +47,13 @@ export class HttpCall implements StreamEvents, BodySource {
     stream: Http2Stream,
     headers: Headers,
     handler: HttpHandler,
-    clientHost: string,
+    client: Client,
     budget: TurnBudget,
   ) {
     this.#budget = budget
     this.#stream = stream
     this.#headers = headers
-    this.#clientHost = clientHost
+    this.#client = client
     void this.#run(handler)
   }
 
@@ -129,7 +132,8 @@ export class HttpCall implements StreamEvents, BodySource {
   }
 
   #header(name: string): string | undefined {
-    if (name === CLIENT_HOST) return this.#clientHost
+    if (name === CLIENT_HOST) return this.#client.remote.host
+    if (name === CERTIFICATE_SUBJECT) return this.#client.certificateSubject
     return (name === 'host' ? this.#headers.get(':authority') : undefined) ?? this.#headers.get(name)
   }
 
@@ -152,7 +156,7 @@ export class HttpCall implements StreamEvents, BodySource {
     const header = (name: string) => this.#header(name)
     const [method, url] = [header(':method')!, header(':path')!]
     const { signal } = this.#stream
-    return handler({ method, url, clientHost: this.#clientHost, header, body: bodyOf(this), signal })
+    return handler({ method, url, clientHost: this.#client.remote.host, header, body: bodyOf(this), signal })
   }
 
   async #send(response: HttpResponse): Promise<void> {

@@ -8,11 +8,13 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
+import { subjectNameOf } from '../certificates/subject-name.ts'
 import { type Clock, TurnBudget } from '../clock.ts'
 import type { Http1Limits, HttpHandler, HttpResponse } from '../http.ts'
 import { type BodySink, bodyOf, type Reply, replyOf, responseTo, streamBody } from '../http-exchange.ts'
 import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
-import { CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
+import { CERTIFICATE_SUBJECT, CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { NodeClock } from './node-clock.ts'
@@ -128,7 +130,10 @@ export class Http1Server {
         method: request.method ?? '',
         url: request.url ?? '',
         clientHost,
-        header: name => (name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()),
+        header: name => {
+          if (name === CERTIFICATE_SUBJECT) return certificateSubjectOf(request.socket)
+          return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
+        },
         body: bodyOf(body),
         signal: gone.signal,
       })
@@ -185,6 +190,11 @@ export class Http1Server {
     await received.discard()
     response.end()
   }
+}
+
+function certificateSubjectOf(socket: Socket): string | undefined {
+  const certificate = (socket as Partial<TLSSocket>).getPeerX509Certificate?.()
+  return certificate && subjectNameOf(certificate.raw)
 }
 
 /** Returns what takes a streamed body. It disconnects a client that has stalled. */
