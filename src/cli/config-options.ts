@@ -26,7 +26,10 @@ export function withConfigOptions(command: Command): Command {
     .option('-p, --port <port>', 'listen on this port; 0 for any free port')
     .option('--host <host>', 'listen on this address; 0.0.0.0 or :: for all, localhost for both loopbacks')
     .option('--http-port <port>', 'serve health and metrics on this port; 0 for any free port, -1 for none')
-    .option('--dev', 'for development: no syncs to disk, no delay for groups, and faults in the console')
+    .option(
+      '--dev',
+      'for development: no syncs to disk, no delay for groups, the event bus, and faults in the console',
+    )
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent')
 }
 

@@ -11,14 +11,24 @@ const PORT: Port = {
   advertised: [{ scheme: 'http', host: 'KV.example.com', port: 80 }],
 }
 
-function ask(headers: Texts, { url = '/kv/v1/keys/a', settings = {} as Texts, needsLogin = false } = {}) {
+function ask(
+  headers: Texts,
+  {
+    url = '/kv/v1/keys/a',
+    settings = {} as Texts,
+    needsLogin = false,
+    method = 'GET',
+    allowed = [] as string[],
+  } = {},
+) {
   const answer = async () => ({ status: 200, headers: { etag: '"2"' } })
   const guarded = refuseCrossSite(answer, {
     hostNames: hostNamesOf(loadConfig({ overrides: settings }), [PORT]),
     needsLogin: async () => needsLogin,
     isMonitoringPath: path => !path.startsWith('/kv/'),
+    origins: { setting: 'loggerhead.events.origins', allowed },
   })
-  return guarded({ method: 'GET', url, header: name => headers[name] } as HttpRequest)
+  return guarded({ method, url, header: name => headers[name] } as HttpRequest)
 }
 const statusOf = async (...request: Parameters<typeof ask>) => (await ask(...request)).status
 
@@ -94,3 +104,40 @@ test.each(['kv.example.com:2379', 'http://kv.example.com'])(
     )
   },
 )
+
+const SHOP = { origin: 'https://shop.example', 'sec-fetch-site': 'cross-site' }
+
+test('the page of an allowed origin may read responses, and a similar origin gets the remedy', async () => {
+  const allowed = [SHOP.origin]
+  expect((await ask(SHOP, { allowed })).headers).toMatchObject({
+    etag: '"2"',
+    'access-control-allow-origin': SHOP.origin,
+    vary: 'origin',
+  })
+  for (const origin of [
+    'http://shop.example',
+    'https://shop.example:444',
+    'https://shop.example.org',
+    'null',
+  ]) {
+    const { status, headers, body } = await ask({ ...SHOP, origin }, { allowed })
+    expect([status, headers?.['access-control-allow-origin']]).toEqual([403, undefined])
+    expect(body).toContain('loggerhead.events.origins')
+  }
+})
+
+test('a preflight request needs no login, and may name any headers', async () => {
+  const asking = { ...SHOP, 'access-control-request-headers': 'authorization,ce-id' }
+  expect(await ask(asking, { method: 'OPTIONS', allowed: [SHOP.origin], needsLogin: true })).toMatchObject({
+    status: 204,
+    headers: { 'access-control-allow-headers': 'authorization, ce-id' },
+  })
+  expect(await statusOf(asking, { method: 'OPTIONS' })).toBe(403)
+})
+
+test('if every origin is allowed, browsers add no credentials, and the name is still checked', async () => {
+  const { headers } = await ask(SHOP, { allowed: ['*'] })
+  expect(headers).toMatchObject({ 'access-control-allow-origin': '*' })
+  expect(headers).not.toHaveProperty('access-control-allow-credentials')
+  expect(await statusOf({ ...SHOP, host: 'a.example' }, { allowed: ['*'] })).toBe(403)
+})

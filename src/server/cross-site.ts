@@ -9,6 +9,8 @@
  *
  * The name does not matter if clients must log in, because a browser keeps passwords by name. Nor does it for
  * health and metrics, whose clients use any name. Pages cannot use gRPC, which needs no such checks.
+ *
+ * A port may allow chosen origins. Their pages get the headers of CORS (Fetch Standard, §3.3).
  */
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
 import { responseTo } from '../base/http-exchange.ts'
@@ -20,6 +22,8 @@ const SETTING = 'loggerhead.http.names'
 const PRIVATE_NAMES = ['*.localhost', '*.svc', '*.cluster.local', '*.docker.internal']
 const HEADERS = { 'x-content-type-options': 'nosniff', 'cross-origin-resource-policy': 'same-origin' }
 
+type Headers = HttpResponse['headers']
+
 export interface CrossSiteRules {
   /** The names from `hostNamesOf`. */
   readonly hostNames: readonly string[]
@@ -30,12 +34,14 @@ export interface CrossSiteRules {
   isMonitoringPath(path: string): boolean
   /** The path of a page that has no data by itself. Other sites may link to it. */
   readonly pagePath?: string
+  /** The origins whose pages may use the port, or `*`, and the setting that has them. */
+  readonly origins?: { readonly setting: string; readonly allowed: readonly string[] } | undefined
 }
 
 /** Returns a handler that answers like `handler`, but not to the pages of web sites. */
 export function refuseCrossSite(
   handler: HttpHandler,
-  { hostNames, needsLogin, isMonitoringPath, pagePath }: CrossSiteRules,
+  { hostNames, needsLogin, isMonitoringPath, pagePath, origins }: CrossSiteRules,
 ): HttpHandler {
   return async request => {
     const { method, url, header } = request
@@ -45,15 +51,44 @@ export function refuseCrossSite(
     const host = header(':authority') ?? header('host') ?? ''
     // Prometheus has links to the metrics of its targets, and a runbook has links to the console.
     const isLink = (isMonitoring || (isRead && path === pagePath)) && header('sec-fetch-dest') === 'document'
-    if (!isLink && isOfOtherSite(header, host)) return refusal('requests of other web sites are refused')
+    const cors = corsHeadersOf(header('origin'), origins?.allowed)
+    if (!isLink && !cors && isOfOtherSite(header, host))
+      return refusal(
+        `requests of other web sites are refused${origins ? `, unless their origin is in ${origins.setting}` : ''}`,
+      )
+    if (cors && method === 'OPTIONS') return preflightOf(header, cors)
     const name = normalized(host.replace(/:\d*$/, ''))
     if (!isMonitoring && !isAllowed(name, hostNames) && !(await needsLogin()))
       return refusal(
         `${name} is no name of this broker: use its IP address, or add the name to ${SETTING} (--host-whitelist)`,
+        cors,
       )
     const answered = await handler(request).catch(responseTo)
-    return { ...answered, headers: { ...answered.headers, ...HEADERS } }
+    return { ...answered, headers: { ...answered.headers, ...HEADERS, ...cors } }
   }
+}
+
+/** Returns the headers that let a page read a response, or undefined if its origin is not allowed. */
+function corsHeadersOf(origin: string | undefined, allowed: readonly string[] = []): Headers {
+  if (origin === undefined) return undefined
+  const shared = { 'access-control-expose-headers': 'retry-after, www-authenticate', vary: 'origin' }
+  if (allowed.includes(origin))
+    return { ...shared, 'access-control-allow-origin': origin, 'access-control-allow-credentials': 'true' }
+  // With `*`, a browser does not add the passwords and certificates that it keeps for the user.
+  return allowed.includes('*') ? { ...shared, 'access-control-allow-origin': '*' } : undefined
+}
+
+/** Returns the response to the question that a browser asks before a request. That has no login. */
+function preflightOf(header: HttpRequest['header'], cors: Headers): HttpResponse {
+  const asked = header('access-control-request-headers')?.match(/[\w-]+/g) ?? []
+  const headers = {
+    ...cors,
+    'access-control-allow-methods': 'GET, POST, PUT, DELETE',
+    'access-control-allow-headers': asked.join(', '),
+    'access-control-allow-private-network': 'true',
+    'access-control-max-age': '600',
+  }
+  return { status: 204, headers }
 }
 
 function isOfOtherSite(header: HttpRequest['header'], host: string): boolean {
@@ -83,10 +118,10 @@ function isAllowed(name: string, patterns: readonly string[]): boolean {
   return patterns.some(one => (one.startsWith('*') ? name.endsWith(one.slice(1)) : name === one))
 }
 
-function refusal(reason: string): HttpResponse {
+function refusal(reason: string, cors?: Headers): HttpResponse {
   return {
     status: 403,
-    headers: { 'content-type': 'text/plain; charset=utf-8', ...HEADERS },
+    headers: { 'content-type': 'text/plain; charset=utf-8', ...HEADERS, ...cors },
     body: `${reason}\n`,
   }
 }

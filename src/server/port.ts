@@ -76,12 +76,14 @@ export function openPort(
     port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await load()).http(request)
   const isMonitoringPath = (path: string) =>
     path === '/metrics' ? port.servesMetrics === true : port.healthPaths?.test(path) === true
+  const setting = port.originsSetting
   return bindPort(context, port, textsOf(port, config), {
     admit: limiter.admitTo(port.name),
     handler: refuseCrossSite(handler, {
       hostNames,
       needsLogin: async () => (await load()).needsLogin?.() ?? false,
       isMonitoringPath,
+      origins: setting === undefined ? undefined : { setting, allowed: config.anyValue(setting) as string[] },
     }),
     async http2() {
       const { grpc = new Map(), limits } = await load()

@@ -23,17 +23,19 @@ const URL_PATTERN = /^https?:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/
 
 /**
  * Defines a setting with the URLs of a port. Its default must be empty or on `localhost`. Nobody outside a
- * container can reach that, so `inContainer` may have another default.
+ * container can reach that, so `inContainer` may have another default. A port that is closed by default may
+ * have a `devPort`, on which it listens in development mode.
  */
 export function endpoints(
   fallback: string,
-  { doc, inContainer }: { doc: string; inContainer?: string },
+  { doc, inContainer, devPort }: { doc: string; inContainer?: string; devPort?: number },
 ): Setting<readonly string[]> {
-  const port = fallback ? parseEndpoint(fallback).port : 2379
+  const port = fallback ? parseEndpoint(fallback).port : (devPort ?? 2379)
   const allowed = `a list of addresses such as http://localhost:${port} or https://:${port}, separated by commas`
   return {
     ...list(fallback, { pattern: { test: URL_PATTERN, allowed }, doc }),
     ...(inContainer && { containerDefault: inContainer }),
+    ...(devPort && { devDefault: { plain: `http://localhost:${port}`, inContainer: `http://:${port}` } }),
   }
 }
 

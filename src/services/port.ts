@@ -21,6 +21,10 @@ export interface PortDescription {
   readonly setting: string
   /** The setting with the endpoints under which clients find the port, if those are other ones. */
   readonly advertisedSetting?: string
+  /** The setting with the origins of the web pages that may use the port. Without it, none may. */
+  readonly originsSetting?: string
+  /** The distance between the ports of the brokers on one machine. The default is 1. */
+  readonly localStep?: number
   /** The name, in lower case, under which brokers tell each other their endpoints; see `Membership`. */
   readonly registeredAs?: string
   /** The words in the line that announces the broker: "ready on …, `contents` on http://…". */
@@ -54,6 +58,11 @@ export function portOf(description: PortDescription, config: Config): Port {
     endpoints: config.listeners.length > 0 ? read(description.setting) : [],
     advertised: read(description.advertisedSetting),
   }
+}
+
+/** Returns the port of a further broker on the same machine. The first broker has the number 1. */
+export function localPortOf(first: number, broker: number, { localStep = 1 }: PortDescription): number {
+  return first === 0 ? 0 : first + (broker - 1) * localStep
 }
 
 /** The code that answers the clients of a port. It is loaded when the first of them needs it. */

@@ -341,7 +341,12 @@ function rawSettings(sources: ConfigSources, problems: string[]): RawSetting[] {
   const plain = withEnvironment(environmentSettings(env))
   const isContainer = isOn('loggerhead.container', plain)
   const all = isContainer ? [...imageSettings(table), ...withEnvironment(containerSettings(env))] : plain
-  return isOn('loggerhead.dev', all) ? [...devSettings, ...all] : all
+  if (!isOn('loggerhead.dev', all)) return all
+  const ofTable = [...table.values()].flatMap(({ name, setting: { devDefault } }) => {
+    const raw = isContainer ? devDefault?.inContainer : devDefault?.plain
+    return raw === undefined ? [] : { name, raw, origin: DEVELOPMENT, isDefault: true }
+  })
+  return [...devSettings, ...ofTable, ...all]
 }
 
 function imageSettings(table: SettingsTable): RawSetting[] {

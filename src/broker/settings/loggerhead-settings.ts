@@ -81,7 +81,7 @@ export const loggerheadSettings = {
     doc: 'Maximum ratio of decompressed to compressed size, beyond the first MiB.',
   }),
   'loggerhead.dev': boolean(false, {
-    doc: 'Development mode: acks do not wait for syncs (in a cluster, only with --nodes or createCluster), and groups start and rebalance immediately, unless set otherwise. The console can inject faults.',
+    doc: 'Development mode: acks do not wait for syncs (in a cluster, only with --nodes or createCluster), and groups start and rebalance immediately, unless set otherwise. The console can inject faults. The event bus listens, and webhooks may call private addresses.',
   }),
   'loggerhead.disk.alert.bytes': long(21_474_836_480, {
     min: 0,

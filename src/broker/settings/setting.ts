@@ -37,6 +37,8 @@ export interface Setting<T = unknown> {
   readonly kafkaDefault?: string | null
   /** The default in a container, if it is another one. */
   readonly containerDefault?: string
+  /** The defaults in development mode, if they are other ones. */
+  readonly devDefault?: { readonly plain: string; readonly inContainer: string }
   /** Whether Kafka allows this setting to be changed while the broker runs. */
   readonly dynamic: boolean
   /** A description of the allowed values, which completes a sentence that ends in "must be". */

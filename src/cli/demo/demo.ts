@@ -39,7 +39,8 @@ export async function runDemo(options: DemoOptions, terminal: Terminal): Promise
   const settings = {
     ...SETTINGS,
     'loggerhead.kv.listeners': `http://localhost:${await freePortsFrom(2379, network)}`,
-    'loggerhead.schemas.listeners': `http://localhost:${await freePortsFrom(8081, network)}`,
+    'loggerhead.schemas.listeners': `http://localhost:${await freePortsFrom(8081, network, 100)}`,
+    'loggerhead.events.listeners': `http://localhost:${await freePortsFrom(8082, network, 100)}`,
   }
   const { set } = withSettings({ config: [], set: [] }, settings, 'loggerhead demo')
   const cluster = {
@@ -58,9 +59,9 @@ export async function runDemo(options: DemoOptions, terminal: Terminal): Promise
 }
 
 /** Returns the first of three free ports. They are not left to the system, so that a restart keeps them. */
-async function freePortsFrom(usual: number, network: Network): Promise<string> {
+async function freePortsFrom(usual: number, network: Network, step = 1): Promise<string> {
   for (let first = usual; first < usual + 200; first += 10) {
-    const ports = Array.from({ length: NODES }, (_, index) => first + index)
+    const ports = Array.from({ length: NODES }, (_, index) => first + index * step)
     if (await areFree(network, ports)) return String(first)
   }
   return '0'

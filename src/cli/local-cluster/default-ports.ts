@@ -7,7 +7,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Network } from '../../base/network.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
-import { type Port, portOf } from '../../services/port.ts'
+import { localPortOf, type Port, portOf } from '../../services/port.ts'
 import { areFree } from './free-ports.ts'
 import { httpPortOf, type NodeSettings } from './node-settings.ts'
 
@@ -38,7 +38,7 @@ async function isTaken(port: Port, nodeIds: readonly number[], parts: Parts): Pr
   const { config, network, logger } = parts
   const { name, title, setting, endpoints } = port
   if (config.isChosen(setting)) return false
-  const ports = endpoints.flatMap(first => nodeIds.map(nodeId => first.port + nodeId - 1))
+  const ports = endpoints.flatMap(first => nodeIds.map(nodeId => localPortOf(first.port, nodeId, port)))
   if (await areFree(network, ports)) return false
   const remedy = `stop the program that uses it, or choose other ports with --set ${setting}=http://localhost:${ports[0]! + 10_000}`
   const text = `${title} is not served: one of the ports ${ports.join(', ')} is in use: ${remedy}`

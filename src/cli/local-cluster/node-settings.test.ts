@@ -7,6 +7,7 @@ import {
   dependentSettings,
   nodeArguments,
   parseNodes,
+  servicePortsOf,
 } from './node-settings.ts'
 
 const freePorts = async (count: number) => [5001, 5002, 5003].slice(0, count)
@@ -106,4 +107,17 @@ test('a node must have the ports that the user has chosen, and can do without th
   expect(free).toContain(`--default ${http} --default ${store}`)
   const chosen = Object.fromEntries([http, store].map(text => text.split('=') as [string, string]))
   expect(argumentsOf(chosen)).toContain(`--set ${http} --set ${store}`)
+})
+
+test('each further broker adds 100 to the ports of the registry and of the event bus', () => {
+  const portsOf = (overrides: Record<string, boolean>) =>
+    servicePortsOf(3, loadConfig({ table: allSettings(), overrides }))
+  expect(portsOf({})).toMatchObject({
+    'loggerhead.schemas.listeners': 'http://localhost:8281',
+    'loggerhead.events.listeners': '',
+  })
+  expect(portsOf({ 'loggerhead.dev': true })['loggerhead.events.listeners']).toBe('http://localhost:8282')
+  expect(
+    portsOf({ 'loggerhead.dev': true, 'loggerhead.container': true })['loggerhead.events.listeners'],
+  ).toBe('http://:8282')
 })

@@ -6,7 +6,8 @@
 import { formatAddress } from '../../base/network.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
-import { parseEndpoint } from '../../services/endpoints.ts'
+import { formatEndpoint, parseEndpoint } from '../../services/endpoints.ts'
+import { localPortOf } from '../../services/port.ts'
 import type { ConfigOptions } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import type { ClusterIdentity } from './cluster-folder.ts'
@@ -110,15 +111,17 @@ export function httpPortOf(nodeId: number, config: Config): number {
 
 /** Returns where a node serves each service, and where clients find it. The ports count up, too. */
 export function servicePortsOf(nodeId: number, config: Config) {
-  const countUp = (text: string) => {
-    const { scheme, host, port } = parseEndpoint(text)
-    return `${scheme}://${formatAddress({ host, port: port === 0 ? 0 : port + nodeId - 1 })}`
-  }
-  const names = allPorts().flatMap(({ setting, advertisedSetting }) =>
-    [setting, advertisedSetting ?? []].flat(),
-  )
-  const urlsOf = (name: string) => config.anyValue(name) as readonly string[]
-  return Object.fromEntries(names.map(name => [name, urlsOf(name).map(countUp).join(',')]))
+  const entries = allPorts().flatMap(description => {
+    const countUp = (text: string) => {
+      const first = parseEndpoint(text)
+      return formatEndpoint({ ...first, port: localPortOf(first.port, nodeId, description) })
+    }
+    const names = [description.setting, description.advertisedSetting ?? []].flat()
+    return names.map(
+      name => [name, (config.anyValue(name) as readonly string[]).map(countUp).join()] as const,
+    )
+  })
+  return Object.fromEntries(entries)
 }
 
 export function nodeFolders(nodeId: number, { logDirs }: Config): string[] {

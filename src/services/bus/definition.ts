@@ -13,6 +13,8 @@ export const eventBus = {
     name: 'events',
     title: 'the event bus',
     setting: 'loggerhead.events.listeners',
+    originsSetting: 'loggerhead.events.origins',
+    localStep: 100,
     contents: 'events',
     clients: 'events over HTTP',
   },

@@ -14,6 +14,7 @@ export const registry = {
     name: 'schemas',
     title: 'the schema registry',
     setting: 'loggerhead.schemas.listeners',
+    localStep: 100,
     contents: 'schemas',
     clients: 'schemas',
   },
