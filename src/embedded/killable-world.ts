@@ -15,7 +15,7 @@ import type { HttpHandler, HttpServer } from '../base/http.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { Thread } from '../base/threads/thread.ts'
-import type { TlsServer } from '../base/tls.ts'
+import type { TlsClient, TlsServer } from '../base/tls.ts'
 import type { World } from '../base/world.ts'
 
 type Close = () => unknown
@@ -235,8 +235,9 @@ class LifeNetwork implements Network {
     address: Address,
     begin: (connection: Connection) => ConnectionEvents,
     signal?: AbortSignal,
+    tls?: TlsClient,
   ): Promise<Connection> {
-    return this.#life.wait(() => this.#network.connect(address, one => this.#begin(one, begin), signal))
+    return this.#life.wait(() => this.#network.connect(address, one => this.#begin(one, begin), signal, tls))
   }
 
   lookUp(host: string): Promise<string[]> {

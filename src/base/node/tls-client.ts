@@ -54,10 +54,13 @@ function secureContextOf(context: TlsContext): Tls.SecureContext {
   return secureContext
 }
 
-/** Returns the authorities of the operating system, or else those that Node brings along. */
+/** Returns the authorities of the operating system, or else those of Node, and NODE_EXTRA_CA_CERTS. */
 function systemAuthorities(): string[] {
   const found = tls().getCACertificates('system')
-  return found.length > 0 ? found : tls().getCACertificates('bundled')
+  return [
+    ...(found.length > 0 ? found : tls().getCACertificates('bundled')),
+    ...tls().getCACertificates('extra'),
+  ]
 }
 
 interface NodeTlsError extends NodeJS.ErrnoException {
