@@ -44,6 +44,8 @@ export interface HostProcess {
    * it.
    */
   readonly openFilesMax: number | undefined
+  /** Returns the IP addresses that the network interfaces of the machine have now. */
+  ipAddresses(): string[]
   usage(): ProcessUsage
   /** Returns `loopActiveMs` and `loopIdleMs`. Unlike `usage`, it needs no system call. */
   loopTimes(): { readonly activeMs: number; readonly idleMs: number }

@@ -48,6 +48,7 @@ export class HostedService {
   readonly #pastTopics: PastTopics
   readonly #outages: OutageControl | undefined
   readonly #siblings: Siblings
+  readonly #world: Pick<StartOptions, 'host' | 'network'>
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
@@ -72,6 +73,7 @@ export class HostedService {
     this.port = definition.port && portOf(definition.port, config)
     this.#broker = broker
     this.#siblings = siblings
+    this.#world = options
     this.#openThread = options.openThread ?? (() => SAME_THREAD)
     this.#readAsset = options.readAsset ?? (async () => undefined)
     this.#outages = options.outages
@@ -200,6 +202,8 @@ export class HostedService {
     const shared = {
       ...this.#context,
       ...this.#siblings,
+      network: this.#world.network,
+      ipAddresses: () => this.#world.host.ipAddresses(),
       openThread: this.#openThread,
       outages: this.#outages,
       pastTopics: this.#pastTopics,

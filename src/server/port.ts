@@ -1,6 +1,7 @@
 /**
  * Opens the ports that serve HTTP and gRPC. This is the one place that binds their addresses, sets up TLS,
- * admits their connections and keeps the pages of web sites away. It knows a port only by its description.
+ * admits their connections and keeps webhooks and the pages of web sites away. It knows a port only by its
+ * description.
  *
  * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
  * broker, the broker starts without it. A port that the user has chosen must be free.
@@ -17,7 +18,7 @@ import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
 import { type Config, ConfigError } from '../broker/settings/load.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import { type Endpoint, formatEndpoint } from '../services/endpoints.ts'
-import type { Port, PortHandlers } from '../services/port.ts'
+import { type Port, type PortHandlers, WEBHOOK_HEADER } from '../services/port.ts'
 import { json } from '../services/router.ts'
 import { refuseCrossSite } from './cross-site.ts'
 
@@ -112,7 +113,11 @@ export async function bindPort(
   }
   for (const endpoint of endpoints) {
     const serve = (address: Address) =>
-      http.serve(address, { ...options, tls: isSecure(endpoint) ? tls : undefined })
+      http.serve(address, {
+        ...options,
+        handler: refuseWebhooks(options.handler),
+        tls: isSecure(endpoint) ? tls : undefined,
+      })
     try {
       listeners.push(...(await listenOnAll(bindHosts(endpoint.host), endpoint.port, serve)))
       served.push({ ...endpoint, port: listeners.at(-1)!.address.port })
@@ -130,6 +135,13 @@ export async function bindPort(
       if (!isLoopback(host)) logger.info({ event: `${name}-open`, host, port }, texts.isOpen(port))
   }
   return { addresses: listeners.map(({ address }) => address), endpoints: served, close }
+}
+
+/** A port may trust the machines of the cluster. A subscription would lend this trust to its creator. */
+function refuseWebhooks(handler: HttpHandler): HttpHandler {
+  const refusal = json(403, { error: 'SINK_IS_BROKER', message: 'a port of Loggerhead cannot be a sink' })
+  return request =>
+    request.header(WEBHOOK_HEADER) === undefined ? handler(request) : Promise.resolve(refusal)
 }
 
 /** Reads the certificates. They are those of the listeners, unless `listener.name.NAME.ssl.*` has others. */

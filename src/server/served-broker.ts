@@ -59,7 +59,10 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const { services: definitions = SERVICES as Services, onLocked, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
-  const siblings = siblingsOf(name => services.find(({ port }) => port?.name === name), options)
+  const siblings: Siblings = {
+    ...siblingsOf(name => services.find(({ port }) => port?.name === name), options),
+    httpPorts: () => [healthPort, ...services].flatMap(one => one?.addresses ?? []).map(({ port }) => port),
+  }
   const services: HostedService[] = definitions.map(
     one => new HostedService(one, start, started.promise, siblings),
   )
@@ -122,7 +125,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
 function siblingsOf(
   find: (port: string) => HostedService | undefined,
   options: ServedBrokerOptions,
-): Siblings {
+): Pick<Siblings, 'requireReach' | 'schemas'> {
   const requireReach: Siblings['requireReach'] = (name, { host }) => {
     const port = find(name)?.port
     const message = port ? findObstacle(port, host, options) : `this broker has no service for ${name}`

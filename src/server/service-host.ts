@@ -1,5 +1,6 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
 
+import type { Address } from '../base/network.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { askingOf, isAllowed, isGranted } from '../broker/requests/access.ts'
@@ -14,14 +15,17 @@ import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
-export type Siblings = Pick<ServiceHost, 'requireReach' | 'schemas'>
+export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas'> {
+  /** Returns the ports that the services have bound, and the one for health. */
+  httpPorts(): number[]
+}
 
 /** `port` has the endpoints on which the service listens now. */
 export function serviceHostOf(
   name: string,
   shared: ServiceContext<never> &
-    Pick<ServiceHost, 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog'> &
-    Siblings,
+    Pick<ServiceHost, 'network' | 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog'> &
+    Siblings & { ipAddresses(): string[] },
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
@@ -31,7 +35,9 @@ export function serviceHostOf(
     ...shared,
     name,
     metrics: broker.registry,
-    membership: membershipOf(broker, port),
+    membership: membershipOf(broker, port, () =>
+      addressesOf(broker, shared.httpPorts(), shared.ipAddresses()),
+    ),
     insight: broker.insight,
     turnBudget: context.turnBudget,
     allowsFaults: broker.allowsFaults,
@@ -59,9 +65,22 @@ export function serviceHostOf(
   }
 }
 
+/** Implements `Membership.addresses`. */
+function addressesOf({ context, listeners }: Broker, httpPorts: number[], ips: string[]): Address[] {
+  const { cluster, config } = context
+  const bound = [...listeners, ...(config.quorum ? [config.quorum.listener] : [])]
+  const ports = new Set([...httpPorts, ...bound.map(({ port }) => port)])
+  const own = ['127.0.0.1', ...ips].flatMap(host => Array.from(ports, port => ({ host, port })))
+  const registered = [...cluster.metadata.registrations].flatMap(([nodeId, { listeners }]) =>
+    [...listeners, cluster.quorum?.addressOf(nodeId) ?? []].flat(),
+  )
+  return [...own, ...registered.filter(({ host }) => host !== '').map(({ host, port }) => ({ host, port }))]
+}
+
 function membershipOf(
   { context: { cluster, config }, readiness }: Broker,
   port: Port | undefined,
+  addresses: Membership['addresses'],
 ): Membership {
   const schemeOf = (protocol: string | undefined) => (protocol === 'SSL' ? 'https' : 'http')
   const own = port ? announcedEndpoints(config, port) : []
@@ -98,6 +117,7 @@ function membershipOf(
     },
     readiness,
     members,
+    addresses,
     changeMember: memberChanges && (change => memberChanges.request(change)),
     traffic: () => cluster.quorum?.traffic ?? [],
   }

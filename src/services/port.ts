@@ -8,6 +8,9 @@ import type { RpcLimits, RpcMethods } from '../base/rpc.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { type Endpoint, parseEndpoint } from './endpoints.ts'
 
+/** The header that marks each request to a sink. Every port refuses it, so a broker never calls a broker. */
+export const WEBHOOK_HEADER = 'loggerhead-webhook'
+
 /**
  * @example
  * { name: 'schemas', title: 'the schema registry', setting: 'loggerhead.schemas.listeners' }

@@ -13,6 +13,7 @@ import type { TurnBudget } from '../base/clock.ts'
 import type { HttpRequest, HttpResponse } from '../base/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
+import type { Address, Network } from '../base/network.ts'
 import type { Thread } from '../base/threads/thread.ts'
 import type { World } from '../base/world.ts'
 import type { Insight } from '../broker/insight/insight.ts'
@@ -140,6 +141,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly name: string
   readonly metrics: Metrics
   readonly membership: Membership
+  /** The way to servers outside the cluster. The service must check an address that a client has chosen. */
+  readonly network: Pick<Network, 'connect' | 'lookUp'>
   /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
   readonly insight: Pick<Insight, 'ask' | 'askAll'>
   /** Whether the broker runs in development mode, or is embedded. */
@@ -223,6 +226,11 @@ export interface Membership {
   readonly readiness: Pick<Readiness, 'reason' | 'whenReady'>
   /** Returns the registered and the announced brokers in the order of their ids, this one included. */
   members(): readonly Member[]
+  /**
+   * Returns where nodes of the cluster listen, as far as this one knows: each of its own ports with each
+   * address of its machine, and all that the others have registered. A host may be a name.
+   */
+  addresses(): Address[]
   /** Changes the members; see `MemberChanges`. Undefined for a broker that runs alone. */
   readonly changeMember: ((change: MemberChange) => Promise<MemberOutcome>) | undefined
   /** Returns what this broker has exchanged with each of the others. */

@@ -191,6 +191,7 @@ function idleProcessOn(machineName: string): HostProcess {
   return {
     machineName,
     openFilesMax: undefined,
+    ipAddresses: () => [machineName],
     usage: () => usage,
     loopTimes: () => ({ activeMs: 0, idleMs: 0 }),
   }

@@ -6,7 +6,7 @@
  * call, as Prometheus' client for Node does. Otherwise the maximum would never decrease.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { hostname } from 'node:os'
+import { hostname, networkInterfaces } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { HostProcess, ProcessUsage } from '../host-process.ts'
 import { processTimes } from './time/real-time.ts'
@@ -25,6 +25,14 @@ export class NodeHostProcess implements HostProcess {
 
   get openFilesMax(): number | undefined {
     return numberIn(readText('/proc/self/limits'), /^Max open files\s+(\d+)/m)
+  }
+
+  ipAddresses(): string[] {
+    try {
+      return Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address))
+    } catch {
+      return [] // a sandbox may forbid the question
+    }
   }
 
   loopTimes(): { activeMs: number; idleMs: number } {

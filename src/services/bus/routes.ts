@@ -2,6 +2,7 @@
 import type { Routes } from '../router.ts'
 import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
+import { clusterAddresses } from './push/sender.ts'
 
 export const ROUTES: Routes<Route> = {
   // publish
@@ -12,6 +13,7 @@ export const ROUTES: Routes<Route> = {
 }
 
 export const REMOTES: readonly Remote[] = [
+  clusterAddresses,
   // publish
   // proxy
   // queues

@@ -1,5 +1,6 @@
 /** The settings of the event bus. Like `definition`, this file is loaded by every start. */
-import { list } from '../../broker/settings/setting.ts'
+import { ipPrefixOf } from '../../base/ip-address.ts'
+import { list, type Setting } from '../../broker/settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {
@@ -17,4 +18,20 @@ export const settings = {
     },
     doc: 'The web sites whose pages may use the event bus (CORS). Without logins, such a page can read and write all topics. * allows every site.',
   }),
+  'loggerhead.push.allowed.networks': networks(
+    'Ranges in which sinks may be, besides the public addresses. --dev and embedded brokers also allow loopback and private ones. ' +
+      'No range opens link-local addresses, or the ports of the cluster.',
+  ),
+}
+
+function networks(doc: string): Setting<readonly string[]> {
+  const texts = list('', { doc })
+  return {
+    ...texts,
+    allowed: 'a list of IP addresses or ranges such as 10.1.0.0/16, separated by commas',
+    parse(text) {
+      const parsed = texts.parse(text)
+      return parsed?.value.every(range => ipPrefixOf(range) !== undefined) ? parsed : undefined
+    },
+  }
 }
