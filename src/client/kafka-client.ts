@@ -101,6 +101,11 @@ export class KafkaClient {
     throw failure
   }
 
+  /** Throws if `route` refuses the client, as it does for a service's client whose user was deleted. */
+  requireLogin(): void {
+    this.#options.route?.(undefined)
+  }
+
   async toBroker(nodeId: number): Promise<BrokerConnection> {
     if (!this.view.brokers.has(nodeId)) await this.refresh([])
     const broker = this.view.brokers.get(nodeId)

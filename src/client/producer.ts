@@ -6,11 +6,16 @@
  *
  * A failed batch is retried until the client's timeout, if necessary with a new leader. With acks=all, the
  * broker recognizes a repeated batch by its producer id and sequence number (KIP-98), so no record is stored
- * twice. The first error that is not retried is final: `send` and `flush` throw it from then on.
+ * twice.
+ *
+ * A producer is used in one of two ways. With `send`, the first error that is not retried is final: `send`
+ * and `flush` throw it from then on. With `submit`, independent callers share batches, and an error fails
+ * only the records that it concerns. The file is long because both ways share the queues, the sequences and
+ * the retries.
  */
 import { Queue as Fifo } from '../base/queue.ts'
 import type { CompressionName } from '../protocol/compression.ts'
-import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import { ErrorCode, type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import { Produce } from '../protocol/messages/produce.ts'
 import { buildBatch } from '../protocol/record.ts'
@@ -67,12 +72,33 @@ const BATCH_BYTES = 256 << 10
 const BUFFER_BYTES = 16 << 20
 /** The approximate size of a record without key, value and headers: length, attributes, deltas and counts. */
 const RECORD_OVERHEAD_BYTES = 24
+const EPOCH_MAX = 0x7fff
+/** The errors that one record, or the size of a batch, may cause. */
+const RECORD_ERRORS: ReadonlySet<string> = new Set<ErrorName>([
+  'INVALID_RECORD',
+  'INVALID_TIMESTAMP',
+  'MESSAGE_TOO_LARGE',
+  'RECORD_LIST_TOO_LARGE',
+])
+
+/** Records that are never split between batches. */
+interface Entry {
+  readonly records: readonly OutgoingRecord[]
+  readonly bytes: number
+  /** The caller of `submit`. */
+  readonly caller?: {
+    readonly deadlineMs: number
+    resolve(baseOffset: number): void
+    reject(error: unknown): void
+  }
+}
 
 interface Queue {
   readonly topic: string
   readonly partition: number
-  readonly waiting: Fifo<{ record: OutgoingRecord; bytes: number }>
+  readonly waiting: Fifo<Entry>
   isSending: boolean
+  identity?: ProducerIdentity | undefined
   nextSequence: number
 }
 
@@ -80,6 +106,7 @@ interface Batch {
   readonly queue: Queue
   readonly records: readonly OutgoingRecord[]
   readonly bytes: Buffer
+  readonly isSubmitted: boolean
 }
 
 interface ProducerIdentity {
@@ -115,9 +142,22 @@ export class Producer {
    * for example from `KafkaClient.requireTopic`.
    */
   async send(topic: string, record: OutgoingRecord): Promise<void> {
-    this.#enqueue(topic, record)
+    if (this.#failure !== undefined) throw this.#failure
+    this.#enqueue(topic, this.#choose(topic, record), { records: [record], bytes: sizeOf(record) })
     const most = this.#options.bufferBytes ?? BUFFER_BYTES
     await this.#until(() => this.#bufferedBytes < most)
+  }
+
+  /**
+   * Stores records next to each other, all or none. Resolves with the offset of the first one when they are
+   * acknowledged. It never waits for room, so the caller must limit what it submits.
+   */
+  submit(topic: string, partition: number, records: readonly OutgoingRecord[]): Promise<number> {
+    const { clock, timeoutMs } = this.#client
+    return new Promise((resolve, reject) => {
+      const caller = { deadlineMs: clock.mono() + timeoutMs, resolve, reject }
+      this.#enqueue(topic, partition, { records, bytes: sizeOfAll(records), caller })
+    })
   }
 
   /** Resolves when all queued records are acknowledged. */
@@ -125,12 +165,10 @@ export class Producer {
     return this.#until(() => this.#bufferedBytes === 0 && this.#sending === 0)
   }
 
-  #enqueue(topic: string, record: OutgoingRecord): void {
-    if (this.#failure !== undefined) throw this.#failure
-    const queue = this.#queueFor(topic, this.#choose(topic, record))
-    const bytes = sizeOf(record)
-    queue.waiting.push({ record, bytes })
-    this.#bufferedBytes += bytes
+  #enqueue(topic: string, partition: number, entry: Entry): void {
+    const queue = this.#queueFor(topic, partition)
+    queue.waiting.push(entry)
+    this.#bufferedBytes += entry.bytes
     if (queue.isSending) return
     queue.isSending = true
     this.#sending++
@@ -170,7 +208,7 @@ export class Producer {
     try {
       while (queue.waiting.length > 0 && this.#failure === undefined) {
         const { taken, bytes } = this.#take(queue)
-        await this.#deliver(await this.#build(queue, taken))
+        if (taken.length > 0) await this.#write(queue, taken)
         this.#bufferedBytes -= bytes
         this.#wake()
       }
@@ -183,21 +221,63 @@ export class Producer {
     this.#wake()
   }
 
-  #take(queue: Queue): { taken: OutgoingRecord[]; bytes: number } {
+  #take(queue: Queue): { taken: Entry[]; bytes: number } {
     const most = this.#options.batchBytes ?? BATCH_BYTES
     let bytes = 0
-    const taken: OutgoingRecord[] = []
+    const taken: Entry[] = []
+    const nowMs = this.#client.clock.mono()
     for (let next = queue.waiting.peek(); next; next = queue.waiting.peek()) {
       if (taken.length > 0 && bytes + next.bytes > most) break
       bytes += next.bytes
-      taken.push(queue.waiting.shift()!.record)
+      queue.waiting.shift()
+      // Otherwise a long queue would wait for a lost partition once for each of its batches.
+      if (next.caller && next.caller.deadlineMs < nowMs)
+        next.caller.reject(new KafkaError('REQUEST_TIMED_OUT', `${queue.topic} takes records too slowly`))
+      else taken.push(next)
     }
     return { taken, bytes }
   }
 
-  async #build(queue: Queue, records: readonly OutgoingRecord[]): Promise<Batch> {
-    this.#identity ??= this.#identify()
-    const identity = await this.#identity
+  /**
+   * Sends entries as one batch. If the broker refuses some of its records, a bisection finds their callers.
+   */
+  async #write(queue: Queue, entries: readonly Entry[]): Promise<void> {
+    try {
+      let offset = await this.#deliver(await this.#build(queue, entries))
+      for (const { caller, records } of entries) {
+        caller?.resolve(offset)
+        if (offset >= 0) offset += records.length
+      }
+    } catch (error) {
+      if (!entries[0]!.caller) throw error
+      this.#beginEpoch(queue)
+      if (entries.length > 1 && error instanceof KafkaError && RECORD_ERRORS.has(error.error)) {
+        await this.#write(queue, entries.slice(0, entries.length >> 1))
+        await this.#write(queue, entries.slice(entries.length >> 1))
+      } else for (const { caller } of entries) caller?.reject(error)
+    }
+  }
+
+  /**
+   * Lets a partition go on after a failed batch. That batch may have been stored, so the next sequence is
+   * unknown. A new epoch begins at 0 in both cases (KIP-360).
+   */
+  #beginEpoch(queue: Queue): void {
+    const { identity } = queue
+    const hasNext = identity !== undefined && identity.producerEpoch < EPOCH_MAX
+    queue.identity = hasNext ? { ...identity, producerEpoch: identity.producerEpoch + 1 } : undefined
+    queue.nextSequence = 0
+    if (!hasNext) this.#identity = undefined
+  }
+
+  async #build(queue: Queue, entries: readonly Entry[]): Promise<Batch> {
+    if (!queue.identity) {
+      this.#identity ??= this.#identify()
+      queue.identity = await this.#identity
+    }
+    const { identity } = queue
+    const records: OutgoingRecord[] = []
+    for (const entry of entries) for (const record of entry.records) records.push(record)
     const { compression = 'none', compressionLevel } = this.#options
     const bytes = buildBatch(records, {
       compression,
@@ -206,7 +286,7 @@ export class Producer {
       isTransactional: this.#options.transaction !== undefined,
     })
     queue.nextSequence = (queue.nextSequence + records.length) % 0x8000_0000
-    return { queue, records, bytes }
+    return { queue, records, bytes, isSubmitted: entries[0]!.caller !== undefined }
   }
 
   /**
@@ -226,16 +306,16 @@ export class Producer {
     })
   }
 
-  async #deliver(batch: Batch): Promise<void> {
+  async #deliver(batch: Batch): Promise<number> {
     const { topic, partition } = batch.queue
     const pauses = this.#client.pauses()
     for (;;) {
       try {
         const baseOffset = await this.#sendOnce(batch)
         this.#options.delivered?.({ topic, partition, baseOffset, records: batch.records })
-        return
+        return baseOffset
       } catch (error) {
-        if (!this.#mayTryAgain(error) || this.#isGone(batch.queue) || !(await pauses.next())) throw error
+        if (!this.#mayTryAgain(error) || this.#isGone(batch) || !(await pauses.next())) throw error
         await this.#client.refresh([topic])
       }
     }
@@ -250,9 +330,13 @@ export class Producer {
     return error instanceof KafkaError && error.isRetriable
   }
 
-  /** Returns whether the topic was created again since, without this partition. */
-  #isGone({ topic, partition }: Queue): boolean {
+  /**
+   * Returns whether the topic was created again since, without this partition. The callers of `submit` do not
+   * wait for a deleted topic either.
+   */
+  #isGone({ queue: { topic, partition }, isSubmitted }: Batch): boolean {
     const present = this.#client.view.topics.get(topic)
+    if (isSubmitted) return present !== undefined && partition >= present.partitions.length
     const isOther = present?.errorCode === 0 && present.topicId !== this.#topics.get(topic)?.topicId
     return isOther && partition >= present.partitions.length
   }
@@ -312,6 +396,11 @@ function reasonIn(answer: {
   readonly recordErrors: readonly { readonly batchIndexErrorMessage: string | null }[]
 }): string | null {
   return answer.recordErrors[0]?.batchIndexErrorMessage ?? answer.errorMessage
+}
+
+/** Returns about how many bytes records take in a batch. */
+export function sizeOfAll(records: readonly OutgoingRecord[]): number {
+  return records.reduce((sum, record) => sum + sizeOf(record), 0)
 }
 
 function sizeOf({ key, value, headers }: OutgoingRecord): number {
