@@ -1,0 +1,292 @@
+/**
+ * Converts between records and CloudEvents 1.0: its JSON format, and its bindings for Kafka and HTTP.
+ *
+ *                     binary mode                               structured mode
+ *     Kafka           headers ce_id…, content-type; the data    content-type: application/cloudevents+json,
+ *     HTTP            headers ce-id…, percent-encoded           and one JSON object with attributes and data
+ *
+ * Invariants:
+ * - Every record is a valid event. What it lacks, or has in an invalid form, follows from its place.
+ * - Data stays bytes. `JSON.parse` only checks it, so 2⁶³−1 and 0.10 keep their digits.
+ */
+import { isUtf8 } from 'node:buffer'
+import type { BatchRecord } from '../../../protocol/record.ts'
+import type { HeaderInput } from '../../../protocol/record-writer.ts'
+
+export interface CloudEvent {
+  /** Always has `specversion`, `id`, `source` and `type`. Numbers and booleans are in their text form. */
+  readonly attributes: ReadonlyMap<string, string>
+  readonly data: Buffer | null
+}
+
+export interface RecordPlace {
+  readonly topic: string
+  readonly topicId: string
+  readonly partition: number
+}
+
+/** Says why the input of a client is no CloudEvent. The message names the attribute. */
+export class InvalidEvent extends Error {
+  override name = 'InvalidEvent'
+}
+
+export const STRUCTURED_TYPE = 'application/cloudevents+json'
+export const BATCH_TYPE = 'application/cloudevents-batch+json'
+
+const REQUIRED = ['specversion', 'id', 'source', 'type']
+const ATTRIBUTES_MAX = 100
+const NAME = /^[a-z\d]{1,255}$/
+const FORBIDDEN = /[\p{Control}\p{Surrogate}\p{Noncharacter_Code_Point}]/u
+const TIME =
+  /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])T([01]\d|2[0-3]):[0-5]\d:([0-5]\d|60)(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$/i
+const MEDIA_TYPE = /^[\w!#$&^.+-]+\/[\w!#$&^.+-]+( *;[ -~]*)?(?<! )$/
+const JSON_TYPE = /^[^;]*[/+]json *(;|$)/i
+const TEXT_TYPE = /^(text\/|[^;]*[/+](xml|x-www-form-urlencoded) *(;|$))/i
+const ENVELOPE_TYPE = /^application\/cloudevents/i
+const BASE64 = /^[A-Za-z\d+/]*={0,2}$/
+/** The last millisecond of the year 9999, after which RFC 3339 has no time. */
+const TIME_MS_MAX = 253_402_300_799_999
+
+/** Returns the event that a record is. Never throws. */
+export function eventOf({ topic, topicId, partition }: RecordPlace, record: BatchRecord): CloudEvent {
+  const { attributes, data } = unwrap(record)
+  const fill = (name: string, value: string) => attributes.has(name) || attributes.set(name, value)
+  const { key, offset, timestamp } = record
+  if (!attributes.has('id') && timestamp >= 0 && timestamp <= TIME_MS_MAX)
+    fill('time', new Date(timestamp).toISOString())
+  fill('specversion', '1.0')
+  fill('id', `${topicId}-${partition}-${offset}`)
+  fill('source', `/topics/${topic}`)
+  fill('type', 'loggerhead.record')
+  if (key?.length) {
+    const text = textOf(key)
+    if (text !== undefined && !FORBIDDEN.test(text)) fill('partitionkey', text)
+    else fill('partitionkeybase64', key.toString('base64'))
+  }
+  return { attributes, data }
+}
+
+/** Returns the valid attributes of a record in either mode, and its data. */
+function unwrap({ headers, value }: BatchRecord): { attributes: Map<string, string>; data: Buffer | null } {
+  const attributes = new Map<string, string>()
+  for (const header of headers) {
+    const key = header.key.toString('latin1')
+    const isType = key.toLowerCase() === 'content-type'
+    if (!isType && !(key.startsWith('ce_') && attributes.size < ATTRIBUTES_MAX)) continue
+    const name = isType ? 'datacontenttype' : key.slice(3)
+    const text = header.value && textOf(header.value)
+    if (typeof text === 'string' && !faultOf(name, text)) attributes.set(name, text)
+  }
+  if (!isEnvelope(attributes.get('datacontenttype'))) return { attributes, data: value }
+  try {
+    return parseStructured(value ?? Buffer.alloc(0))
+  } catch {
+    attributes.delete('datacontenttype')
+    return { attributes, data: value }
+  }
+}
+
+/**
+ * Returns an event as a record in binary mode. An event without data would be a tombstone there, and one
+ * whose data is an event would be taken for that. These two get the structured mode.
+ */
+export function recordOf(event: CloudEvent): { key: Buffer | null; value: Buffer; headers: HeaderInput[] } {
+  const { attributes, data } = event
+  const keyText = attributes.get('partitionkey')
+  const key = keyText === undefined ? null : Buffer.from(keyText)
+  if (data === null || isEnvelope(attributes.get('datacontenttype'))) {
+    const headers = [{ key: 'content-type', value: STRUCTURED_TYPE }]
+    return { key, value: Buffer.from(structuredOf(event)), headers }
+  }
+  const headers = Array.from(attributes, ([name, value]) => ({
+    key: name === 'datacontenttype' ? 'content-type' : `ce_${name}`,
+    value,
+  }))
+  return { key, value: data, headers }
+}
+
+/** Returns an event in the JSON format, on one line. */
+export function structuredOf({ attributes, data }: CloudEvent): string {
+  let members = ''
+  for (const [name, value] of attributes) members += `,"${name}":${JSON.stringify(value)}`
+  if (data !== null) members += `,${dataMembersOf(data, attributes.get('datacontenttype'))}`
+  return `{${members.slice(1)}}`
+}
+
+function dataMembersOf(data: Buffer, type: string | undefined): string {
+  const text = type === undefined || JSON_TYPE.test(type) || TEXT_TYPE.test(type) ? textOf(data) : undefined
+  if (text !== undefined) {
+    const isMeantAsJson = type === undefined || JSON_TYPE.test(type)
+    // In valid JSON, a line break can only be white space.
+    if (isMeantAsJson && isJson(text)) return `"data":${text.replace(/[\r\n]+/g, '')}`
+    if (type === undefined) return `"datacontenttype":"text/plain","data":${JSON.stringify(text)}`
+    if (!isMeantAsJson) return `"data":${JSON.stringify(text)}`
+  }
+  return `"data_base64":"${data.toString('base64')}"`
+}
+
+/** Returns the headers of an HTTP message in binary mode. Its body is the event's data. */
+export function binaryHeadersOf(event: CloudEvent): Record<string, string> {
+  const headers: Record<string, string> = {}
+  for (const [name, value] of event.attributes)
+    if (name !== 'datacontenttype') headers[`ce-${name}`] = value.replace(/[^!#$&-~]+/g, encodeURIComponent)
+  const type = contentTypeOf(event)
+  if (type !== undefined) headers['content-type'] = type
+  return headers
+}
+
+/** Returns the content type of a body that is the event's data. If the event names none, the data decides. */
+export function contentTypeOf({ attributes, data }: CloudEvent): string | undefined {
+  const type = attributes.get('datacontenttype')
+  if (type !== undefined) return isEnvelope(type) ? 'application/octet-stream' : type
+  if (data === null) return undefined
+  const text = textOf(data)
+  if (text === undefined) return 'application/octet-stream'
+  return isJson(text) ? 'application/json' : 'text/plain; charset=utf-8'
+}
+
+/** Reads an HTTP message in binary mode. Values are bytes as Latin-1. Throws `InvalidEvent`. */
+export function parseBinary(headers: Iterable<readonly [string, string]>, body: Buffer): CloudEvent {
+  const attributes = new Map<string, string>()
+  for (const [header, value] of headers) {
+    if (header === 'ce-datacontenttype') throw new InvalidEvent(`${header} must be sent as content-type`)
+    if (header === 'content-type') add(attributes, 'datacontenttype', value)
+    else if (header.startsWith('ce-')) add(attributes, header.slice(3), decodeHeader(header, value))
+  }
+  return { attributes: requireComplete(attributes), data: body.length > 0 ? body : null }
+}
+
+/** Some SDKs encode nothing, so a percent sign without two hexadecimal digits stands for itself. */
+function decodeHeader(header: string, value: string): string {
+  const unquoted = /^".*"$/.test(value) ? value.slice(1, -1).replace(/\\(.)/g, '$1') : value
+  const bytes = unquoted.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)))
+  const text = textOf(Buffer.from(bytes, 'latin1'))
+  if (text === undefined) throw new InvalidEvent(`${header} must be percent-encoded UTF-8`)
+  return text
+}
+
+/** Reads an event in the JSON format. Throws `InvalidEvent`. */
+export function parseStructured(bytes: Buffer): { attributes: Map<string, string>; data: Buffer | null } {
+  const text = textOf(bytes)
+  if (text === undefined || !text.trimStart().startsWith('{') || !isJson(text))
+    throw new InvalidEvent('an event must be a JSON object in UTF-8')
+  const attributes = new Map<string, string>()
+  const payloads = new Map<string, string>()
+  const parts = splitJson(text)
+  for (const quoted of parts) {
+    const name: string = JSON.parse(quoted)
+    const json = parts.next().value!
+    if (name === 'data' || (name === 'data_base64' && json !== 'null')) payloads.set(name, json)
+    else if (json !== 'null') add(attributes, name, attributeOf(name, json))
+  }
+  return { attributes: requireComplete(attributes), data: dataOf(payloads, attributes) }
+}
+
+function attributeOf(name: string, json: string): string {
+  if (json.startsWith('"')) return JSON.parse(json)
+  const isCore = REQUIRED.includes(name) || name === 'subject'
+  const isInteger = /^-?\d+$/.test(json) && Number(json) === (Number(json) | 0)
+  if (!isCore && (isInteger || json === 'true' || json === 'false')) return json
+  throw new InvalidEvent(`${shown(name)} must be a string${isCore ? '' : ', a boolean or a 32-bit integer'}`)
+}
+
+function dataOf(payloads: ReadonlyMap<string, string>, attributes: Map<string, string>): Buffer | null {
+  const [json, encoded] = [payloads.get('data'), payloads.get('data_base64')]
+  if (encoded !== undefined) {
+    if (json !== undefined && json !== 'null')
+      throw new InvalidEvent('data and data_base64 exclude each other')
+    const text: unknown = JSON.parse(encoded)
+    if (typeof text === 'string' && text.length % 4 === 0 && BASE64.test(text))
+      return Buffer.from(text, 'base64')
+    throw new InvalidEvent('data_base64 must be a string in base64, with padding')
+  }
+  if (json === undefined) return null
+  // Only the JSON format implies this type, so other formats must state it.
+  if (!attributes.has('datacontenttype')) attributes.set('datacontenttype', 'application/json')
+  if (JSON_TYPE.test(attributes.get('datacontenttype')!)) return Buffer.from(json)
+  return json === 'null' ? null : Buffer.from(json.startsWith('"') ? JSON.parse(json) : json)
+}
+
+/** Yields the events of a batch one by one, so that the caller can pause. Throws `InvalidEvent`. */
+export function* parseBatch(bytes: Buffer): Generator<CloudEvent, void> {
+  const text = textOf(bytes)?.trim()
+  if (!text?.startsWith('[') || !text.endsWith(']'))
+    throw new InvalidEvent('a batch must be a JSON array in UTF-8')
+  for (const element of splitJson(text)) yield parseStructured(Buffer.from(element))
+}
+
+/**
+ * Yields the elements of an array, or the names and values of an object, as they were written. If the text is
+ * no valid JSON, then neither is one of the parts.
+ */
+function* splitJson(json: string): Generator<string, undefined> {
+  const text = json.trim()
+  const end = text.length - 1
+  let [start, depth, isInString] = [1, 0, false]
+  for (let at = 1; at < end; at++) {
+    const character = text[at]
+    if (character === '"') isInString = !isInString
+    else if (isInString) at += character === '\\' ? 1 : 0
+    else if (character === '{' || character === '[') depth++
+    else if (character === '}' || character === ']') depth--
+    else if (depth === 0 && (character === ',' || (character === ':' && text[0] === '{'))) {
+      yield text.slice(start, at).trim()
+      start = at + 1
+    }
+  }
+  const last = text.slice(start, end).trim()
+  if (start > 1 || last !== '') yield last
+}
+
+function add(attributes: Map<string, string>, name: string, value: string): void {
+  const fault = attributes.has(name) ? 'must occur only once' : faultOf(name, value)
+  if (fault) throw new InvalidEvent(`${shown(name)} ${fault}`)
+  if (attributes.set(name, value).size > ATTRIBUTES_MAX)
+    throw new InvalidEvent(`an event may have at most ${ATTRIBUTES_MAX} attributes`)
+}
+
+function requireComplete(attributes: Map<string, string>): Map<string, string> {
+  const missing = REQUIRED.find(name => !attributes.has(name))
+  if (missing) throw new InvalidEvent(`${missing} is missing`)
+  return attributes
+}
+
+/** Returns what is wrong with an attribute, if anything. */
+function faultOf(name: string, value: string): string | undefined {
+  if (!NAME.test(name) || name === 'data') return 'is no name for an attribute: use a to z and 0 to 9'
+  if (FORBIDDEN.test(value)) return 'must have no control characters'
+  if (name === 'specversion' && value !== '1.0') return 'must be 1.0'
+  if (name === 'time' && !isTime(value)) return 'must be a time such as 2030-01-31T12:00:00Z'
+  if (name === 'datacontenttype' && !MEDIA_TYPE.test(value)) return 'must be a media type such as text/plain'
+  if (name === 'dataschema' && !/^[a-z][a-z\d+.-]*:/i.test(value)) return 'must be an absolute URI'
+  return value === '' && (REQUIRED.includes(name) || name === 'subject') ? 'must not be empty' : undefined
+}
+
+function isTime(text: string): boolean {
+  // A day that its month lacks becomes one of the next month.
+  return TIME.test(text) && new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10))
+}
+
+/** Returns whether a content type announces events, and not the data of one. */
+export function isEnvelope(type: string | undefined): boolean {
+  return type !== undefined && ENVELOPE_TYPE.test(type)
+}
+
+function isJson(text: string): boolean {
+  // An exception is expensive, and most other texts show themselves at once.
+  if (!/^\s*[[{"\dtfn-]/.test(text)) return false
+  try {
+    JSON.parse(text)
+    return true
+  } catch {
+    return false
+  }
+}
+
+function textOf(bytes: Buffer): string | undefined {
+  return isUtf8(bytes) ? bytes.toString() : undefined
+}
+
+function shown(name: string): string {
+  return NAME.test(name) ? name : JSON.stringify(name.slice(0, 40))
+}
