@@ -51,6 +51,8 @@ export function serviceHostOf(
       isGranted(askingOf(context, principal), operation, type, name),
     allows: (principal, operation, { type, name }) =>
       isAllowed(askingOf(context, principal), operation, type, name),
+    findTopic: topic => context.cluster.metadata.findTopic(topic),
+    checkBatch: (topic, batch) => context.cluster.partitions.check(topic, batch),
     client: principal => broker.clientFor(principal, { clientId: name }),
     machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
       context.machines.of(topic.name, partition) as Promise<Machine>,

@@ -27,6 +27,7 @@ import type { SchemaRules } from '../broker/settings/topics/schema-settings.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import type { PeerTraffic } from '../cluster/links/peer-links.ts'
 import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
+import type { TopicImage } from '../cluster/metadata/metadata.ts'
 import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { SchemaSource } from '../schemas/format.ts'
@@ -172,6 +173,12 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   authorize(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
   /** Like `authorize`, but logs nothing. What a list hides from its reader is no refusal. */
   allows(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
+  /** Returns a topic as this broker knows it now. It checks no rights, so the service must. */
+  findTopic(name: string): TopicImage | undefined
+  /**
+   * Rejects as Produce would if a topic's settings refuse a batch, but stores nothing and checks no rights.
+   */
+  checkBatch(topic: string, batch: Buffer): Promise<void>
   /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
   client(principal: Principal): Promise<KafkaClient>
   /**
@@ -254,4 +261,4 @@ export interface Member {
   readonly peerEndpoints: readonly Endpoint[] | undefined
 }
 
-export type { MemberChange }
+export type { MemberChange, TopicImage }

@@ -16,7 +16,9 @@ import type { Clock } from '../../base/clock.ts'
 import { isSystemError } from '../../base/disk.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { Subscribers } from '../../base/subscribers.ts'
+import { INFLATE_LIMITS } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { checkBatch } from '../../protocol/record-batch-check.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { takeAbsentOffline } from '../../storage/directory/offline-log.ts'
@@ -311,6 +313,15 @@ export class Partitions {
       this.#traffic.delete(topic.name)
       await Promise.all(topic.partitions.map((_, index) => this.#removeLog(topic, index, partitions[index])))
     })
+  }
+
+  /**
+   * Rejects as an append would if a topic refuses an uncompressed batch. It needs no replica of the topic.
+   */
+  async check(topic: string, batch: Buffer): Promise<void> {
+    const { rules } = this.#settingsOf(topic)
+    checkBatch(batch, 0, batch.length, rules)
+    await this.#validator.validate(batch, rules, INFLATE_LIMITS, this.#clock.wall())
   }
 
   /** Applies the current settings of a topic to its open partitions. */

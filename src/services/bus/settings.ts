@@ -1,9 +1,13 @@
 /** The settings of the event bus. Like `definition`, this file is loaded by every start. */
 import { ipPrefixOf } from '../../base/ip-address.ts'
-import { list, type Setting } from '../../broker/settings/setting.ts'
+import { int, list, type Setting } from '../../broker/settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {
+  'loggerhead.events.buffer.bytes.max': int(64 << 20, {
+    min: 1,
+    doc: 'Maximum size of the records that the event bus has taken and that are not committed yet. One user gets at most half of what the others leave. Further requests get status 503.',
+  }),
   'loggerhead.events.listeners': endpoints('', {
     devPort: 8082,
     doc:
