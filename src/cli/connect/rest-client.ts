@@ -6,8 +6,9 @@
  * - The login of a profile goes only to the servers of that profile.
  * - The default URL counts only with the default broker. Another cluster has other schemas and subscriptions.
  */
-import { sendRequest } from '../../base/node/http/http-client.ts'
+import { HttpClient } from '../../base/http-client/http-client.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
+import { NodeNetwork } from '../../base/node/node-network.ts'
 import { type TlsClient, TlsError } from '../../base/tls.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { chooseProfile, settingsFor } from '../profiles/chosen-profile.ts'
@@ -35,6 +36,8 @@ interface RestResponse {
 
 const DEFAULT_BROKER = /^(?:localhost|127\.0\.0\.1|\[::1\]):9092(?:,|$)/
 const NOT_CONNECTED = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(?:HOST|NET)UNREACH)$/
+/** A connection is kept only for a request that follows at once, because it delays the end of the command. */
+const IDLE_MS = 5
 
 export async function restSettingsFor(
   server: RestServer,
@@ -85,31 +88,39 @@ export class RestClient {
   readonly #server: RestServer
   readonly #mediaType: string
   readonly #options: RestOptions
+  readonly #http: HttpClient
   #urls: readonly URL[]
 
   constructor(server: RestServer, mediaType: string, options: RestOptions) {
     this.#server = server
     this.#mediaType = mediaType
     this.#options = options
+    this.#http = new HttpClient({
+      network: new NodeNetwork(),
+      clock: new NodeClock(),
+      tls: options.tls,
+      bodyBytesMax: Number.POSITIVE_INFINITY,
+      idleMs: IDLE_MS,
+    })
     this.#urls = options.urls
   }
 
   /** Returns the response, whatever its status is. Rejects with an `InputError` if there is none. */
   async exchange(method: string, path: string, request?: object): Promise<RestResponse> {
-    const { timeoutMs, tls, authorization } = this.#options
-    const headers = {
+    const { timeoutMs, authorization } = this.#options
+    const headers = Object.entries({
       accept: this.#mediaType,
       'content-type': this.#mediaType,
       ...(authorization && { authorization }),
-    }
-    const common = { method, headers, body: request && JSON.stringify(request), timeoutMs, tls }
+    })
+    const common = { method, headers, body: Buffer.from(request ? JSON.stringify(request) : '') }
     for (let urls = this.#urls; ; urls = urls.slice(1)) {
       const url = urls[0]!
       try {
         const fullPath = url.pathname.replace(/\/$/, '') + path
-        const { status, body } = await sendRequest(url, { ...common, path: fullPath })
+        const { status, body } = await this.#http.send({ ...common, url, path: fullPath }, timeoutMs)
         this.#urls = [...new Set([url, ...this.#urls])]
-        return { origin: url.origin, status, result: parseJson(body) }
+        return { origin: url.origin, status, result: parseJson(String(body)) }
       } catch (error) {
         const { code = '' } = error as NodeJS.ErrnoException
         if (urls.length === 1 || !NOT_CONNECTED.test(code))
@@ -153,7 +164,7 @@ function unreachable(server: RestServer, { origin }: URL, error: NodeJS.ErrnoExc
   const other = `set another address with ${server.flag} or ${server.variable}`
   if (error instanceof TlsError)
     return failure(error.message, 'check the URL, --tls-ca, --tls-cert and --tls-key')
-  if (error.code === 'ETIMEDOUT') return failure(error.message, 'wait longer with --timeout')
+  if (error.code === 'ETIMEDOUT') return failure('it does not answer', 'wait longer with --timeout')
   if (error.code !== 'ECONNREFUSED') return failure(error.message, other)
   return failure('connection refused', server.hint ? `${server.hint}. Otherwise, ${other}` : other)
 }
