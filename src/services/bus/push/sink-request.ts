@@ -1,0 +1,74 @@
+/**
+ * Builds the signed request that carries an event to a sink.
+ *
+ *     format       body                       attributes
+ *     structured   the event as JSON          in the body, and so signed
+ *     binary       the data of the event      in `ce-` headers, which the signature does not cover
+ *     raw          the data of the event      left out
+ */
+import { isValidHeader } from '../../../base/http-client/http-client.ts'
+import {
+  binaryHeadersOf,
+  type CloudEvent,
+  contentTypeOf,
+  STRUCTURED_TYPE,
+  structuredOf,
+} from '../events/cloud-event.ts'
+import type { SinkRequest } from './sender.ts'
+import { signatureOf } from './signature.ts'
+
+const HEADERS_MAX = 32
+const HEADER_BYTES_MAX = 8 << 10
+/**
+ * With one of these, a subscription could choose another host at the sink's address, hide a second request in
+ * the body, let a proxy drop the mark of a webhook, or contradict the event.
+ */
+const RESERVED_HEADER =
+  /^(?:host|connection|keep-alive|upgrade|expect|te|trailer|transfer-encoding|(?:content|proxy|ce|webhook|loggerhead)-.*)$/i
+const NO_BYTES = Buffer.alloc(0)
+
+export interface SinkTarget {
+  readonly sink: URL
+  readonly format: 'structured' | 'binary' | 'raw'
+  readonly headers: Readonly<Record<string, string>> | undefined
+  /** There are two after a rotation. */
+  readonly secrets: readonly string[]
+}
+
+/** Returns the request for one attempt. Each attempt needs its own, because the time is signed. */
+export function sinkRequestOf(target: SinkTarget, id: string, event: CloudEvent, nowMs: number): SinkRequest {
+  const { sink, format, secrets } = target
+  const body = format === 'structured' ? Buffer.from(structuredOf(event)) : (event.data ?? NO_BYTES)
+  const seconds = Math.floor(nowMs / 1_000)
+  const headers = Object.entries(target.headers ?? {})
+  if (!headers.some(([name]) => name.toLowerCase() === 'user-agent'))
+    headers.push(['user-agent', 'Loggerhead'])
+  headers.push(
+    ...headersOf(event, format),
+    ['webhook-id', id],
+    ['webhook-timestamp', String(seconds)],
+    ['webhook-signature', signatureOf(secrets, id, seconds, body)],
+  )
+  return { url: sink, headers, body }
+}
+
+function headersOf(event: CloudEvent, format: SinkTarget['format']): [string, string][] {
+  if (format === 'binary') return Object.entries(binaryHeadersOf(event))
+  const type = format === 'raw' ? contentTypeOf(event) : `${STRUCTURED_TYPE}; charset=utf-8`
+  return type === undefined ? [] : [['content-type', type]]
+}
+
+/** Returns why a subscription cannot have these headers, or undefined. The text shows no value. */
+export function headersProblemOf(headers: Readonly<Record<string, string>>): string | undefined {
+  const all = Object.entries(headers)
+  if (all.length > HEADERS_MAX || all.flat().join('').length > HEADER_BYTES_MAX)
+    return `there may be at most ${HEADERS_MAX} headers, with ${HEADER_BYTES_MAX} characters together`
+  for (const [name, value] of all) {
+    const shown = JSON.stringify(name.slice(0, 40))
+    if (!isValidHeader(name, '')) return `${shown} is no name of a header`
+    if (!isValidHeader(name, value))
+      return `the header ${shown} may have only printable characters of Latin-1`
+    if (RESERVED_HEADER.test(name)) return `only the broker may set the header ${shown}`
+  }
+  return undefined
+}
