@@ -49,7 +49,8 @@ export function readFetched(
   for (const at of batch.batchPositions(bytes)) {
     try {
       requireWhole(bytes, at)
-      if (open.admits(bytes, at)) records.push(...readBatch(bytes, at, fromOffset))
+      // A batch may have more records than a call takes arguments.
+      if (open.admits(bytes, at)) for (const record of readBatch(bytes, at, fromOffset)) records.push(record)
     } catch (error) {
       failure = unreadable(bytes, at, error)
       break

@@ -222,7 +222,11 @@ export class Reader {
     const found = readFetched(part.records ?? Buffer.alloc(0), before, part.abortedTransactions ?? [])
     const records = found.records.filter(({ offset }) => offset < endOffset)
     progress.offset = found.nextOffset
-    if (progress.offset >= endOffset) this.#progress.delete(keyOf(progress))
+    if (progress.offset === before && before < endOffset) return undefined
+    // A broker fills a response in the order of the request. So a busy partition must go last, or others
+    // starve.
+    this.#progress.delete(keyOf(progress))
+    if (progress.offset < endOffset) this.#progress.set(keyOf(progress), progress)
     if (progress.offset === before) return undefined
     return {
       topic,

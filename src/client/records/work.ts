@@ -116,7 +116,7 @@ export function importRecords(
   return records
 }
 
-/** Returns the result of each CEL expression for the first events, at least for one. An error is undefined. */
+/** Returns the result of each CEL expression for at least the first event. An error is undefined. */
 export async function matchEvents(
   job: {
     expressions: readonly string[]
