@@ -113,6 +113,8 @@ export interface Http1Limits {
   readonly requestMs: number
 }
 
+export const HTTP1_CONNECTIONS_MAX = 1_000
+
 /** The procedures of gRPC, of which there may be none, and the limits for all clients with HTTP/2. */
 export interface Http2Options {
   readonly methods: RpcMethods

@@ -8,7 +8,7 @@
  */
 
 import { hasCode } from '../base/disk.ts'
-import type { HttpHandler, HttpServer, ServeOptions } from '../base/http.ts'
+import { HTTP1_CONNECTIONS_MAX, type HttpHandler, type HttpServer, type ServeOptions } from '../base/http.ts'
 import { listenOnAll } from '../base/listen-on-all.ts'
 import type { Address, Listener } from '../base/network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../base/rpc.ts'
@@ -78,8 +78,10 @@ export function openPort(
   const isMonitoringPath = (path: string) =>
     path === '/metrics' ? port.servesMetrics === true : port.healthPaths?.test(path) === true
   const setting = port.originsSetting
+  const streams = port.streamsSetting === undefined ? 0 : (config.anyValue(port.streamsSetting) as number)
   return bindPort(context, port, textsOf(port, config), {
     admit: limiter.admitTo(port.name),
+    http1: { connectionsMax: HTTP1_CONNECTIONS_MAX + streams },
     handler: refuseCrossSite(handler, {
       hostNames,
       needsLogin: async () => (await load()).needsLogin?.() ?? false,

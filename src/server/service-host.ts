@@ -4,6 +4,7 @@ import type { Address } from '../base/network.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { askingOf, isAllowed, isGranted } from '../broker/requests/access.ts'
+import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
@@ -53,6 +54,11 @@ export function serviceHostOf(
       isAllowed(askingOf(context, principal), operation, type, name),
     findTopic: topic => context.cluster.metadata.findTopic(topic),
     checkBatch: (topic, batch) => context.cluster.partitions.check(topic, batch),
+    chargeFetch: ({ user }, bytes) =>
+      context.throttle.copied(
+        { clientId: name, session: { user, listenerName: SERVICE_LISTENER, mute() {} } },
+        bytes,
+      ),
     client: principal => broker.clientFor(principal, { clientId: name }),
     machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
       context.machines.of(topic.name, partition) as Promise<Machine>,

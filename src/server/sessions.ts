@@ -2,10 +2,14 @@
  * Lets the users of a page log in once, with a token in place of their password. No broker stores a session;
  * see `security/signed-login`.
  *
+ * A ticket is such a token for one subject, with its lifetime in front. The cluster's secret signs the
+ * tickets of users without a password.
+ *
  * Invariant: a token counts only where its password would count now.
  */
 import { HttpError } from '../base/http.ts'
-import type { BrokerContext } from '../broker/context.ts'
+import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
+import type { Principal } from '../security/authorizer.ts'
 import { findCredential } from '../security/password-logins.ts'
 import { readLogin, signLogin } from '../security/signed-login.ts'
 import { json } from '../services/router.ts'
@@ -17,6 +21,9 @@ import {
   listenersOf,
   requirePassword,
 } from './authentication.ts'
+
+const SECRET = 'loggerhead.cluster.secret'
+const NO_KEYS = { salt: Buffer.alloc(0), serverKey: Buffer.alloc(0), iterations: 0 }
 
 export function sessionsOf(service: string, broker: Authenticator & { context: BrokerContext }): Sessions {
   const { context, jaas } = broker
@@ -30,7 +37,43 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     return { configured, signer: credential && { purpose, credential, nowMs: context.clock.wall() } }
   }
 
+  async function ticketSigner({ user, host }: Principal, subject: string, lifetimeMs: number) {
+    const { withTokens, withCertificates } = listenersOf(host, context)
+    const secret = withTokens.length + withCertificates.length > 0 && context.config.value(SECRET)
+    const credential =
+      (await accountOf(user, host))?.signer?.credential ??
+      (secret && { ...NO_KEYS, storedKey: Buffer.from(secret) })
+    const nowMs = context.clock.wall()
+    return (
+      credential && {
+        purpose: `ticket of the service ${service} ${lifetimeMs} ${subject}`,
+        credential,
+        nowMs,
+      }
+    )
+  }
+
   return {
+    async issueTicket(principal, subject, lifetimeMs) {
+      if (listenersOf(principal.host, context).isOpen) return 'anonymous'
+      const signer = await ticketSigner(principal, subject, lifetimeMs)
+      if (signer) return `${lifetimeMs}.${signLogin(principal.user, signer)}`
+      const error = `a user without a password gets tickets only if ${SECRET} is set`
+      throw new HttpError(json(403, { error }))
+    },
+
+    async redeemTicket(ticket, subject, host) {
+      if (listenersOf(host, context).isOpen) return { user: ANONYMOUS, host }
+      const [, lifetimeMs, token = ''] = /^(\d{1,10})\.(.*)$/.exec(ticket) ?? []
+      const login = readLogin(token)
+      const signer = login && (await ticketSigner({ user: login.user, host }, subject, Number(lifetimeMs)))
+      if (login && signer && login.isValid(signer, Number(lifetimeMs))) return { user: login.user, host }
+      // Without a challenge, a browser does not ask its user for a password.
+      throw new HttpError(
+        json(401, { error: `the ticket has expired, or is not for ${subject}: get a new one` }),
+      )
+    },
+
     methodsFor(clientHost) {
       const { withPasswords, withTokens } = listenersOf(clientHost, context)
       return { takesPasswords: withPasswords.length > 0, takesTokens: withTokens.length > 0 }

@@ -26,6 +26,8 @@ export interface PortDescription {
   readonly advertisedSetting?: string
   /** The setting with the origins of the web pages that may use the port. Without it, none may. */
   readonly originsSetting?: string
+  /** The setting with the number of endless responses. The port takes as many connections more. */
+  readonly streamsSetting?: string
   /** The distance between the ports of the brokers on one machine. The default is 1. */
   readonly localStep?: number
   /** The name, in lower case, under which brokers tell each other their endpoints; see `Membership`. */

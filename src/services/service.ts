@@ -179,6 +179,11 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * Rejects as Produce would if a topic's settings refuse a batch, but stores nothing and checks no rights.
    */
   checkBatch(topic: string, batch: Buffer): Promise<void>
+  /**
+   * Counts bytes towards a user's `consumer_byte_rate`, because the service has fetched them once and sent
+   * them several times. Returns the time in milliseconds for which it must send that user no more.
+   */
+  chargeFetch(principal: Principal, bytes: number): number
   /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
   client(principal: Principal): Promise<KafkaClient>
   /**
@@ -222,6 +227,13 @@ export interface Sessions {
   open(login: { user: string; password: string }, clientHost: string): Promise<string>
   /** Like `ServiceHost.authenticate`, but also accepts such a token until it is `lifetimeMs` old. */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, lifetimeMs: number): Promise<Caller>
+  /**
+   * Returns a token that a caller may pass on, and that proves its name for one subject only. It ends with
+   * the user's password. Throws an `HttpError` with status 403 if the brokers share no secret to sign it.
+   */
+  issueTicket(principal: Principal, subject: string, lifetimeMs: number): Promise<string>
+  /** Returns the principal for the holder of a ticket. Throws an `HttpError` with status 401. */
+  redeemTicket(ticket: string, subject: string, clientHost: string): Promise<Principal>
 }
 
 /** The brokers of the cluster. */

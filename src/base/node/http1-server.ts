@@ -11,7 +11,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { subjectNameOf } from '../certificates/subject-name.ts'
 import { type Clock, TurnBudget } from '../clock.ts'
-import type { Http1Limits, HttpHandler, HttpResponse } from '../http.ts'
+import { HTTP1_CONNECTIONS_MAX, type Http1Limits, type HttpHandler, type HttpResponse } from '../http.ts'
 import { type BodySink, bodyOf, type Reply, replyOf, responseTo, streamBody } from '../http-exchange.ts'
 import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
@@ -41,7 +41,7 @@ const HEADER_BYTES_MAX = 16 << 10
 /** Size of the slices in which pieces are written. A client that takes one has made progress. */
 const SLICE_BYTES = 128 << 10
 const LIMITS: Http1ServerLimits = {
-  connectionsMax: 1_000,
+  connectionsMax: HTTP1_CONNECTIONS_MAX,
   bodiesBytesMax: 64 << 20,
   requestMs: 30_000,
   stalledMs: 75_000, // longer than the usual interval between two requests for metrics

@@ -140,6 +140,24 @@ export class Throttle {
     return this.#mute(caller, 'fetch', delayMs)
   }
 
+  /**
+   * Counts the bytes of further copies that a service has sent of a fetch, and returns how long it must wait.
+   */
+  copied(caller: Caller, bytes: number): number {
+    const found = this.#find(QuotaKey.CONSUMER_BYTE_RATE, caller)
+    if (!found) return 0
+    const account = this.#fetched.of(found.account)
+    if (bytes > 0) {
+      account.record(bytes, this.#now)
+      account.extendWait(
+        this.#count('fetch', account.delayMs(found.limit, this.#now)),
+        found.limit,
+        this.#now,
+      )
+    }
+    return account.waitMs(found.limit, this.#now)
+  }
+
   /** Whether any client has a quota on request time. */
   get countsTime(): boolean {
     return this.#limits.has(QuotaKey.REQUEST_PERCENTAGE)

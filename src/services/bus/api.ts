@@ -5,7 +5,7 @@
  */
 import type { HttpRequest, HttpResponse } from '../../base/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { refusal, responseToFailure } from '../api/failure.ts'
+import { failureOf, refusal, responseToFailure } from '../api/failure.ts'
 import { checkInput, readJson, readQuery } from '../api/input.ts'
 import { type Routes, routeFinder } from '../router.ts'
 import type { Bus } from './core/context.ts'
@@ -26,8 +26,10 @@ export class Api {
   async serve(request: HttpRequest, given?: Principal): Promise<HttpResponse> {
     const bus = this.#bus
     const { host } = bus
+    let route: Route | undefined
     try {
-      const { handler: route, parameters } = this.#routeOf(request)
+      const { handler, parameters } = this.#routeOf(request)
+      route = handler
       const principal = given ?? (await (route.authenticate?.(request, bus) ?? host.authenticate(request)))
       const input = checkInput({ ...readQuery(request.url, route.input), ...parameters }, route.input)
       const body = route.body && checkInput(await readJson(request, host.turnBudget), route.body)
@@ -35,7 +37,7 @@ export class Api {
     } catch (error) {
       // A client that has gone makes its handler fail in many ways, and none of them is a bug.
       if (request.signal.aborted) throw error
-      return responseToFailure(error, host)
+      return route?.respondToFailure?.(failureOf(error, host), request, bus) ?? responseToFailure(error, host)
     }
   }
 

@@ -14,6 +14,7 @@ export const eventBus = {
     title: 'the event bus',
     setting: 'loggerhead.events.listeners',
     originsSetting: 'loggerhead.events.origins',
+    streamsSetting: 'loggerhead.events.streams.max',
     localStep: 100,
     contents: 'events',
     clients: 'events over HTTP',

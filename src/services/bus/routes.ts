@@ -2,11 +2,12 @@
 import type { Routes } from '../router.ts'
 import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
+import { streamRoutes } from './http/stream-routes.ts'
 import { clusterAddresses } from './push/sender.ts'
 
 export const ROUTES: Routes<Route> = {
   // publish
-  // streams
+  ...streamRoutes,
   // queues
   // subscriptions
   // mirrors

@@ -22,6 +22,10 @@ export const settings = {
     },
     doc: 'The web sites whose pages may use the event bus (CORS). Without logins, such a page can read and write all topics. * allows every site.',
   }),
+  'loggerhead.events.streams.max': int(10_000, {
+    min: 0,
+    doc: 'Maximum number of streams of Server-Sent Events on this broker. A browser above it tries again.',
+  }),
   'loggerhead.push.allowed.networks': networks(
     'Ranges in which sinks may be, besides the public addresses. --dev and embedded brokers also allow loopback and private ones. ' +
       'No range opens link-local addresses, or the ports of the cluster.',

@@ -5,6 +5,7 @@
 import type * as v from 'valibot'
 import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
 import type { Principal } from '../../../security/authorizer.ts'
+import type { Failure } from '../../api/failure.ts'
 import type { Bus, Host } from './context.ts'
 
 /** One request, after its checks. */
@@ -29,6 +30,12 @@ export interface Route<Input = unknown, Body = unknown> {
   >
   /** Takes the place of `host.authenticate`, for a route that is public or accepts a ticket. */
   authenticate?(request: HttpRequest, bus: Bus): Promise<Principal>
+  /** Returns the response for a client that would misread the usual one to a failure. */
+  respondToFailure?(
+    failure: Failure & { status: number },
+    request: HttpRequest,
+    bus: Bus,
+  ): HttpResponse | undefined
   /** May throw a `refusal` or a `KafkaError`. It must check the rights that its Kafka client does not. */
   serve(input: Input, call: Call, body: Body): Promise<HttpResponse>
 }

@@ -1,0 +1,168 @@
+/**
+ * Reads the end of a topic once for all streams of one user, and keeps the newest events in a window:
+ *
+ *     reader ─► pending ─► window: chunk 7 │ chunk 8 │ chunk 9 ─► streams, each with the number of its next chunk
+ *
+ * Invariants:
+ * - A feed never waits for a stream. One that falls out of the window reads for itself.
+ * - It reads as that user, whose quota pays for each stream.
+ * - It ends on any error, and when the topic changes. Its streams then look at the topic again.
+ */
+import { nextTurn, pause, type Timer } from '../../../base/clock.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { failureOf } from '../../api/failure.ts'
+import type { Host } from '../core/context.ts'
+import type { Position } from '../events/position.ts'
+import { RUN_BYTES, type Run, RunReader } from './stream-entries.ts'
+
+export interface Chunk extends Run {
+  readonly before: Position
+  /** The frames for the streams that are exactly at `before`, by their filter. */
+  readonly frames: Map<string, Buffer | Promise<Buffer>>
+}
+
+export interface FeedOptions {
+  readonly host: Host
+  readonly principal: Principal
+  readonly topic: string
+  readonly from: Position
+  windowBytes(): number
+  onEnd(): void
+}
+
+/** The interval at which a feed looks for new partitions, and a throttled one at its quota. */
+const CHECK_MS = 2_000
+const REST_MS_MAX = 50
+
+export class Feed {
+  readonly followers = new Set<{ wake(): void }>()
+  /** The position after the newest chunk, and the number of the next one. */
+  head: Position
+  next = 0
+  hasEnded = false
+  /** Why its user may not read. That may depend on the address of the client that has begun the feed. */
+  refusal: { error: unknown; host: string } | undefined
+  readonly #options: FeedOptions
+  readonly #window = new Map<number, Chunk>()
+  #windowBytes = 0
+  readonly #pending: Run[] = []
+  #pendingBytes = 0
+  #publishing: Promise<void> | undefined
+  #client: KafkaClient | undefined
+  #reader: RunReader | undefined
+  #timer: Timer | undefined
+
+  constructor(options: FeedOptions) {
+    this.#options = options
+    this.head = options.from
+    void this.#read()
+      .catch(error => {
+        if (failureOf(error, options.host).status === 403)
+          this.refusal = { error, host: options.principal.host }
+      })
+      .then(() => this.end())
+  }
+
+  /** Returns undefined if the chunk is still to come, or has left the window. */
+  chunk(number: number): Chunk | undefined {
+    return this.#window.get(number)
+  }
+
+  end(): void {
+    void this.#client?.close()
+    if (this.hasEnded) return
+    this.hasEnded = true
+    this.#timer?.cancel()
+    this.#reader?.stop()
+    this.#options.onEnd()
+    for (const follower of this.followers) follower.wake()
+  }
+
+  async #read(): Promise<void> {
+    const { host, principal, topic, from } = this.#options
+    this.#client = await host.client(principal)
+    if (this.hasEnded) return
+    this.#reader = new RunReader(this.#client, topic, from)
+    this.#watch()
+    for await (const run of this.#reader.runs(host.turnBudget)) {
+      this.#pending.push(run)
+      this.#pendingBytes += sizeOf(run)
+      this.#publishing ??= this.#publish()
+      if (this.#pendingBytes >= RUN_BYTES) await this.#publishing
+    }
+  }
+
+  #watch(): void {
+    const { host, topic, from } = this.#options
+    const check = () => {
+      const found = host.findTopic(topic)
+      if (found?.topicId !== from.topicId || found.partitions.length !== from.offsets.length) this.end()
+      if (this.hasEnded) return
+      this.#trim()
+      this.#watch()
+    }
+    this.#timer = host.clock.after(CHECK_MS, check, 'feed-check')
+  }
+
+  async #publish(): Promise<void> {
+    const { clock, turnBudget } = this.#options.host
+    // The partitions of one response go into one chunk.
+    await nextTurn(clock)
+    while (this.#pending.length > 0 && !this.hasEnded) {
+      const { bytes } = this.#append()
+      const beganMs = clock.mono()
+      for (const follower of this.followers) {
+        follower.wake()
+        await turnBudget.pause()
+      }
+      // A write costs the same for one event as for many. So a feed with many streams rests for as long as it
+      // has worked, and the events of that time share the next write.
+      const workedMs = Math.min(clock.mono() - beganMs, REST_MS_MAX)
+      if (workedMs >= 1 && this.#pendingBytes < RUN_BYTES) await pause(clock, workedMs, 'feed-rest')
+      await this.#charge(bytes * (this.followers.size - 1))
+    }
+    this.#publishing = undefined
+  }
+
+  #append(): Chunk {
+    const runs = this.#pending.splice(0)
+    this.#pendingBytes = 0
+    const chunk = {
+      entries: runs.flatMap(run => run.entries),
+      bytes: runs.reduce((sum, run) => sum + run.bytes, 0),
+      before: this.head,
+      after: runs.at(-1)!.after,
+      frames: new Map(),
+    }
+    this.#window.get(this.next - 1)?.frames.clear()
+    this.#window.set(this.next++, chunk)
+    this.#windowBytes += sizeOf(chunk)
+    this.head = chunk.after
+    this.#trim()
+    return chunk
+  }
+
+  #trim(): void {
+    while (this.#window.size > 1 && this.#windowBytes > this.#options.windowBytes()) {
+      const oldest = this.next - this.#window.size
+      this.#windowBytes -= sizeOf(this.#window.get(oldest)!)
+      this.#window.delete(oldest)
+    }
+  }
+
+  async #charge(bytes: number): Promise<void> {
+    const { host, principal } = this.#options
+    for (
+      let ms = host.chargeFetch(principal, bytes);
+      ms > 0 && !this.hasEnded;
+      ms = host.chargeFetch(principal, 0)
+    )
+      await pause(host.clock, Math.min(ms, CHECK_MS), 'feed-quota')
+  }
+}
+
+/** Estimates the memory of a run. An entry has its record and its attributes besides its JSON. */
+function sizeOf({ bytes, entries, after }: Run): number {
+  return 2 * bytes + 500 * (entries.length + 1) + 8 * after.offsets.length
+}

@@ -1,0 +1,127 @@
+/**
+ * The routes for browsers: a stream of Server-Sent Events, and the tickets with which `EventSource` logs in.
+ *
+ * Invariant: `EventSource` gives up for good after any status but 200. So it gets another one only if trying
+ * again cannot help.
+ */
+import * as v from 'valibot'
+import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import { Place } from '../../../client/offsets.ts'
+import { Operation } from '../../../security/acl.ts'
+import { refusal } from '../../api/failure.ts'
+import { onTopic, requireRights } from '../../api/rights.ts'
+import { json } from '../../router.ts'
+import type { Bus } from '../core/context.ts'
+import { route } from '../core/route.ts'
+import { filtersSchema } from '../events/filter.ts'
+import { parseId } from '../events/position.ts'
+import { type Start, Stream } from './stream.ts'
+import { noticeOf } from './stream-entries.ts'
+import { Streams } from './streams.ts'
+
+const TYPE = 'text/event-stream'
+const HEADERS = { 'content-type': TYPE, 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
+/** A client waits between once and twice this time before it reconnects, so that not all come together. */
+const RETRY_MS = 1_000
+
+const topicName = v.pipe(v.string(), v.regex(/^[\w.-]{1,249}$/, 'this is no name of a topic'))
+
+export const streamRoutes = {
+  'GET /topics/:topic/stream': route({
+    summary: 'Follows a topic with Server-Sent Events. The header Last-Event-ID takes the place of from.',
+    input: v.strictObject({
+      topic: topicName,
+      from: v.optional(
+        v.pipe(v.string(), v.description('earliest, latest, a time such as 2030-01-31T12:00:00Z, or an id')),
+        'latest',
+      ),
+      filter: v.optional(
+        v.pipe(
+          v.string(),
+          v.description('A list of conditions in JSON.'),
+          v.parseJson(undefined, 'this is no JSON'),
+          filtersSchema,
+        ),
+      ),
+      ticket: v.optional(v.string()),
+    }),
+    responses: { 200: { description: 'One CloudEvent in JSON for each committed record.', type: TYPE } },
+    authenticate,
+    async serve({ topic, from, filter: conditions = [] }, call) {
+      const { bus, request } = call
+      const start = startOf(request.header('last-event-id'), from)
+      const stream = new Stream(call, { topic, conditions, authenticate: () => authenticate(request, bus) })
+      const streams = bus.part(Streams)
+      const leave = () => streams.counts.open--
+      streams.admit()
+      try {
+        const opening = await stream.locate(start)
+        const fault = await stream.filter.findFault()
+        if (fault) throw refusal(400, 'INVALID_REQUEST', `filter: ${fault}`)
+        return {
+          status: 200,
+          headers: HEADERS,
+          body: write =>
+            write(retryLine(bus) + opening)
+              .then(() => stream.run(write))
+              .finally(leave),
+        }
+      } catch (error) {
+        leave()
+        throw error
+      }
+    },
+    respondToFailure(failure, { header }, bus): HttpResponse | undefined {
+      // A topic that a client has followed before may be about to be created again.
+      const mayPass =
+        failure.status >= 500 || failure.status === 429 || (failure.status === 404 && header('last-event-id'))
+      if (!mayPass || !header('accept')?.includes(TYPE)) return undefined
+      return { status: 200, headers: HEADERS, body: retryLine(bus) + noticeOf('failure', failure) }
+    },
+  }),
+
+  'POST /tickets': route({
+    summary: "Returns a ticket with which a browser follows one topic, with the caller's rights.",
+    input: v.strictObject({}),
+    body: v.strictObject({
+      topic: topicName,
+      seconds: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(86_400)), 900),
+    }),
+    responses: {
+      200: { description: 'The ticket.', schema: v.object({ ticket: v.string(), expires: v.string() }) },
+    },
+    async serve(_, call, { topic, seconds }) {
+      const { host, principal } = call
+      requireRights([onTopic(topic, Operation.READ)], call)
+      const expiresMs = host.clock.wall() + seconds * 1_000
+      const ticket = await host.sessions.issueTicket(principal, topic, seconds * 1_000)
+      return json(
+        200,
+        { ticket, expires: new Date(expiresMs).toISOString() },
+        { 'cache-control': 'no-store' },
+      )
+    },
+  }),
+}
+
+function authenticate(request: HttpRequest, { host }: Bus) {
+  const ticket = new URLSearchParams(request.url.replace(/^[^?]*/, '')).get('ticket')
+  if (ticket === null) return host.authenticate(request)
+  const topic = decodeURIComponent(request.url.split('?', 1)[0]!.split('/').at(-2)!)
+  return host.sessions.redeemTicket(ticket, topic, request.clientHost)
+}
+
+function startOf(lastEventId: string | undefined, from: string): Start {
+  const position = parseId(lastEventId || from)
+  if (position) return position
+  if (lastEventId) throw refusal(400, 'INVALID_REQUEST', 'Last-Event-ID: this is no id of a stream')
+  if (from === 'earliest' || from === 'latest') return from === 'earliest' ? Place.START : Place.END
+  const timeMs = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.test(from) ? Date.parse(from) : Number.NaN
+  if (timeMs >= 0) return timeMs
+  const remedy = 'use earliest, latest, a time such as 2030-01-31T12:00:00Z, or the id of an event'
+  throw refusal(400, 'INVALID_REQUEST', `from: ${remedy}`)
+}
+
+function retryLine({ host }: Bus): string {
+  return `retry: ${RETRY_MS + host.random.below(RETRY_MS)}\n\n`
+}

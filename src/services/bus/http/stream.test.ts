@@ -1,0 +1,253 @@
+import { describe, expect, test } from 'vitest'
+import { BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
+import { aclOf } from '../../../../test/support/console-users.ts'
+import { openStream } from '../../../../test/support/event-stream.ts'
+import { createTransactionTopics, PLACE, startProducer } from '../../../../test/support/transaction-scenes.ts'
+import { deleteAcls } from '../../../client/admin/acls.ts'
+import { alterQuotas } from '../../../client/admin/quotas.ts'
+import { deleteUser } from '../../../client/admin/users.ts'
+import { loadCel } from '../../../client/records/scan.ts'
+import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
+import { ScramMechanism } from '../../../security/credentials.ts'
+import { idOf, parseId } from '../events/position.ts'
+
+await loadCel()
+
+const filtered = (filter: unknown) => `t/stream?filter=${encodeURIComponent(JSON.stringify(filter))}`
+
+/** Opens a stream, and waits for its first frames. */
+async function follow(scene: BusScene, path = 't/stream', lastId?: string, client: BusClient = scene) {
+  const stream = await openStream(client, path, lastId ? { 'last-event-id': lastId } : {})
+  await scene.cluster.until(() => stream.frames.length > 1 || stream.hasEnded)
+  return stream
+}
+
+async function metric({ cluster }: BusScene, name: string): Promise<number> {
+  const text = await cluster.brokers.get(1)!.metrics()
+  return Number(new RegExp(`^loggerhead_events_${name} (.*)`, 'm').exec(text)![1])
+}
+
+describe('a stream', () => {
+  test('resumes after any of its ids on another broker, without a gap or a repeat', () =>
+    BusScene.play(
+      async scene => {
+        const { cluster, console } = scene
+        await console.createTopic('t', 3)
+        await console.produce('t', ['"before"'])
+        const first = await follow(scene)
+        for (const partition of [0, 1, 2])
+          await console.produce('t', [`${partition}`, `1${partition}`], partition)
+        await cluster.until(() => first.data().length === 6)
+        const ids = first.frames.flatMap(({ id }) => id ?? [])
+        expect(ids).toHaveLength(7)
+        const witness = await follow(scene, 't/stream', undefined, scene.on(3))
+        cluster.hosts.get(1)!.cutPower()
+        await cluster.until(() => cluster.leadersOf('t', 2).every(leader => leader > 1))
+        for (const [count, id] of ids.entries()) {
+          const second = await follow(scene, 't/stream?from=earliest', id, scene.on(2))
+          await cluster.pause(100)
+          expect(second.data().sort()).toEqual(first.data().slice(count).sort())
+        }
+        await console.produce('t', ['"after"'])
+        await cluster.until(() => witness.data().length > 0)
+        expect(witness.data()).toEqual(['after'])
+      },
+      { brokers: 3 },
+    ))
+
+  test('begins at a time or an id, and has only committed records', () =>
+    BusScene.play(async scene => {
+      const { cluster, console } = scene
+      await createTransactionTopics(cluster, { coordinator: [1], records: [1] })
+      const producer = await startProducer(cluster, 'new')
+      await console.produce('t', ['0'])
+      await cluster.pause(10)
+      const time = new Date(cluster.client.clock.wall()).toISOString()
+      const live = await follow(scene)
+      await console.produce('t', ['1'])
+      for (const value of ['2', '3', '4']) {
+        await producer.send(PLACE, [Buffer.from(value)])
+        if (value !== '4') await producer.end(value === '3')
+      }
+      const starts = ['earliest', time, live.frames[1]!.id]
+      const late = await Promise.all(starts.map(from => follow(scene, `t/stream?from=${from}`)))
+      await cluster.pause(100)
+      expect([live, ...late].map(one => one.data().join())).toEqual(['1,3', '0,1,3', '1,3', '1,3'])
+      expect(live.headers()).toMatchObject({ 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' })
+    }))
+
+  test('has one id for each write if the topic has more than 32 partitions', () =>
+    BusScene.play(async scene => {
+      await scene.console.createTopic('t', 33)
+      const stream = await follow(scene)
+      await scene.console.produce('t', ['1', '2', '3'], 32)
+      await scene.cluster.until(() => stream.data().length === 3)
+      expect(stream.frames.slice(2).map(({ id }) => id && parseId(id)!.offsets[32])).toEqual([
+        undefined,
+        undefined,
+        3,
+      ])
+    }))
+
+  test('follows new partitions, and reports deleted records, lost ones and a recreated topic', () =>
+    BusScene.play(async scene => {
+      const { cluster, console } = scene
+      await console.createTopic('t')
+      const stream = await follow(scene)
+      const firstId = stream.lastId()
+      await growTopics(cluster.client, new Map([['t', 2]]))
+      await console.produce('t', ['1', '2'], 1)
+      await cluster.until(() => stream.data().length === 2)
+
+      await trimPartitions(cluster.client, [{ topic: 't', partition: 1, offset: 1 }])
+      const late = await follow(scene, 't/stream', idOf({ ...parseId(firstId)!, offsets: [7] }))
+      await cluster.until(() => late.data().length === 1)
+      expect(late.notices('gap')).toEqual([
+        { reason: 'beyond-end', partition: 0, from: 7, to: 0 },
+        { reason: 'deleted', partition: 1, from: 0, to: 1 },
+      ])
+
+      await deleteTopics(cluster.client, ['t'])
+      await console.createTopic('t', 2)
+      await console.produce('t', ['3', '4', '5'], 1)
+      const next = await follow(scene, 't/stream', stream.lastId())
+      await cluster.until(() => next.data().length === 3)
+      expect([stream.data().slice(0, 2), next.notices('gap')]).toEqual([[1, 2], [{ reason: 'recreated' }]])
+    }))
+
+  test('shares one read with the others, and falls back to its own position if its client is slow', () =>
+    BusScene.play(async scene => {
+      const { cluster, console } = scene
+      await console.createTopic('t')
+      const [quick, slow, lost] = [await follow(scene), await follow(scene), await follow(scene)]
+      const [resumeSlow, resumeLost] = [slow.hold(), lost.hold()]
+      const values = Array.from({ length: 14 }, (_, n) => ({ n, text: 'x'.repeat(450_000) }))
+      for (const value of values) await console.produce('t', [JSON.stringify(value)])
+      const hasAll = (stream: typeof slow) => () => parseId(stream.lastId())!.offsets[0] === values.length
+      await cluster.until(hasAll(quick))
+      expect([await metric(scene, 'stream_feeds'), await metric(scene, 'stream_catch_ups_total')]).toEqual([
+        1, 0,
+      ])
+      resumeSlow()
+      await cluster.until(hasAll(slow))
+      expect(slow.data().map(({ n }) => n)).toEqual([...values.keys()])
+      expect(await metric(scene, 'stream_catch_ups_total')).toBe(1)
+
+      await trimPartitions(cluster.client, [{ topic: 't', partition: 0, offset: 13 }])
+      resumeLost()
+      await cluster.until(hasAll(lost))
+      expect(lost.notices('gap')).toEqual([
+        { reason: 'deleted', partition: 0, from: lost.data().length - 1, to: 13 },
+      ])
+      for (const stream of [quick, slow, lost]) stream.close()
+      await cluster.pause(100)
+      expect([await metric(scene, 'streams'), await metric(scene, 'stream_feeds')]).toEqual([0, 0])
+    }))
+
+  test('applies its filter, and sends a comment and its position when it is quiet', () =>
+    BusScene.play(async scene => {
+      await scene.console.createTopic('t')
+      const streams = await Promise.all(
+        ['data.n > 1', 'data.n < 2'].map(cel => follow(scene, filtered([{ cel }]))),
+      )
+      for (const value of ['{"n":1}', '{"n":2}', '{"n":3}', '{}']) await scene.console.produce('t', [value])
+      await scene.cluster.pause(15_000)
+      expect(streams.map(one => one.data().map(({ n }) => n))).toEqual([[2, 3], [1]])
+      expect(streams[0]!.frames.at(-2)).toEqual({ '': '' })
+      expect(parseId(streams[0]!.lastId())!.offsets).toEqual([4])
+      expect(await metric(scene, 'stream_filter_errors_total')).toBe(2)
+    }))
+
+  test('is refused for good only if another attempt cannot help', () =>
+    BusScene.play(
+      async scene => {
+        await scene.console.createTopic('t')
+        const refusalOf = async (path: string) => {
+          const { status, json } = await scene.fetch(`GET /events/v1/topics/${path}`)
+          return `${status} ${json.message}`
+        }
+        expect(await refusalOf('t/stream?from=yesterday')).toMatch('400 from:')
+        expect(await refusalOf('t/stream?filter=x')).toMatch('400 filter:')
+        expect(await refusalOf(filtered([{ cel: '>' }]))).toMatch('400 filter:')
+        expect(await refusalOf('missing/stream')).toMatch('404')
+        const stream = await follow(scene)
+        expect(await refusalOf('t/stream')).toMatch('503 loggerhead.events.streams.max=1')
+        const browser = await follow(scene)
+        expect(browser.headers()[':status']).toBe('200')
+        expect(browser.notices('failure')).toMatchObject([{ error: 'TOO_MANY_STREAMS' }])
+        stream.close()
+        await scene.cluster.pause(10)
+        const early = await follow(scene, 'missing/stream', stream.lastId())
+        expect([early.headers()[':status'], early.notices('failure')[0].status]).toEqual(['200', 404])
+      },
+      { settings: { 'loggerhead.events.streams.max': 1 } },
+    ))
+
+  test("counts towards its user's quota, although it shares the read", () =>
+    BusScene.play(async scene => {
+      const { cluster, console } = scene
+      await console.createTopic('t')
+      await alterQuotas(
+        cluster.client,
+        [{ type: 'user', name: null }],
+        new Map([['consumer_byte_rate', 3_000]]),
+      )
+      const streams = await Promise.all(Array.from({ length: 10 }, () => follow(scene)))
+      for (const value of ['a', 'b']) await console.produce('t', [value.repeat(1_000)])
+      await cluster.pause(2_000)
+      expect(streams[0]!.data()).toHaveLength(1)
+      await cluster.until(() => streams.every(one => one.data().length === 2), 10_000)
+    }))
+})
+
+describe('with logins', () => {
+  const users = {
+    ada: ['READ TOPIC t', 'READ TOPIC u'],
+    bob: ['READ TOPIC t'],
+    eve: ['DESCRIBE TOPIC t'],
+  } as const
+
+  test('a stream ends when its user loses the right or is deleted, and the others go on', () =>
+    BusScene.play(
+      async scene => {
+        const { cluster, console } = scene
+        await console.createTopic('t')
+        expect((await scene.as('eve').fetch('GET /events/v1/topics/t/stream')).status).toBe(403)
+        const streams = await Promise.all(
+          ['ada', 'bob', 'admin'].map(user => follow(scene, 't/stream', undefined, scene.as(user))),
+        )
+        await deleteAcls(cluster.client, [aclOf('ada', 'READ TOPIC t')])
+        await deleteUser(cluster.client, { name: 'bob', mechanisms: Object.values(ScramMechanism) })
+        await cluster.until(() => streams[0]!.hasEnded && streams[1]!.hasEnded, 3_000)
+        await console.produce('t', ['1'])
+        await cluster.pause(100)
+        expect(streams.map(one => one.data())).toEqual([[], [], [1]])
+        expect(streams[0]!.notices('failure')).toMatchObject([{ error: 'TOPIC_AUTHORIZATION_FAILED' }])
+      },
+      { users },
+    ))
+
+  test('a ticket opens only streams of its topic, on any broker, until it expires', () =>
+    BusScene.play(
+      async scene => {
+        await scene.console.createTopic('t')
+        const issue = (user: string) =>
+          scene.as(user).fetch('POST /events/v1/tickets', { topic: 't', seconds: 5 })
+        expect((await issue('eve')).status).toBe(403)
+        const { ticket } = (await issue('ada')).json
+        const browser = new BusClient(scene.cluster, 2)
+        const statusOf = async (path: string) => {
+          const { status, headers } = await browser.fetch(`GET /events/v1/topics/${path}`)
+          return [status, headers['www-authenticate']]
+        }
+        const stream = await follow(scene, `t/stream?ticket=${ticket}`, undefined, browser)
+        expect(await statusOf(`u/stream?ticket=${ticket}`)).toEqual([401, undefined])
+        expect(await statusOf(`t/stream?ticket=9${ticket}`)).toEqual([401, undefined])
+        await scene.console.produce('t', ['1'])
+        await scene.cluster.until(() => stream.hasEnded, 16_000)
+        expect([stream.data(), stream.notices('failure')[0].status]).toEqual([[1], 401])
+        expect(await statusOf(`t/stream?ticket=${ticket}`)).toEqual([401, undefined])
+      },
+      { users, brokers: 3 },
+    ))
+})

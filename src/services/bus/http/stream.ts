@@ -1,0 +1,219 @@
+/**
+ * Sends the events of a topic to one client.
+ *
+ *     locate ─► catch up, with a reader of its own ─► follow the feed
+ *       ▲              ▲──────── too slow ────────────────┤
+ *       └──────────────── the topic has changed ──────────┘
+ *
+ * Invariants:
+ * - All that a stream must remember is its position. It has one write under way, and no queue.
+ * - The client has the position too. So on an error, the stream only says why, and ends.
+ */
+import { pause, type Timer } from '../../../base/clock.ts'
+import type { WritePart } from '../../../base/http.ts'
+import { topicErrorOf } from '../../../client/error-response.ts'
+import { Place, requireOffsets } from '../../../client/offsets.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { Operation } from '../../../security/acl.ts'
+import { failureOf } from '../../api/failure.ts'
+import { onTopic, requireRights } from '../../api/rights.ts'
+import type { Call } from '../core/route.ts'
+import { type Condition, Filter } from '../events/filter.ts'
+import { type Position, resume } from '../events/position.ts'
+import { framesOf, noticeOf, positionFrame, type Run, RunReader } from './stream-entries.ts'
+import type { Chunk, Feed } from './stream-feed.ts'
+import { Streams } from './streams.ts'
+
+/** A position, a time in milliseconds since 1970, or a `Place`. */
+export type Start = Position | number
+
+export interface StreamOptions {
+  readonly topic: string
+  readonly conditions: readonly Condition[]
+  /** Rejects if the client's login no longer counts. */
+  authenticate(): Promise<unknown>
+}
+
+/** The interval of the comments that keep proxies from closing a stream, and of the checks of its login. */
+const HEARTBEAT_MS = 15_000
+/** The time for which a stream that catches up keeps its room in the server's memory. Others then get it. */
+const CATCH_UP_MS = 3_000
+const RELOCATE_MS = 200
+/** The number of filters for which a chunk keeps its frames. */
+const SHARED_FILTERS_MAX = 8
+
+export class Stream {
+  readonly filter: Filter
+  readonly #call: Call
+  readonly #options: StreamOptions
+  readonly #streams: Streams
+  /** Equal for equal filters, and empty without one. */
+  readonly #filterKey: string
+  #position!: Position
+  /** The end of the topic when the stream was last located. */
+  #end!: Position
+  #isHeartbeatDue = false
+  #timer: Timer | undefined
+  wake = () => {}
+
+  constructor(call: Call, options: StreamOptions) {
+    this.#call = call
+    this.#options = options
+    this.#streams = call.bus.part(Streams)
+    this.filter = new Filter(options.conditions, this.#streams.thread)
+    this.#filterKey = options.conditions.length > 0 ? JSON.stringify(options.conditions) : ''
+  }
+
+  /** Sets the position in the topic as it is now. Returns the frames that tell the client. */
+  async locate(start: Start): Promise<string> {
+    const { host, principal } = this.#call
+    const { topic } = this.#options
+    requireRights([onTopic(topic, Operation.READ)], this.#call)
+    const client = await host.client(principal)
+    try {
+      const [found] = await client.refresh([topic])
+      const error = topicErrorOf(topic, found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      if (error) throw error
+      const { topicId } = found!
+      const partitions = found!.partitions.map(({ partition }) => ({ topic, partition }))
+      const offsetsAt = (time: number) => requireOffsets(client, partitions, time, 'read-committed')
+      // The ends come first. A record that arrives during the search for a time is then not skipped.
+      const ends = await offsetsAt(Place.END)
+      this.#end = { topicId, offsets: ends }
+      if (typeof start === 'number') {
+        const offsets = start === Place.END ? ends : await offsetsAt(start)
+        this.#position = { topicId, offsets: offsets.map((offset, at) => (offset < 0 ? ends[at]! : offset)) }
+        return positionFrame(this.#position)
+      }
+      const { position, gaps } = resume(start, { topicId, starts: await offsetsAt(Place.START), ends })
+      this.#position = position
+      this.#streams.counts.gaps += gaps.length
+      return gaps.map(gap => noticeOf('gap', gap)).join('') + positionFrame(position)
+    } finally {
+      await client.close()
+    }
+  }
+
+  /** Sends events until the client has gone, or an error occurs. `locate` must come first. */
+  async run(write: WritePart): Promise<void> {
+    const { host, principal, request } = this.#call
+    request.signal.addEventListener('abort', () => this.wake())
+    this.#scheduleHeartbeat()
+    try {
+      while (!request.signal.aborted) {
+        const feed = this.#streams.feedOf(principal, this.#options.topic, this.#end)
+        feed.followers.add(this)
+        await this.#follow(feed, write).finally(() => {
+          feed.followers.delete(this)
+          if (feed.followers.size === 0) feed.end()
+        })
+        if (request.signal.aborted) return
+        if (feed.refusal?.host === principal.host) throw feed.refusal.error
+        await pause(host.clock, RELOCATE_MS, 'stream-relocate')
+        await write(await this.locate(this.#position))
+      }
+    } catch (error) {
+      if (!request.signal.aborted) await write(noticeOf('failure', failureOf(error, host)))
+    } finally {
+      this.#timer?.cancel()
+    }
+  }
+
+  /** Returns when the client has gone, or the stream must be located again. */
+  async #follow(feed: Feed, write: WritePart): Promise<void> {
+    const { signal } = this.#call.request
+    for (let next = -1; !signal.aborted; ) {
+      if (this.#isHeartbeatDue) await this.#heartbeat(write)
+      const chunk = feed.chunk(next)
+      if (chunk) {
+        const encoding = this.#take(chunk, ++next === feed.next)
+        const frames = Buffer.isBuffer(encoding) ? encoding : await encoding
+        await (frames.length > 0 ? write(frames) : this.#call.host.turnBudget.pause())
+      } else if (feed.hasEnded || signal.aborted) return
+      else if (next === feed.next)
+        await new Promise<void>(resolve => {
+          this.wake = resolve
+        })
+      else {
+        const { head, next: afterHead } = feed
+        if (isBehind(this.#position, head) && !(await this.#catchUp(head, write))) return
+        if (!isBehind(this.#position, head)) next = afterHead
+      }
+    }
+  }
+
+  /** Moves past a chunk, and returns its frames. */
+  #take(chunk: Chunk, isNewest: boolean): Buffer | Promise<Buffer> {
+    const before = this.#position
+    const { frames, entries, after } = chunk
+    if (before === chunk.before) {
+      this.#position = after
+      const encoding = frames.get(this.#filterKey) ?? this.#encode(chunk, before)
+      if (isNewest && (frames.size < SHARED_FILTERS_MAX || this.#filterKey === ''))
+        frames.set(this.#filterKey, encoding)
+      return encoding
+    }
+    // The stream is new here, and may be ahead of the feed in some partitions.
+    const offsets = before.offsets.map((offset, at) => Math.max(offset, after.offsets[at] ?? 0))
+    const isInStep = offsets.every((offset, at) => offset === after.offsets[at])
+    this.#position = isInStep ? after : { topicId: after.topicId, offsets }
+    const unsent = entries.filter(({ partition, offset }) => offset >= before.offsets[partition]!)
+    return this.#encode({ entries: unsent, after: this.#position }, before)
+  }
+
+  #encode({ entries, after }: Omit<Run, 'bytes'>, before: Position): Buffer | Promise<Buffer> {
+    if (this.#filterKey === '') return framesOf(entries, before, after)
+    return this.filter.test(entries.map(({ event }) => event)).then(verdicts => {
+      this.#streams.counts.filterErrors += verdicts.filter(verdict => verdict === undefined).length
+      const matching = entries.filter((_, index) => verdicts[index])
+      return framesOf(matching, before, after)
+    })
+  }
+
+  /** Reads towards a position for some time. Returns false if the stream must be located again. */
+  async #catchUp(until: Position, write: WritePart): Promise<boolean> {
+    const { host, principal } = this.#call
+    const client = await host.client(principal)
+    const reader = new RunReader(client, this.#options.topic, this.#position, until)
+    this.#streams.counts.catchUps++
+    await write(this.#framesFrom(reader)).finally(() => client.close())
+    // A reader that ends early has found nothing but deleted records.
+    return !reader.hasLostTrack && (reader.isStopped || !isBehind(this.#position, until))
+  }
+
+  /** The server begins this only when it has room, which bounds the memory of all that catch up. */
+  async *#framesFrom(reader: RunReader): AsyncGenerator<Buffer> {
+    const { clock, turnBudget } = this.#call.host
+    const timer = clock.after(CATCH_UP_MS, () => reader.stop(), 'stream-catch-up')
+    try {
+      for await (const run of reader.runs(turnBudget)) {
+        const frames = await this.#encode(run, this.#position)
+        this.#position = run.after
+        if (frames.length > 0) yield frames
+      }
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #scheduleHeartbeat(): void {
+    const ring = () => {
+      this.#isHeartbeatDue = true
+      this.wake()
+    }
+    this.#isHeartbeatDue = false
+    this.#timer = this.#call.host.clock.after(HEARTBEAT_MS, ring, 'stream-heartbeat')
+  }
+
+  /** Also sends the position, which moves without events if the filter drops them. */
+  async #heartbeat(write: WritePart): Promise<void> {
+    this.#scheduleHeartbeat()
+    await this.#options.authenticate()
+    requireRights([onTopic(this.#options.topic, Operation.READ)], this.#call)
+    await write(`:\n\n${this.#filterKey === '' ? '' : positionFrame(this.#position)}`)
+  }
+}
+
+function isBehind(position: Position, other: Position): boolean {
+  return other.offsets.some((offset, partition) => position.offsets[partition]! < offset)
+}

@@ -1,0 +1,73 @@
+/** Counts the streams of a broker, and holds what they share: the feeds, and the thread for their filters. */
+import type { Thread } from '../../../base/threads/thread.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { refusal } from '../../api/failure.ts'
+import type { Bus, Host } from '../core/context.ts'
+import type { Position } from '../events/position.ts'
+import { Feed } from './stream-feed.ts'
+
+const LIMIT = 'loggerhead.events.streams.max'
+/** The memory for the window of one feed, and for those of all together. */
+const WINDOW_BYTES_MAX = 8 << 20
+const WINDOWS_BYTES_MAX = 64 << 20
+
+export class Streams {
+  readonly thread: Thread
+  readonly counts = { open: 0, catchUps: 0, gaps: 0, filterErrors: 0 }
+  readonly #host: Host
+  readonly #feeds = new Map<string, Feed>()
+
+  constructor({ host }: Bus) {
+    const { metrics } = host
+    const { counts } = this
+    this.#host = host
+    this.thread = host.openThread()
+    metrics.gauge('loggerhead_events_streams', 'Open streams of Server-Sent Events.', () => counts.open)
+    metrics.gauge('loggerhead_events_stream_feeds', 'Reads that streams share.', () => this.#feeds.size)
+    metrics.counter(
+      'loggerhead_events_stream_catch_ups_total',
+      'Times that a stream has read for itself, because it was behind the others.',
+      () => counts.catchUps,
+    )
+    metrics.counter(
+      'loggerhead_events_stream_gaps_total',
+      'Gaps that streams have reported.',
+      () => counts.gaps,
+    )
+    metrics.counter(
+      'loggerhead_events_stream_filter_errors_total',
+      'Evaluations in which the filter of a stream has failed.',
+      () => counts.filterErrors,
+    )
+  }
+
+  /** Counts a new stream, or refuses it. The caller lowers `counts.open` when it ends. */
+  admit(): void {
+    const limit = this.#host.settings.value(LIMIT)
+    if (this.counts.open < limit) return void this.counts.open++
+    this.#host.noteLimit(LIMIT)
+    throw refusal(503, 'TOO_MANY_STREAMS', `${LIMIT}=${limit} is reached: use another broker, or raise it`)
+  }
+
+  /** Returns the feed of a user for a topic. A new one begins at `end`. */
+  feedOf(principal: Principal, topic: string, end: Position): Feed {
+    const key = `${end.topicId} ${end.offsets.length} ${principal.user}`
+    const feed =
+      this.#feeds.get(key) ??
+      new Feed({
+        host: this.#host,
+        principal,
+        topic,
+        from: end,
+        windowBytes: () => Math.min(WINDOW_BYTES_MAX, WINDOWS_BYTES_MAX / this.#feeds.size),
+        onEnd: () => this.#feeds.delete(key),
+      })
+    this.#feeds.set(key, feed)
+    return feed
+  }
+
+  close(): void {
+    for (const feed of this.#feeds.values()) feed.end()
+    this.thread.close()
+  }
+}
