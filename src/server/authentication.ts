@@ -137,6 +137,16 @@ function userOfCertificate(
   )
 }
 
+/** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
+export function canLogIn(
+  { user, host, proof }: Pick<Caller, 'user' | 'host'> & Partial<Caller>,
+  { context, jaas }: Authenticator & { context: Pick<BrokerContext, 'cluster'> },
+): boolean {
+  if (proof === 'password') return context.cluster.metadata.credentials.credentialsOf(user) !== undefined
+  if (proof === 'jaas') return jaas.find(user, listenersOf(host, context).withPasswords) !== undefined
+  return proof !== 'none' || listenersOf(host, context).isOpen
+}
+
 /** Returns whether `authenticateAsListener` takes no client for ANONYMOUS. */
 export function needsLogin(context: LoginSettings): boolean {
   return [true, false].every(isLocal => !listenersFor(isLocal, context).isOpen)

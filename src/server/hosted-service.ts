@@ -84,7 +84,8 @@ export class HostedService {
     this.topics = (definition.topics ?? []).map(topic => ({
       ...topic,
       clients: 'administrators',
-      open: async log => (await topic.load()).open(log, this.#context),
+      open: async log =>
+        topic.load ? (await topic.load()).open(log, this.#context) : (await this.require()).openMachine!(log),
     }))
   }
 

@@ -11,7 +11,7 @@ import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
-import { authenticateAsListener, needsLogin } from './authentication.ts'
+import { authenticateAsListener, canLogIn, needsLogin } from './authentication.ts'
 import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
@@ -44,6 +44,7 @@ export function serviceHostOf(
     allowsFaults: broker.allowsFaults,
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: request => authenticateAsListener(request, authenticator, port?.name),
+    canLogIn: caller => canLogIn(caller, authenticator),
     sessions: sessionsOf(name, authenticator),
     get needsLogin() {
       return needsLogin(context)
@@ -60,6 +61,10 @@ export function serviceHostOf(
         bytes,
       ),
     client: principal => broker.clientFor(principal, { clientId: name }),
+    leaderOf(name, partition) {
+      const topic = context.cluster.metadata.findTopic(name)
+      return topic?.partitions[partition] ? context.cluster.leadershipOf(topic, partition).leaderId : -1
+    },
     machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
       context.machines.of(topic.name, partition) as Promise<Machine>,
     callBroker: (nodeId, request, timeoutMs) =>

@@ -88,8 +88,9 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
     Required<Pick<InternalTopic, 'create' | 'featureLevel'>> {
   /**
    * Loads the module whose `open` returns the state machine of a partition, on each broker with a replica.
+   * Without it, `Service.openMachine` returns the machine.
    */
-  load(): Promise<{ open(log: ReplicatedLog, context: ServiceContext<never>): Machine | Promise<Machine> }>
+  load?(): Promise<{ open(log: ReplicatedLog, context: ServiceContext<never>): Machine | Promise<Machine> }>
 }
 
 /** A running service. If it cannot be opened, its clients get status 503, and the broker goes on. */
@@ -98,6 +99,8 @@ export interface Service extends Partial<PortHandlers> {
   health?(): readonly HealthCheck[]
   /** Answers `ServiceHost.callBroker` and `SharedLog.callLeader`. Callers get only the code of an error. */
   serve?(request: Buffer): Promise<Buffer>
+  /** Returns the state machine for a partition of its topic without `load`. This one can use the host. */
+  openMachine?(log: ReplicatedLog): StateMachine
   /** Checks the records of a batch for a topic that demands schemas, as `CheckRecords` says. */
   checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
   /** Returns the schema with an id or a GUID, for the helpers of an embedded broker, which need no rights. */
@@ -163,6 +166,11 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * certificate. Throws an `HttpError` with status 401, 403 or 429.
    */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Caller>
+  /**
+   * Returns whether a caller of the past could still log in as it did. Nobody can tell that of a token or a
+   * certificate, so it is true for them.
+   */
+  canLogIn(caller: Principal & Partial<Caller>): boolean
   readonly sessions: Sessions
   /**
    * Returns whether the ACLs allow an operation, and logs a refusal. `security/acl` has the numbers.
@@ -186,6 +194,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   chargeFetch(principal: Principal, bytes: number): number
   /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
   client(principal: Principal): Promise<KafkaClient>
+  /** Returns the id of the broker that leads a partition, as far as this one knows, or −1. */
+  leaderOf(topic: string, partition: number): number
   /**
    * Returns this broker's state machine for a partition, and creates the topic if necessary. Ask for each
    * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.

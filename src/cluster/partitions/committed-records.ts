@@ -23,10 +23,14 @@ const READ_BYTES = 256 << 10
  * records before it are deleted while they are read. The buffers are valid only until the next part is
  * requested.
  */
-export async function* readCommitted(partition: Partition, fromOffset: number): AsyncIterable<CommittedPart> {
+export async function* readCommitted(
+  partition: Partition,
+  fromOffset: number,
+  partBytes?: number,
+): AsyncIterable<CommittedPart> {
   let offset = Math.max(fromOffset, partition.log.startOffset)
   while (offset < partition.log.committedEnd) {
-    const slice = await readPart(partition, offset)
+    const slice = await readPart(partition, offset, partBytes)
     if (!slice) {
       offset = Math.max(offset, partition.log.startOffset)
       continue

@@ -98,8 +98,8 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     return this.partition.replica.term
   }
 
-  read(fromOffset: number): AsyncIterable<CommittedPart> {
-    return readCommitted(this.partition, fromOffset)
+  read(fromOffset: number, partBytes?: number): AsyncIterable<CommittedPart> {
+    return readCommitted(this.partition, fromOffset, partBytes)
   }
 
   watch(notify: () => void): void {

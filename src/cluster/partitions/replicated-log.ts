@@ -45,8 +45,11 @@ export interface ReplicatedLog {
   readonly isLeading: boolean
   /** Grows with each change of the leader. */
   readonly term: number
-  /** Yields the committed entries from an offset on. If the log begins later, so does the first part. */
-  read(fromOffset: number): AsyncIterable<CommittedPart>
+  /**
+   * Yields the committed entries from an offset on. If the log begins later, so does the first part. A part
+   * has at least one batch, and further ones up to `partBytes`.
+   */
+  read(fromOffset: number, partBytes?: number): AsyncIterable<CommittedPart>
   /** Calls `notify` whenever the committed end has moved. */
   watch(notify: () => void): void
   /**

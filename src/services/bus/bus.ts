@@ -9,7 +9,8 @@ import type { Service } from '../service.ts'
 import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
 import { serveBroker } from './core/remote.ts'
-import { REMOTES, ROUTES } from './routes.ts'
+import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
+import { Owners } from './state/owner.ts'
 
 export function open(host: Host): Service {
   const bus = new Bus(host)
@@ -17,6 +18,7 @@ export function open(host: Host): Service {
   return {
     http: request => api.serve(request),
     serve: request => serveBroker(request, REMOTES, bus),
+    openMachine: log => bus.part(Owners).open(log, WORKER_KINDS),
     needsLogin: () => host.needsLogin,
     health: () => bus.health(),
     reset: () => bus.reset(),

@@ -4,6 +4,7 @@
  */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
+import { stateTopic } from './topics.ts'
 
 export const eventBus = {
   name: 'bus',
@@ -19,5 +20,6 @@ export const eventBus = {
     contents: 'events',
     clients: 'events over HTTP',
   },
+  topics: [stateTopic],
   load: () => import('./bus.ts'),
 } satisfies ServiceDefinition

@@ -4,6 +4,7 @@ import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
 import { streamRoutes } from './http/stream-routes.ts'
 import { clusterAddresses } from './push/sender.ts'
+import type { WorkerKind } from './state/owner.ts'
 
 export const ROUTES: Routes<Route> = {
   // publish
@@ -18,5 +19,12 @@ export const REMOTES: readonly Remote[] = [
   // publish
   // proxy
   // queues
-  // state
+  // mirrors
+  // subscriptions
+]
+
+/** The kinds of workers whose records are in `__push_state`. */
+export const WORKER_KINDS: readonly WorkerKind[] = [
+  // mirrors
+  // subscriptions
 ]

@@ -1,0 +1,105 @@
+/**
+ * Holds the records of one worker in `__push_state`. A worker stores items, and each item is one key:
+ *
+ *     key     1/KIND/NAME/ITEM                     1 is the version of this format
+ *     value   uint32 length │ JSON │ payload       or null, if the item is deleted
+ *
+ * Invariants:
+ * - The JSON of each item is in memory. A payload stays in the log until the worker asks for it.
+ * - A store belongs to one term of one leader. After that term, it writes nothing.
+ */
+import type { ReplicatedLog } from '../../../cluster/partitions/replicated-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { isEnd, type KeyedRecord } from '../../../protocol/logged-entry.ts'
+
+const KEY = /^1\/([^/]+)\/([^/]+)\/(.+)$/
+const LENGTH_BYTES = 4
+
+export interface Change {
+  readonly item: string
+  /** Null deletes the item. */
+  readonly fields: object | null
+  readonly payload?: Buffer
+}
+
+/** Returns the parts of a key, or undefined if it has a format that this version does not know. */
+export function parseKey(key: Buffer): { kind: string; name: string; item: string } | undefined {
+  const [, kind, name, item] = KEY.exec(key.toString()) ?? []
+  return kind && name && item ? { kind, name, item } : undefined
+}
+
+export class Store {
+  /** The name of the worker. It has no slash. */
+  readonly name: string
+  readonly #prefix: string
+  readonly #log: ReplicatedLog
+  readonly #term: number
+  readonly #items = new Map<string, { readonly json: string; readonly offset: number }>()
+
+  constructor(kind: string, name: string, log: ReplicatedLog, term: number) {
+    this.name = name
+    this.#prefix = `1/${kind}/${name}/`
+    this.#log = log
+    this.#term = term
+  }
+
+  get isEmpty(): boolean {
+    return this.#items.size === 0
+  }
+
+  items(): string[] {
+    return [...this.#items.keys()]
+  }
+
+  get<Fields extends object>(item: string): Fields | undefined {
+    const found = this.#items.get(item)
+    return found && JSON.parse(found.json)
+  }
+
+  /** Reads the payload of an item. The caller must not change that item meanwhile. */
+  async readPayload(item: string): Promise<Buffer> {
+    const { offset } = this.#items.get(item)!
+    for await (const { entries, end } of this.#log.read(offset, 1)) {
+      const record = entries.find(entry => entry.offset === offset)
+      if (record && !isEnd(record) && record.value)
+        return Buffer.from(record.value.subarray(jsonEndOf(record.value)))
+      if (end > offset) break
+    }
+    throw new KafkaError('CORRUPT_MESSAGE', `__push_state has no record at offset ${offset}`)
+  }
+
+  /**
+   * Makes all changes or none, and resolves when a majority has them. If it rejects, either nothing was
+   * written, or the term has ended, and the next owner finds out.
+   */
+  async write(changes: readonly Change[]): Promise<void> {
+    if (changes.length === 0) return
+    const records = changes.map(change => this.#recordOf(change))
+    const first = (await this.#log.append(records, this.#term)) - records.length
+    for (const [index, { item }] of changes.entries()) this.apply(item, records[index]!.value, first + index)
+  }
+
+  /** Deletes all items at once. The worker must have no write under way. */
+  clear(): Promise<void> {
+    return this.write(this.items().map(item => ({ item, fields: null })))
+  }
+
+  /** Takes in a committed record. */
+  apply(item: string, value: Buffer | null, offset: number): void {
+    if (value) this.#items.set(item, { json: value.toString('utf8', LENGTH_BYTES, jsonEndOf(value)), offset })
+    else this.#items.delete(item)
+  }
+
+  #recordOf({ item, fields, payload }: Change): KeyedRecord {
+    const key = Buffer.from(this.#prefix + item)
+    if (fields === null) return { key, value: null }
+    const json = Buffer.from(JSON.stringify(fields))
+    const value = Buffer.concat([Buffer.alloc(LENGTH_BYTES), json, ...(payload ? [payload] : [])])
+    value.writeUInt32BE(json.length)
+    return { key, value }
+  }
+}
+
+function jsonEndOf(value: Buffer): number {
+  return LENGTH_BYTES + value.readUInt32BE()
+}
