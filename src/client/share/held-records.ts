@@ -30,13 +30,19 @@ export interface Delivery {
   readonly record: BatchRecord
   /** The number of this delivery. The first has 1. */
   readonly deliveryCount: number
+  /** The earliest time at which the broker may end the lock, on the monotonic clock. */
+  readonly untilMs: number
   /** Sends the outcome with the next request. Only the first call counts, and none after the lock is lost. */
   acknowledge(outcome: Outcome): void
+  /** Asks for a whole lock duration again with the next request, unless such a request is under way. */
+  renew(): void
 }
 
 export interface DeliveryEvents {
   /** Called when the broker has stored the outcome of a delivery. */
   confirmed?(delivery: Delivery, outcome: Outcome): void
+  /** Called when the broker has renewed a lock. */
+  renewed?(delivery: Delivery): void
   /**
    * Called when a lock has ended without a confirmed outcome, so that the record may be delivered again.
    * `outcome` is undefined if the delivery was not acknowledged yet.
@@ -45,7 +51,6 @@ export interface DeliveryEvents {
 }
 
 interface Lock extends Delivery {
-  /** The earliest time at which the broker may end the lock. */
   untilMs: number
   outcome: Outcome | undefined
   isRenewing: boolean
@@ -118,11 +123,7 @@ export class HeldRecords {
     for (const lock of this.#locks.values()) {
       if (lock.outcome || lock.untilMs > renewBeforeMs) continue
       if (lock.untilMs <= loseBeforeMs) this.#lose(lock, expired())
-      else if (!lock.isRenewing) {
-        lock.isRenewing = true
-        this.#hasRenewals = true
-        this.#queue(lock, 'renew')
-      }
+      else lock.renew()
     }
   }
 
@@ -163,8 +164,10 @@ export class HeldRecords {
     for (const { lock, type } of sent) {
       if (!lock || !this.#holds(lock)) continue
       if (error) this.#lose(lock, error.error === 'INVALID_RECORD_STATE' ? expired(error) : error)
-      else if (type === 'renew') Object.assign(lock, { untilMs, isRenewing: false })
-      else {
+      else if (type === 'renew') {
+        Object.assign(lock, { untilMs, isRenewing: false })
+        this.#events.renewed?.(lock)
+      } else {
         this.#locks.delete(lock.record.offset)
         this.#events.confirmed?.(lock, lock.outcome!)
       }
@@ -191,6 +194,12 @@ export class HeldRecords {
         if (lock.outcome || !this.#holds(lock)) return
         lock.outcome = outcome
         this.#queue(lock, outcome)
+      },
+      renew: () => {
+        if (lock.outcome || lock.isRenewing || !this.#holds(lock)) return
+        lock.isRenewing = true
+        this.#hasRenewals = true
+        this.#queue(lock, 'renew')
       },
     }
     this.#locks.set(record.offset, lock)

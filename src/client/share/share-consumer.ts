@@ -24,13 +24,16 @@ import { ShareSession } from './share-session.ts'
 export interface ShareConsumerOptions extends DeliveryEvents {
   readonly group: string
   readonly topics: readonly string[]
+  /** Whether the consumer renews locks by itself, which is the default. Otherwise they expire. */
+  readonly renewsLocks?: boolean
+  /** The wait of a fetch if nothing else needs the session or the demand. It also delays `stopFetching`. */
+  readonly waitMs?: number
   /** Called for each record. The caller must acknowledge it sooner or later. */
   deliver(delivery: Delivery): void
   /** Called when the consumer is in trouble. It keeps trying. */
   failed(error: Error): void
 }
 
-/** The wait of a fetch if nothing else needs the session or the demand. It also delays `stopFetching`. */
 const WAIT_MS = 500
 /** The time after which the next leader has its turn, if the demand is too small for all of them. */
 const TURN_MS = 50
@@ -93,10 +96,19 @@ export class ShareConsumer {
     }
   }
 
-  /** Asks for `count` more records. */
+  /** Asks for `count` more records, or for fewer if it is negative. */
   request(count: number): void {
     this.#demand += count
     this.#wake()
+  }
+
+  /**
+   * Takes back demand. Fetches that are under way may have reserved it already, and still deliver records.
+   * Resolves when no fetch can deliver more than the remaining demand.
+   */
+  withdraw(count: number): Promise<void> {
+    this.#demand -= count
+    return this.#until(() => this.#demand >= 0 || this.#fetching.size === 0)
   }
 
   /** Asks for no more records. Resolves when the fetches that are under way have delivered theirs. */
@@ -159,10 +171,11 @@ export class ShareConsumer {
     const ready = all.filter(session => session.isReady).sort((a, b) => a.fetchedMs - b.fetchedMs || 0)
     const busy = all.filter(session => session.hasBacklog).length
     const share = Math.ceil(this.#demand / busy)
-    const idleWaitMs = this.#demand < all.length - this.#fetching.size ? TURN_MS : WAIT_MS
+    const { waitMs = WAIT_MS } = this.#options
+    const idleWaitMs = this.#demand < all.length - this.#fetching.size ? TURN_MS : waitMs
     for (const session of ready) {
       if (this.#demand <= 0) return
-      if (this.#sessions.size === 1) void this.#fetch(session, this.#demand, WAIT_MS)
+      if (this.#sessions.size === 1) void this.#fetch(session, this.#demand, waitMs)
       else if (session.hasBacklog) void this.#fetch(session, Math.min(share, this.#demand), 0)
       else if (busy === 0) void this.#fetch(session, 1, idleWaitMs)
       else if (this.#clock.mono() - session.fetchedMs >= TURN_MS) void this.#fetch(session, 1, 0)

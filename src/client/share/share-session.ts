@@ -7,8 +7,8 @@
  * - A session has its own connection, and ends with it. The broker then releases the session's records, so
  *   all of them are lost. Any error of a whole request ends the session too. The consumer opens a new one.
  * - One request is under way at a time, because each has the next epoch.
- * - A lock is counted from the time at which its request was sent. So the session gives up a lock before the
- *   broker does.
+ * - A lock is counted from the time at which its request was sent. So a session that renews locks by itself
+ *   drops one before the broker does.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -24,6 +24,7 @@ import { type Delivery, type DeliveryEvents, HeldRecords, type SharePartition } 
 export interface SessionOptions extends DeliveryEvents {
   readonly group: string
   readonly memberId: string
+  readonly renewsLocks?: boolean
   /** Called when the session can send its next request, or has something to send. */
   wake(): void
   /** Called when a partition has failed, or the whole session. `assign` brings the partition back. */
@@ -293,8 +294,10 @@ export class ShareSession {
     const stepMs = this.#lockMs / CHECKS_IN_LOCK
     const check = () => {
       this.#lockTimer = undefined
-      const nextMs = this.#clock.mono() + stepMs
-      for (const { held } of this.#slots.values()) held.checkLocks(nextMs, nextMs + this.#lockMs / 2)
+      const { renewsLocks = true } = this.#options
+      const loseMs = this.#clock.mono() + (renewsLocks ? stepMs : 0)
+      const renewMs = loseMs + (renewsLocks ? this.#lockMs / 2 : 0)
+      for (const { held } of this.#slots.values()) held.checkLocks(loseMs, renewMs)
       this.#watchLocks()
       this.#options.wake()
     }
