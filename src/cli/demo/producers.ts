@@ -1,8 +1,6 @@
 /** The programs of the demo's shop that write records. Together they send about 50 each second. */
-import { errorOf } from '../../client/error-response.ts'
 import { type OutgoingRecord, Producer } from '../../client/producer.ts'
-import { EndTxn } from '../../protocol/messages/end-txn.ts'
-import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
+import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
 import type { Actor, Actors } from './actors.ts'
 import type { Encoders } from './schemas.ts'
 import { CUSTOMERS, demand, newOrder, PRODUCTS, pick, toJson } from './shop.ts'
@@ -117,19 +115,10 @@ const updateCustomer: Step = ({ random }, _, encoders) => {
 
 /** Writes payments in transactions, and aborts those with a suspicious one. */
 async function takePayments({ client, random, sleep }: Actor, encoders: Encoders): Promise<void> {
-  const subject = { transactionalId: 'payment-gateway' }
-  const errorIn = ({ errorCode }: { errorCode: number }) => errorOf(errorCode)
   await client.requireTopic('payments')
-  const request = { ...subject, transactionTimeoutMs: 20_000 }
-  let identity: { producerId: number; producerEpoch: number } = await client.askCoordinator(
-    subject,
-    InitProducerId,
-    request,
-    errorIn,
-  )
+  const options = { transactionalId: 'payment-gateway', timeoutMs: 20_000 }
+  const producer = await TransactionalProducer.open(client, options)
   for (;;) {
-    const transaction = { ...subject, producerId: identity.producerId, producerEpoch: identity.producerEpoch }
-    const producer = new Producer(client, { transaction })
     const riskScores = Array.from({ length: 2 + random.below(4) }, () => random.below(97))
     for (const riskScore of riskScores) {
       const { id, cents, customer } = newOrder(random, client.clock.wall())
@@ -139,8 +128,7 @@ async function takePayments({ client, random, sleep }: Actor, encoders: Encoders
     }
     await producer.flush()
     await sleep(STEP_MS)
-    const committed = riskScores.every(score => score <= 90)
-    identity = await client.askCoordinator(subject, EndTxn, { ...transaction, committed }, errorIn)
+    await (riskScores.every(score => score <= 90) ? producer.commit() : producer.abort())
     await sleep(STEP_MS / 2)
   }
 }
