@@ -2,6 +2,7 @@
 import type { Histogram } from '../../base/metrics.ts'
 import type { Subscribers } from '../../base/subscribers.ts'
 import type { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
+import type { HistoryHolds } from '../../kv/region/history-holds.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreActivity } from '../../kv/server/store-activity.ts'
 
@@ -10,6 +11,8 @@ export interface KvNode {
   readonly authorizer: KvAuthorizer
   /** Whether any client of the cluster has used the store, so that its topic exists. */
   readonly isUsed: boolean
+  /** Delays automatic compaction, while this broker leads the store. */
+  readonly holds: Pick<HistoryHolds, 'hold'>
   readonly activity: StoreActivity
   /** The replica that was opened last. Undefined before the first. */
   readonly replica: KvReplica | undefined

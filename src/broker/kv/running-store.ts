@@ -19,6 +19,7 @@ import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
 import type { Limits } from '../../kv/limits.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
+import { HistoryHolds } from '../../kv/region/history-holds.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { Regions, type RegionsOptions } from '../../kv/regions/regions.ts'
@@ -58,6 +59,7 @@ export class RunningStore implements KvNode {
   /** The users of the cluster, who may use the store as their roles say. */
   readonly accounts: StoreAccounts
   readonly authorizer: KvAuthorizer
+  readonly holds: HistoryHolds
   #opening: Promise<OpenStore> | undefined
   /** The replica on which the store was opened last. */
   #partition: Partition | undefined
@@ -86,6 +88,7 @@ export class RunningStore implements KvNode {
     this.network = new ClusterRegionNetwork(options, this.#closing.signal)
     this.accounts = new StoreAccounts(options)
     this.authorizer = new KvAuthorizer(this.accounts)
+    this.holds = new HistoryHolds(options.clock, options.config.value('loggerhead.kv.compaction.delay.ms'))
   }
 
   get isUsed(): boolean {
@@ -249,9 +252,7 @@ export class RunningStore implements KvNode {
       })
       const replica = replicaOf(store, partition, this.#options)
       region.observe(this.activity)
-      const retention = retentionOf(config)
-      const compaction =
-        retention && new AutoCompaction({ ...this.#options, store: store.compactable, retention })
+      const compaction = this.#compactByItself(store)
       this.replica = replica
       this.onOpen.notify(replica)
       return { replica, store, engine, log, partition, space, compaction }
@@ -261,6 +262,12 @@ export class RunningStore implements KvNode {
       await engine.close().catch(() => {}) // it may be the engine that has failed
       throw error
     }
+  }
+
+  #compactByItself({ compactable: store }: KvStore): AutoCompaction | undefined {
+    const { config, clock } = this.#options
+    const retention = retentionOf(config)
+    return retention && new AutoCompaction({ store, clock, retention, holds: this.holds })
   }
 
   #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'featureLevel'>): Regions {

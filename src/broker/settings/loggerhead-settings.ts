@@ -160,6 +160,10 @@ export const loggerheadSettings = {
       'Share of one processor core that may count the keys of topics for the metric loggerhead_topic_keys. ' +
       '0: no metric.',
   }),
+  'loggerhead.kv.compaction.delay.ms': long(3_600_000, {
+    min: 0,
+    doc: 'Longest time for which automatic compaction of the key-value store waits for a mirror that is behind.',
+  }),
   'loggerhead.kv.compaction.mode': string('periodic', {
     oneOf: ['periodic', 'revision', 'off'],
     doc: 'Whether loggerhead.kv.compaction.retention is a time or a number of revisions.',

@@ -6,6 +6,7 @@ import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import { AutoCompaction, parseRetentionMs, type Retention } from './auto-compaction.ts'
+import { HistoryHolds } from './history-holds.ts'
 import { Region } from './region.ts'
 
 const MINUTE_MS = 60_000
@@ -29,7 +30,8 @@ async function start(retention: Retention) {
     logBytesMin: 1 << 30,
   })
   const store = storeOf(region, clock).compactable
-  open.push(new AutoCompaction({ store, clock, retention }), region)
+  const holds = new HistoryHolds(clock, HOUR_MS)
+  open.push(new AutoCompaction({ store, clock, retention, holds }), region)
   await clock.advance(MINUTE_MS / 2)
   /** Returns the compacted revision after a number of minutes. */
   const after = async (minutes: number) => {
@@ -39,7 +41,7 @@ async function start(retention: Retention) {
     }
     return region.machine.compactedRevision
   }
-  return { after, region }
+  return { after, region, holds }
 }
 
 test('keeps the revisions of the last minutes, and forgets older ones after each such time', async () => {
@@ -63,6 +65,20 @@ test('keeps a number of revisions, and looks every five minutes', async () => {
   expect(await after(4)).toBe(0)
   expect(await after(16)).toBe(region.machine.revision - 7)
   expect(await after(4)).toBe(14)
+})
+
+test('keeps the revisions that a reader holds, until its hold expires', async () => {
+  const { after, region, holds } = await start({ revisions: 7 })
+  holds.hold('mirror', 5, 32 * MINUTE_MS)
+  expect(await after(30)).toBe(5)
+  expect(await after(5)).toBe(region.machine.revision - 7)
+})
+
+test('a reader that is stuck delays each compaction only for a limited time', async () => {
+  const { after, region, holds } = await start({ revisions: 7 })
+  holds.hold('mirror', 5, 10 * HOUR_MS)
+  expect(await after(70)).toBe(5)
+  expect(await after(30)).toBe(region.machine.revision - 7 - 60)
 })
 
 test.each([

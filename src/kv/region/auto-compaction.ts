@@ -7,6 +7,7 @@
  * Every replica notes the revisions, so that a new leader can continue. Only the leader compacts.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import type { HistoryHolds } from './history-holds.ts'
 
 /** The history that stays: a number of revisions, or those of a time. */
 export type Retention = { readonly revisions: number } | { readonly ms: number }
@@ -23,6 +24,7 @@ export interface AutoCompactionOptions {
   store: Compactable
   clock: Clock
   retention: Retention
+  holds: HistoryHolds
 }
 
 const HOUR_MS = 3_600_000
@@ -67,9 +69,9 @@ export class AutoCompaction {
   }
 
   async #round(): Promise<void> {
-    const { store, clock } = this.#options
+    const { store, clock, holds } = this.#options
     this.#note()
-    const revision = this.#findRevision()
+    const revision = holds.limit(this.#findRevision())
     if (store.isLeading && revision > store.compactedRevision) {
       try {
         await store.compact(revision)
