@@ -55,7 +55,7 @@ test('names existing error codes', () => {
 })
 
 test('every limit with a metric is reached by a test', () => {
-  const folders = ['test/limits', 'src/broker', 'src/broker/connections']
+  const folders = ['test/limits', 'src/broker', 'src/broker/connections', 'src/services/bus/http']
   const sources = folders.flatMap(folder =>
     readdirSync(new URL(`../${folder}`, import.meta.url))
       .filter(name => name.endsWith('.test.ts'))

@@ -9,11 +9,13 @@ import type { Service } from '../service.ts'
 import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
 import { serveBroker } from './core/remote.ts'
+import { Queues } from './http/queues.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
 
 export function open(host: Host): Service {
   const bus = new Bus(host)
+  bus.part(Queues) // for its metric
   const api = new Api(bus, ROUTES)
   return {
     http: request => api.serve(request),

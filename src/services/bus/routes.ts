@@ -2,6 +2,7 @@
 import type { Routes } from '../router.ts'
 import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
+import { queueRoutes, settleReceipts } from './http/queues.ts'
 import { streamRoutes } from './http/stream-routes.ts'
 import { clusterAddresses } from './push/sender.ts'
 import type { WorkerKind } from './state/owner.ts'
@@ -9,7 +10,7 @@ import type { WorkerKind } from './state/owner.ts'
 export const ROUTES: Routes<Route> = {
   // publish
   ...streamRoutes,
-  // queues
+  ...queueRoutes,
   // subscriptions
   // mirrors
 }
@@ -18,7 +19,7 @@ export const REMOTES: readonly Remote[] = [
   clusterAddresses,
   // publish
   // proxy
-  // queues
+  settleReceipts,
   // mirrors
   // subscriptions
 ]

@@ -22,6 +22,10 @@ export const settings = {
     },
     doc: 'The web sites whose pages may use the event bus (CORS). Without logins, such a page can read and write all topics. * allows every site.',
   }),
+  'loggerhead.events.queue.members.max': int(200, {
+    min: 1,
+    doc: 'Maximum number of share group members that a broker runs for pull queues: one for each user, group and list of topics.',
+  }),
   'loggerhead.events.streams.max': int(10_000, {
     min: 0,
     doc: 'Maximum number of streams of Server-Sent Events on this broker. A browser above it tries again.',

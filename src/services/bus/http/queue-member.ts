@@ -1,0 +1,206 @@
+/**
+ * A member of a share group that fetches for workers without a Kafka client. All `receive` requests of one
+ * user for the same group and topics share it.
+ *
+ *     fetch ─► a receiver that waits ─► receipt ─► ack, release, reject, or the lock expires
+ *        └───► spare, if its receiver has gone ─► the next receiver, or released
+ *
+ * Invariants:
+ * - It locks only as many records as its receivers ask for. A receiver leaves when the fetches for it have
+ *   ended, because the group counts each lock as a delivery.
+ * - It renews a lock only for `extend`. So the events of a dead worker come again.
+ * - A receipt is random, and ends with its lock.
+ */
+import type { Timer } from '../../../base/clock.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
+import { ShareConsumer } from '../../../client/share/share-consumer.ts'
+import { prepareShareGroup, type ShareStart } from '../../../client/share/share-start.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+
+/**
+ * The wait of a fetch. Nothing can cancel one, so it may lock records this long after a receiver has gone.
+ */
+const FETCH_WAIT_MS = 100
+/** The longest time for which a receiver waits for its last fetches, in case a leader hangs. */
+const DRAIN_MS = 1_000
+/** The time for which a spare record waits for the next receiver. */
+const SPARE_MS = 1_000
+
+export type Action = Outcome | 'renew'
+/** `stale`: the lock had ended, and nothing has changed. `unknown`: the response of the leader was lost. */
+export type Verdict = 'done' | 'stale' | 'unknown'
+
+interface Receiver {
+  readonly max: number
+  readonly locks: Lock[]
+  /** Whether the consumer still has its demand. */
+  isOpen: boolean
+  readonly woken: PromiseWithResolvers<Error | undefined>
+}
+
+export interface Lock {
+  readonly delivery: Delivery
+  readonly token: string
+  /** The requests that wait for the leader. */
+  waiters: { readonly action: Action; resolve(verdict: Verdict): void }[]
+}
+
+export class QueueMember {
+  readonly user: string
+  readonly group: string
+  /** The time at which it last had a receiver or a lock. */
+  usedMs: number
+  readonly #client: KafkaClient
+  readonly #consumer: ShareConsumer
+  readonly #started: Promise<void>
+  /** The receivers in the order of their arrival. */
+  readonly #receivers = new Set<Receiver>()
+  readonly #locks = new Map<Delivery, Lock>()
+  readonly #receipts = new Map<string, Lock>()
+  readonly #spares = new Map<Lock, Timer>()
+  #calls = 0
+
+  /** The member owns the client. */
+  constructor(client: KafkaClient, user: string, start: ShareStart) {
+    this.user = user
+    this.group = start.group
+    this.usedMs = client.clock.mono()
+    this.#client = client
+    this.#consumer = new ShareConsumer(client, {
+      group: start.group,
+      topics: start.topics,
+      renewsLocks: false,
+      waitMs: FETCH_WAIT_MS,
+      deliver: delivery => this.#lock(delivery),
+      renewed: delivery => this.#renewed(delivery),
+      confirmed: delivery => this.#unlock(delivery, 'done'),
+      lost: (delivery, reason) => this.#unlock(delivery, isExpiry(reason) ? 'stale' : 'unknown'),
+      failed: error => this.#wakeAll(error),
+    })
+    this.#started = prepareShareGroup(client, start).then(() => this.#consumer.start())
+    this.#started.catch(() => {}) // `receive` reports it
+  }
+
+  get id(): string {
+    return this.#consumer.memberId
+  }
+
+  get isIdle(): boolean {
+    return this.#calls === 0 && this.#locks.size === 0
+  }
+
+  /** Returns up to `max` locked records, as soon as there is one. Returns none if the caller has gone. */
+  async receive(max: number, waitMs: number, signal: AbortSignal): Promise<Lock[]> {
+    this.#calls++
+    try {
+      await this.#started
+      return signal.aborted ? [] : await this.#collect(max, waitMs, signal)
+    } finally {
+      this.#calls--
+      this.usedMs = this.#client.clock.mono()
+    }
+  }
+
+  /** Resolves when the leader has stored an outcome or renewed the lock, or when that has failed. */
+  async settle(token: string, action: Action): Promise<Verdict> {
+    const lock = this.#receipts.get(token)
+    if (!lock || lock.delivery.untilMs <= this.#client.clock.mono()) return 'stale'
+    // The first outcome counts. A repeated request waits for the same verdict.
+    if (lock.waiters.some(one => one.action !== 'renew' && one.action !== action)) return 'stale'
+    if (action === 'renew') lock.delivery.renew()
+    else lock.delivery.acknowledge(action)
+    return new Promise(resolve => lock.waiters.push({ action, resolve }))
+  }
+
+  /** Leaves the group, which releases all records. */
+  async close(): Promise<void> {
+    this.#wakeAll()
+    for (const { delivery } of this.#locks.values()) delivery.acknowledge('release')
+    await this.#consumer.close()
+    await this.#client.close()
+  }
+
+  async #collect(max: number, waitMs: number, signal: AbortSignal): Promise<Lock[]> {
+    const { clock } = this.#client
+    const receiver: Receiver = { max, locks: [], isOpen: true, woken: Promise.withResolvers() }
+    const wake = () => receiver.woken.resolve(undefined)
+    this.#receivers.add(receiver)
+    this.#consumer.request(max)
+    for (const lock of [...this.#spares.keys()].slice(0, max)) this.#offer(lock)
+    const waiting = clock.after(waitMs, wake, 'queue-wait')
+    signal.addEventListener('abort', wake)
+    const error = await receiver.woken.promise
+    signal.removeEventListener('abort', wake)
+    waiting.cancel()
+
+    receiver.isOpen = false
+    const late = Promise.withResolvers<void>()
+    const draining = clock.after(DRAIN_MS, late.resolve, 'queue-drain')
+    await Promise.race([this.#consumer.withdraw(max - receiver.locks.length), late.promise])
+    draining.cancel()
+    this.#receivers.delete(receiver)
+
+    const locks = receiver.locks.filter(({ delivery }) => this.#locks.has(delivery))
+    if (error && locks.length === 0) throw error
+    if (!signal.aborted) return locks
+    for (const lock of locks) this.#offer(lock)
+    return []
+  }
+
+  #lock(delivery: Delivery): void {
+    const lock: Lock = { delivery, token: this.#client.random.bytes(16).toString('base64url'), waiters: [] }
+    this.#locks.set(delivery, lock)
+    this.#receipts.set(lock.token, lock)
+    // The demand follows the open receivers, and this record may go to none of them.
+    this.#consumer.request(1)
+    this.#offer(lock)
+  }
+
+  /** Gives a record to the receiver that has waited longest, or keeps it as a spare. */
+  #offer(lock: Lock): void {
+    const { clock } = this.#client
+    this.#dropSpare(lock)
+    const withRoom = () => this.#receivers.values().filter(({ max, locks }) => locks.length < max)
+    const receiver = withRoom().find(({ isOpen }) => isOpen) ?? withRoom().next().value
+    if (!receiver) {
+      const release = () => {
+        this.#dropSpare(lock)
+        lock.delivery.acknowledge('release')
+      }
+      this.#spares.set(lock, clock.after(SPARE_MS, release, 'queue-spare'))
+      return
+    }
+    if (receiver.isOpen) this.#consumer.request(-1)
+    // Until the end of the turn, the consumer may ask the leader for the rest of its backlog.
+    if (receiver.locks.push(lock) === 1) clock.soon(() => receiver.woken.resolve(undefined))
+  }
+
+  #dropSpare(lock: Lock): void {
+    this.#spares.get(lock)?.cancel()
+    this.#spares.delete(lock)
+  }
+
+  #renewed(delivery: Delivery): void {
+    const lock = this.#locks.get(delivery)!
+    lock.waiters = lock.waiters.filter(({ action, resolve }) => action !== 'renew' || void resolve('done'))
+  }
+
+  #unlock(delivery: Delivery, verdict: Verdict): void {
+    const lock = this.#locks.get(delivery)
+    if (!lock) return // its session has ended before the consumer could deliver it
+    this.#locks.delete(delivery)
+    this.#receipts.delete(lock.token)
+    this.#dropSpare(lock)
+    this.usedMs = this.#client.clock.mono()
+    for (const { action, resolve } of lock.waiters) resolve(action === 'renew' ? 'stale' : verdict)
+  }
+
+  #wakeAll(error?: Error): void {
+    for (const { woken } of this.#receivers) woken.resolve(error)
+  }
+}
+
+function isExpiry(reason: Error): boolean {
+  return reason instanceof KafkaError && reason.error === 'INVALID_RECORD_STATE'
+}

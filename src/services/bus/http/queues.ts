@@ -1,0 +1,258 @@
+/**
+ * Pull queues: share groups for workers without a Kafka client. The broker that gets a `receive` fetches with
+ * a `QueueMember` of its own. A receipt leads back to that member from any broker:
+ *
+ *     broker id . member id . random token
+ *
+ * Invariants:
+ * - An outcome is confirmed only when the partition's leader has made it durable.
+ * - Only the user who has received an event can use its receipt.
+ */
+import * as v from 'valibot'
+import type { Timer } from '../../../base/clock.ts'
+import type { HttpResponse } from '../../../base/http.ts'
+import { Operation } from '../../../security/acl.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { refusal } from '../../api/failure.ts'
+import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
+import { json } from '../../router.ts'
+import type { Bus } from '../core/context.ts'
+import { callBroker, remote } from '../core/remote.ts'
+import { type Call, route } from '../core/route.ts'
+import { eventOf, structuredOf } from '../events/cloud-event.ts'
+import { type Action, type Lock, QueueMember, type Verdict } from './queue-member.ts'
+
+const MEMBERS_MAX = 'loggerhead.events.queue.members.max'
+/** An idle member keeps partitions assigned, so it leaves the group after this time. */
+const IDLE_MS = 30_000
+/** The shortest wait, in which a member has the time to ask several leaders. */
+const WAIT_MS_MIN = 200
+const EVENTS_MAX = 100
+const RECEIPT = /^(\d{1,9})\.([\w-]{22})\.([\w-]{22})$/
+
+const whole = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+const name = v.pipe(v.string(), v.nonEmpty(), v.maxLength(249))
+const OfGroup = v.strictObject({ group: name })
+
+const Demand = v.strictObject({
+  topics: v.pipe(v.array(name), v.nonEmpty(), v.maxLength(100)),
+  max: v.optional(whole(1, EVENTS_MAX), 1),
+  waitMs: v.optional(whole(0, 20_000), 20_000),
+  from: v.optional(v.picklist(['earliest', 'latest'])),
+})
+type Demand = v.InferOutput<typeof Demand>
+
+const Received = v.object({
+  deliveries: v.array(
+    v.object({
+      receipt: v.string(),
+      topic: v.string(),
+      partition: v.number(),
+      offset: v.number(),
+      deliveryCount: v.number(),
+      lockMs: v.number(),
+      event: v.looseObject({}),
+    }),
+  ),
+})
+const Receipts = v.strictObject({
+  receipts: v.pipe(v.array(v.pipe(v.string(), v.maxLength(100))), v.nonEmpty(), v.maxLength(EVENTS_MAX)),
+})
+const Refused = v.object({
+  error: v.string(),
+  message: v.string(),
+  receipts: v.optional(v.array(v.string())),
+})
+
+/** The members of this broker. */
+export class Queues {
+  readonly #bus: Bus
+  /** The members by their user, group and topics. */
+  readonly #members = new Map<string, QueueMember>()
+  readonly #leaving = new Set<Promise<void>>()
+  #timer: Timer | undefined
+
+  constructor(bus: Bus) {
+    this.#bus = bus
+    const help = 'Members of share groups that this broker runs for pull queues over HTTP.'
+    bus.host.metrics.gauge('loggerhead_events_queue_members', help, () => this.#members.size)
+  }
+
+  async receive(group: string, demand: Demand, { principal, request }: Call): Promise<[string, Lock[]]> {
+    const topics = [...new Set(demand.topics)].sort()
+    const key = JSON.stringify([principal.user, group, topics])
+    const member = this.#members.get(key) ?? (await this.#join(key, principal, group, { ...demand, topics }))
+    try {
+      return [
+        member.id,
+        await member.receive(demand.max, Math.max(demand.waitMs, WAIT_MS_MIN), request.signal),
+      ]
+    } catch (error) {
+      // The next request begins with a new member, and so learns at once whether the trouble lasts.
+      if (member.isIdle && this.#members.get(key) === member) this.#retire(key)
+      throw error
+    }
+  }
+
+  settle({ user, group, action, receipts }: Settlement): Promise<Verdict[]> {
+    const own = [...this.#members.values()].filter(one => one.user === user && one.group === group)
+    return Promise.all(
+      receipts.map(receipt => {
+        const [, , memberId, token] = RECEIPT.exec(receipt)!
+        return own.find(({ id }) => id === memberId)?.settle(token!, action) ?? 'stale'
+      }),
+    )
+  }
+
+  reset(): Promise<void> {
+    return this.close()
+  }
+
+  async close(): Promise<void> {
+    for (const key of this.#members.keys()) this.#retire(key)
+    this.#timer?.cancel()
+    this.#timer = undefined
+    await Promise.all(this.#leaving)
+  }
+
+  async #join(key: string, principal: Principal, group: string, demand: Demand): Promise<QueueMember> {
+    const { host, signal } = this.#bus
+    const client = await host.client(principal)
+    if (signal.aborted) throw refusal(503, 'BROKER_NOT_AVAILABLE', 'the broker stops')
+    // Another request may have been faster. A client holds nothing before its first request.
+    if (this.#members.has(key)) return this.#members.get(key)!
+    this.#makeRoom()
+    const from = demand.from && ({ earliest: 'start', latest: 'end' } as const)[demand.from]
+    const start = { group, topics: demand.topics, from, allowCreate: false }
+    const member = new QueueMember(client, principal.user, start)
+    this.#members.set(key, member)
+    this.#expireLater()
+    return member
+  }
+
+  #makeRoom(): void {
+    const { host } = this.#bus
+    const max = host.settings.value(MEMBERS_MAX)
+    if (this.#members.size < max) return
+    host.noteLimit(MEMBERS_MAX)
+    const idle = this.#members.entries().find(([, member]) => member.isIdle)
+    if (idle && this.#leaving.size < max) this.#retire(idle[0])
+    else {
+      const message = `this broker serves ${max} queues already: try another broker, or raise ${MEMBERS_MAX}`
+      throw refusal(429, 'TOO_MANY_REQUESTS', message, { 'retry-after': '1' })
+    }
+  }
+
+  #expireLater(): void {
+    const { clock } = this.#bus.host
+    const expire = () => {
+      this.#timer = undefined
+      for (const [key, { isIdle, usedMs }] of this.#members)
+        if (isIdle && clock.mono() - usedMs >= IDLE_MS) this.#retire(key)
+      if (this.#members.size > 0) this.#expireLater()
+    }
+    this.#timer ??= clock.after(IDLE_MS / 6, expire, 'queue-members')
+  }
+
+  #retire(key: string): void {
+    const leaving = this.#members.get(key)!.close()
+    this.#members.delete(key)
+    this.#leaving.add(leaving)
+    void leaving.then(() => this.#leaving.delete(leaving))
+  }
+}
+
+interface Settlement {
+  readonly user: string
+  readonly group: string
+  readonly action: Action
+  readonly receipts: readonly string[]
+}
+
+export const settleReceipts = remote('settleReceipts', async (settlement: Settlement, bus) => ({
+  verdicts: await bus.part(Queues).settle(settlement),
+}))
+
+async function receive({ group }: { group: string }, call: Call, demand: Demand): Promise<HttpResponse> {
+  const { bus, host } = call
+  // The member may have been started by a request from another address, or before a right was taken away.
+  requireRights(
+    [onGroup(group, Operation.READ), ...demand.topics.map(one => onTopic(one, Operation.READ))],
+    call,
+  )
+  const [memberId, locks] = await bus.part(Queues).receive(group, demand, call)
+  const parts = []
+  for (const { delivery, token } of locks) {
+    const { source, record, deliveryCount, untilMs } = delivery
+    const receipt = `${host.membership.nodeId}.${memberId}.${token}`
+    const { topic, partition } = source
+    const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
+    const head = JSON.stringify({ receipt, topic, partition, offset: record.offset, deliveryCount, lockMs })
+    const event = structuredOf(eventOf(source, record))
+    parts.push(Buffer.from(`${parts.length > 0 ? ',' : ''}${head.slice(0, -1)},"event":${event}}`))
+    // Otherwise each lock would keep the whole response of its fetch in memory.
+    Object.assign(record, { key: null, value: null, headers: [] })
+    await host.turnBudget.pause()
+  }
+  const body = Buffer.concat([Buffer.from('{"deliveries":['), ...parts, Buffer.from(']}\n')])
+  return { status: 200, headers: { 'content-type': 'application/json; charset=utf-8' }, body }
+}
+
+async function settle(group: string, action: Action, all: string[], call: Call): Promise<HttpResponse> {
+  const { bus, host, principal } = call
+  requireRights([onGroup(group, Operation.READ)], call)
+  const verdicts = new Map(all.map((receipt): [string, Verdict] => [receipt, 'stale']))
+  const byBroker = Map.groupBy(verdicts.keys(), receipt => Number(RECEIPT.exec(receipt)?.[1]))
+  await Promise.all(
+    host.membership.members().map(async ({ nodeId }) => {
+      const receipts = byBroker.get(nodeId)
+      if (!receipts) return
+      const asking = callBroker(bus, nodeId, settleReceipts, {
+        user: principal.user,
+        group,
+        action,
+        receipts,
+      })
+      const response = await asking.catch(() => undefined)
+      for (const [at, receipt] of receipts.entries())
+        verdicts.set(receipt, response?.verdicts[at] ?? 'unknown')
+    }),
+  )
+  const receipts = [...verdicts.keys()].filter(receipt => verdicts.get(receipt) !== 'done')
+  if (receipts.length === 0) return { status: 204 }
+  if (receipts.some(receipt => verdicts.get(receipt) === 'unknown')) {
+    const message = 'a broker has not confirmed these receipts, so their events may be delivered again'
+    return json(503, { error: 'UNCONFIRMED', message, receipts })
+  }
+  const message =
+    'these receipts hold no lock of this user and group: it has expired, or they were used before'
+  return json(409, { error: 'STALE_RECEIPT', message, receipts })
+}
+
+function settling(action: Action, summary: string) {
+  return route({
+    summary,
+    input: OfGroup,
+    body: Receipts,
+    responses: {
+      204: { description: 'All receipts have taken effect.' },
+      409: { description: 'The listed receipts are stale. The others have taken effect.', schema: Refused },
+      503: { description: 'The listed receipts may or may not have taken effect.', schema: Refused },
+    },
+    serve: ({ group }, call, { receipts }) => settle(group, action, receipts, call),
+  })
+}
+
+export const queueRoutes = {
+  'POST /queues/:group/receive': route({
+    summary: 'Locks events for a worker of a share group, and waits if there are none.',
+    input: OfGroup,
+    body: Demand,
+    responses: { 200: { description: 'The events with their receipts, or none.', schema: Received } },
+    serve: receive,
+  }),
+  'POST /queues/:group/ack': settling('accept', 'Finishes events.'),
+  'POST /queues/:group/release': settling('release', 'Gives events back, for another attempt.'),
+  'POST /queues/:group/reject': settling('reject', 'Gives up events. They go to the dead letters, if any.'),
+  'POST /queues/:group/extend': settling('renew', 'Locks events for a whole lock duration again.'),
+}
