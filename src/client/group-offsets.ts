@@ -13,6 +13,8 @@ import { byTopic, type PartitionOutcome, type TopicPartition } from './topic-par
 
 export interface PartitionOffset extends TopicPartition {
   readonly offset: number
+  /** The text that a consumer stores with the offset. It is left out if it is empty. */
+  readonly metadata?: string
 }
 
 /** The member that commits the offsets. */
@@ -40,10 +42,11 @@ export async function fetchCommitted(client: KafkaClient, group: string): Promis
   return topics.flatMap(({ name, topicId, partitions }) =>
     partitions
       .filter(({ committedOffset }) => committedOffset >= 0)
-      .map(({ partitionIndex, committedOffset }) => ({
+      .map(({ partitionIndex, committedOffset, metadata }) => ({
         topic: client.view.nameOf(name, topicId),
         partition: partitionIndex,
         offset: committedOffset,
+        ...(metadata && { metadata }),
       })),
   )
 }
@@ -54,6 +57,7 @@ interface CommittedTopic {
   readonly partitions: readonly {
     readonly partitionIndex: number
     readonly committedOffset: number
+    readonly metadata: string | null
     readonly errorCode: number
   }[]
 }
@@ -122,10 +126,10 @@ async function commit(
       topics: [...topics].map(([name, partitions]) => ({
         name,
         topicId: client.view.topicIdOf(name),
-        partitions: partitions.map(({ partition, offset }) => ({
+        partitions: partitions.map(({ partition, offset, metadata = '' }) => ({
           partitionIndex: partition,
           committedOffset: offset,
-          committedMetadata: '',
+          committedMetadata: metadata,
         })),
       })),
     },

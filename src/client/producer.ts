@@ -35,7 +35,7 @@ export interface OutgoingRecord {
    * The partition to send the record to. By default the key determines the partition, and records without a
    * key go to all partitions in turn.
    */
-  readonly partition?: number
+  readonly partition?: number | undefined
 }
 
 export interface DeliveredBatch {

@@ -33,10 +33,13 @@ export interface JsonOptions {
   readonly allowsDuplicates?: boolean
 }
 
-const SPACE = ' \t\r\n'
+const SPACE = /[ \t\r\n]*/y
 /** Characters of a string, up to its end or to an escape sequence. */
 const PLAIN = /[^"\\\u0000-\u001f]*/y
-const ESCAPE = /\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})/y
+/**
+ * Escape sequences with the characters after them. Without a bound, the stack of the match would overflow.
+ */
+const ESCAPED = /(?:\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})[^"\\\u0000-\u001f]*){1,1000}/y
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const COMMENT = /\/\/[^\r\n]*|\/\*.*?\*\//sy
 const WORD = /true|false|null/y
@@ -47,7 +50,7 @@ export function parseJson(text: string, options?: JsonOptions): Json {
   const parser = new JsonParser(text, options)
   const value = parser.next()
   if (value === undefined) throw new JsonError('unexpected EOF')
-  if (parser.next() !== undefined) throw new JsonError('the text goes on after its value')
+  parser.end()
   return value
 }
 
@@ -96,6 +99,50 @@ export class JsonParser {
     return this.#peek() === undefined ? undefined : this.#value(0)
   }
 
+  /** Returns the next value, which must be there. It has the whole of `valuesMax` for itself. */
+  value(): Json {
+    this.#values = 0
+    return this.#value(0)
+  }
+
+  /**
+   * Yields the names in the next object, so that the caller can pause within a large text. The caller must
+   * read the value after each name. `null` and the end of the text count as an empty object.
+   */
+  *members(): Generator<string, void> {
+    if (!this.#open('{', '}', 'an object')) return
+    do yield this.#name()
+    while (this.#skip(','))
+    if (!this.#skip('}')) this.#fail('after object key:value pair')
+  }
+
+  /** Yields the values in the next array, like `members`. */
+  *elements(): Generator<Json, void> {
+    if (!this.#open('[', ']', 'an array')) return
+    do yield this.value()
+    while (this.#skip(','))
+    if (!this.#skip(']')) this.#fail('after array element')
+  }
+
+  /** Throws `JsonError` if another value follows. */
+  end(): void {
+    if (this.next() !== undefined) throw new JsonError('the text goes on after its value')
+  }
+
+  /** Enters an object or an array, and returns whether it has contents. */
+  #open(opening: string, closing: string, kind: string): boolean {
+    if (this.#skip(opening)) return !this.#skip(closing)
+    if (this.#peek() !== undefined && this.value() !== null) throw new JsonError(`expected ${kind}`)
+    return false
+  }
+
+  #name(): string {
+    if (this.#peek() !== '"') this.#fail('looking for beginning of object key string')
+    const name = this.#string()
+    if (!this.#skip(':')) this.#fail('after object key')
+    return name
+  }
+
   #value(depth: number): Json {
     const { valuesMax, depthMax } = this.#options
     if (++this.#values > valuesMax) throw new JsonError(`there are more than ${valuesMax} values`)
@@ -122,9 +169,7 @@ export class JsonParser {
     this.#position++
     if (this.#skip('}')) return members
     do {
-      if (this.#peek() !== '"') this.#fail('looking for beginning of object key string')
-      const name = this.#string()
-      if (!this.#skip(':')) this.#fail('after object key')
+      const name = this.#name()
       if (members.has(name) && !this.#options.allowsDuplicates)
         throw new JsonError(`duplicate field ${JSON.stringify(name)}`)
       members.set(name, this.#value(depth + 1))
@@ -146,7 +191,7 @@ export class JsonParser {
   #string(): string {
     const start = this.#position++
     this.#match(PLAIN)
-    while (this.#match(ESCAPE) !== undefined) this.#match(PLAIN)
+    while (this.#text[this.#position] === '\\' && this.#match(ESCAPED) !== undefined);
     if (this.#text[this.#position] !== '"') this.#fail('in string literal')
     this.#position++
     const quoted = this.#text.slice(start, this.#position)
@@ -156,8 +201,8 @@ export class JsonParser {
   /** Returns the next character that is not white space. */
   #peek(): string | undefined {
     while (true) {
-      let character = this.#text[this.#position]
-      while (character !== undefined && SPACE.includes(character)) character = this.#text[++this.#position]
+      if (this.#text.charCodeAt(this.#position) <= 0x20) this.#match(SPACE)
+      const character = this.#text[this.#position]
       if (character !== '/' || !this.#options.allowsComments || !this.#match(COMMENT)) return character
     }
   }

@@ -35,6 +35,8 @@ export const copyTask = task('copy-records', ({ copyRecords }) => copyRecords)
 export const exportTask = task('export-records', ({ exportRecords }) => exportRecords)
 export const importTask = task('import-records', ({ importRecords }) => importRecords)
 export const matchTask = task('match-events', ({ matchEvents }) => matchEvents)
+export const decodeTask = task('decode-records', ({ decodeRecords }) => decodeRecords)
+export const encodeTask = task('encode-payloads', ({ encodePayloads }) => encodePayloads)
 
 export const RECORD_TASKS: readonly Task<never, unknown>[] = [
   findTask,
@@ -42,5 +44,7 @@ export const RECORD_TASKS: readonly Task<never, unknown>[] = [
   copyTask,
   exportTask,
   importTask,
+  decodeTask,
+  encodeTask,
   matchTask,
 ]

@@ -3,8 +3,9 @@
  * that reads batches says at which offset the next one must go on.
  */
 import type { BatchRecord } from '../../protocol/record.ts'
-import type { RecordPart } from '../../schemas/wire-format.ts'
-import { type DecodingJob, type Outcome, RecordCodec, RecordError } from './record-codec.ts'
+import type { SchemaType } from '../../schemas/format.ts'
+import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
+import { type Decoding, type DecodingJob, type Outcome, RecordCodec, RecordError } from './record-codec.ts'
 import { csvLine, type ImportedRecord, parseRecordLine } from './record-files.ts'
 import { recordJson } from './record-json.ts'
 import { type Chunk, HEADERS_MAX, type Hit, loadCel, Scan, type Selection } from './scan.ts'
@@ -14,6 +15,8 @@ type Job = Chunk & Selection
 
 /** The number of records and headers in one import. The event loop must copy and send each of them. */
 const IMPORTED_MAX = 5_000
+/** The steps after which no further record is decoded. They allow about two megabytes of JSON. */
+const DECODING_STEPS_MAX = 1 << 18
 /** After this work for one filter of events, the others get their turn in the thread. */
 const MATCH_STEPS_MAX = 100_000
 const EVENT_VARIABLES = new Map([
@@ -139,6 +142,35 @@ export async function matchEvents(
     if (codec.steps > MATCH_STEPS_MAX) break
   }
   return results
+}
+
+/** Returns the keys and values of the first records as JSON, by the schemas that they name. */
+export function decodeRecords({ records }: { records: readonly TaggedRecord[] }, codec: RecordCodec) {
+  const decoded: Record<RecordPart, Decoding>[] = []
+  for (const record of records) {
+    const decode = (part: RecordPart) => codec.decode(record, part) ?? { fault: 'names no schema' }
+    decoded.push({ key: decode('key'), value: decode('value') })
+    if (codec.steps > DECODING_STEPS_MAX) break
+  }
+  return decoded
+}
+
+/** Encodes texts in JSON by one schema. Returns the keys or values one after another, and where each ends. */
+export function encodePayloads(
+  { part, id, type, texts }: { part: RecordPart; id: number; type: SchemaType; texts: readonly string[] },
+  codec: RecordCodec,
+) {
+  const model = { key: null, value: null, headers: [], [part]: writePrefix(id, type, []) }
+  const payloads = texts.map((json, index) => {
+    try {
+      return codec.encodeLike(model, part, json)
+    } catch (error) {
+      const isAmbiguous = error instanceof RecordError && texts.length > 1
+      throw isAmbiguous ? new RecordError(`record ${index}: ${error.message}`) : error
+    }
+  })
+  let end = 0
+  return { bytes: Buffer.concat(payloads), ends: payloads.map(({ length }) => (end += length)) }
 }
 
 function requireHeaders({ headerCount, ...record }: BatchRecord & { headerCount: number }): BatchRecord {
