@@ -55,7 +55,13 @@ test('names existing error codes', () => {
 })
 
 test('every limit with a metric is reached by a test', () => {
-  const folders = ['test/limits', 'src/broker', 'src/broker/connections', 'src/services/bus/http']
+  const folders = [
+    'test/limits',
+    'src/broker',
+    'src/broker/connections',
+    'src/services/bus/http',
+    'src/services/bus/proxy',
+  ]
   const sources = folders.flatMap(folder =>
     readdirSync(new URL(`../${folder}`, import.meta.url))
       .filter(name => name.endsWith('.test.ts'))

@@ -10,15 +10,19 @@ import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
 import { serveBroker } from './core/remote.ts'
 import { Queues } from './http/queues.ts'
+import { openProxy } from './proxy/proxy.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
+
+const OWN_PATHS = /^\/(?:events|openapi\.json)(?:[/?]|$)/
 
 export function open(host: Host): Service {
   const bus = new Bus(host)
   bus.part(Queues) // for its metric
   const api = new Api(bus, ROUTES)
+  const proxy = openProxy(bus)
   return {
-    http: request => api.serve(request),
+    http: request => (OWN_PATHS.test(request.url) ? api.serve(request) : proxy(request)),
     serve: request => serveBroker(request, REMOTES, bus),
     openMachine: log => bus.part(Owners).open(log, WORKER_KINDS),
     needsLogin: () => host.needsLogin,

@@ -4,6 +4,7 @@ import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
 import { queueRoutes, settleReceipts } from './http/queues.ts'
 import { streamRoutes } from './http/stream-routes.ts'
+import { PROXY_REMOTES } from './proxy/consumer-routes.ts'
 import { clusterAddresses } from './push/sender.ts'
 import type { WorkerKind } from './state/owner.ts'
 
@@ -18,8 +19,8 @@ export const ROUTES: Routes<Route> = {
 export const REMOTES: readonly Remote[] = [
   clusterAddresses,
   // publish
-  // proxy
   settleReceipts,
+  ...PROXY_REMOTES,
   // mirrors
   // subscriptions
 ]

@@ -8,6 +8,10 @@ export const settings = {
     min: 1,
     doc: 'Maximum size of the records that the event bus has taken and that are not committed yet. One user gets at most half of what the others leave. Further requests get status 503.',
   }),
+  'loggerhead.events.consumers.max': int(500, {
+    min: 0,
+    doc: 'Maximum number of consumer instances of the REST Proxy on one broker. Each may hold a few megabytes of records.',
+  }),
   'loggerhead.events.listeners': endpoints('', {
     devPort: 8082,
     doc:

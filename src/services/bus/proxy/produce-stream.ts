@@ -1,0 +1,228 @@
+/**
+ * Serves the produce requests of v3. The body is a stream of JSON objects, each one record. The response has
+ * one line for each, in the same order, and begins before the body ends.
+ *
+ * Invariant: the next part of the body is read only when the records of the last one are committed. So a
+ * stream holds at most one part and one unfinished record.
+ */
+import type { HttpResponse, WritePart } from '../../../base/http.ts'
+import { isJsonArray, type Json, printJson } from '../../../base/json/json-parser.ts'
+import type { OutgoingRecord } from '../../../client/producer.ts'
+import type { RecordPart } from '../../../schemas/wire-format.ts'
+import { refusal } from '../../api/failure.ts'
+import { type Call, errorOf, proxyError, V3 } from './call.ts'
+import { bytesOf, integerOf, invalid, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
+import { requireCluster } from './metadata.ts'
+import { store } from './produce.ts'
+import { encodeAll, type FoundSchema, findSchema, SCHEMA_TYPES } from './schemas.ts'
+
+const FIELDS = ['partition_id', 'headers', 'key', 'value', 'timestamp']
+const PART_FIELDS = [
+  'type',
+  'data',
+  'schema',
+  'schema_id',
+  'schema_version',
+  'subject',
+  'subject_name_strategy',
+]
+const LOGIN_CHECK_MS = 10_000
+const TIME_MAX = Date.UTC(10_000, 0) - 1
+const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE] = Buffer.from('"\\{} ')
+
+/** The schemas that the records of one part of the body have named, by how they name them. */
+type Schemas = Map<string, Promise<FoundSchema>>
+
+export async function produceStream(call: Call): Promise<HttpResponse> {
+  const { request, bus } = call
+  requireCluster(call)
+  if (!/^application\/json *(?:;|$)/i.test(request.header('content-type') ?? ''))
+    throw proxyError('UNSUPPORTED_MEDIA_TYPE', `send the header Content-Type: ${V3}`)
+  // This invites a client with `Expect: 100-continue`, which must happen before the response begins.
+  const parts = request.body[Symbol.asyncIterator]()
+  const body = async (write: WritePart) => {
+    const splitter = new ObjectSplitter()
+    let checkedMs = bus.host.clock.mono()
+    try {
+      for await (const part of { [Symbol.asyncIterator]: () => parts }) {
+        if (bus.host.clock.mono() - checkedMs > LOGIN_CHECK_MS) {
+          await bus.host.authenticate(request)
+          checkedMs = bus.host.clock.mono()
+        }
+        const objects = splitter.split(part)
+        if (objects.length > 0) await write(await produceAll(call, objects))
+        if (splitter.failure) throw splitter.failure
+      }
+      if (splitter.isInObject) throw proxyError('INVALID_REQUEST', 'the body ends within a record')
+    } catch (error) {
+      if (!request.signal.aborted) await write(lineOf(errorOf(error, bus.host).body))
+    }
+  }
+  return { status: 200, headers: { 'content-type': V3 }, body }
+}
+
+async function produceAll(call: Call, objects: readonly Buffer[]): Promise<string> {
+  const { host } = call.bus
+  const schemas: Schemas = new Map()
+  const drafts = []
+  for (const bytes of objects) {
+    drafts.push(await readRecord(call, bytes, schemas).catch(error => ({ error })))
+    await host.turnBudget.pause()
+  }
+  const results = (
+    await store(
+      call,
+      drafts.flatMap(draft => ('error' in draft ? [] : [draft.record])),
+    )
+  ).values()
+  let lines = ''
+  for (const draft of drafts) {
+    const outcome = 'error' in draft ? draft : { ...draft, ...results.next().value! }
+    lines += lineOf(
+      'error' in outcome
+        ? errorOf(outcome.error, host).body
+        : {
+            error_code: 200,
+            cluster_id: host.membership.clusterId,
+            topic_name: call.parameters.topic,
+            partition_id: outcome.partition,
+            offset: outcome.offset,
+            timestamp: new Date(outcome.record.timestamp).toISOString().replace('.000Z', 'Z'),
+            key: outcome.key,
+            value: outcome.value,
+          },
+    )
+    await host.turnBudget.pause()
+  }
+  return lines
+}
+
+function lineOf(json: object): string {
+  return `${JSON.stringify(json)}\r\n`
+}
+
+/** Returns a record, and what the response says about its key and its value. */
+async function readRecord(call: Call, bytes: Buffer, schemas: Schemas) {
+  const fields = objectOf(parserOf(bytes).value(), 'a record', FIELDS)
+  const headers = fields.get('headers') ?? []
+  if (!isJsonArray(headers)) throw invalid('headers', 'an array')
+  const partition = integerOf(fields.get('partition_id'), 'partition_id', -(2 ** 31))
+  if (partition !== undefined && partition < 0)
+    throw proxyError('PARTITION_NOT_FOUND', 'partition_id is negative')
+  const timestamp = timestampOf(fields.get('timestamp')) ?? call.bus.host.clock.wall()
+  const key = await readPart(call, 'key', fields.get('key'), schemas)
+  const value = await readPart(call, 'value', fields.get('value'), schemas)
+  const record: OutgoingRecord = {
+    key: key.bytes,
+    value: value.bytes,
+    headers: headers.map(headerOf),
+    timestamp,
+    partition,
+  }
+  return { record, key: key.report, value: value.report }
+}
+
+async function readPart(call: Call, part: RecordPart, json: Json | undefined, schemas: Schemas) {
+  if (json === undefined || json === null) return { bytes: null }
+  const fields = objectOf(json, part, PART_FIELDS)
+  const text = (name: string) => textOf(fields.get(name), `${part}.${name}`)
+  const integer = (name: string) => integerOf(fields.get(name), `${part}.${name}`)
+  const type = text('type')?.toUpperCase()
+  const choice = {
+    type: SCHEMA_TYPES.get(type ?? ''),
+    text: text('schema'),
+    id: integer('schema_id'),
+    version: integer('schema_version'),
+    subject: text('subject'),
+    strategy: text('subject_name_strategy'),
+  }
+  if (type === 'BINARY' || type === 'JSON' || type === 'STRING') {
+    if (Object.values(choice).some(one => one !== undefined))
+      throw invalid(part, `without a schema in ${type}`)
+    const bytes = bytesOf(fields.get('data'), type.toLowerCase() as Lowercase<typeof type>, `${part}.data`)
+    return { bytes, report: { type, size: bytes?.length ?? -1 } }
+  }
+  if (choice.text === undefined ? type !== undefined : !choice.type)
+    throw invalid(
+      `${part}.type`,
+      'BINARY, JSON or STRING, or else AVRO, JSONSCHEMA or PROTOBUF with a schema',
+    )
+  const name = JSON.stringify([part, choice])
+  if (!schemas.has(name)) schemas.set(name, findSchema(call, part, choice))
+  const schema = await schemas.get(name)!
+  const bytes = (await encodeAll(call, part, schema, [printJson(fields.get('data') ?? null)]))[0]!
+  const { subject, id, version, source } = schema
+  const found = source.type === 'JSON' ? 'JSONSCHEMA' : source.type
+  return {
+    bytes,
+    report: { type: found, subject, schema_id: id, schema_version: version, size: bytes.length },
+  }
+}
+
+function headerOf(json: Json, index: number) {
+  const field = `headers.${index}`
+  const header = objectOf(json, field, ['name', 'value'])
+  const key = bytesOf(header.get('name'), 'string', `${field}.name`)
+  if (!key) throw invalid(`${field}.name`, 'a string')
+  return { key, value: bytesOf(header.get('value'), 'binary', `${field}.value`) }
+}
+
+function timestampOf(json: Json | undefined): number | undefined {
+  if (typeof json !== 'string') return integerOf(json, 'timestamp', 0, TIME_MAX)
+  const timeMs = /^\d{4}-\d\d-\d\dT[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d)$/.test(json) ? Date.parse(json) : -1
+  if (timeMs >= 0) return timeMs
+  throw invalid('timestamp', 'a time such as 2026-01-31T12:00:00Z')
+}
+
+/** Finds the ends of JSON objects that follow each other. It does not check what is in them. */
+class ObjectSplitter {
+  /** Why the rest of the stream cannot be split. */
+  failure: Error | undefined
+  #unfinished: Buffer[] = []
+  #unfinishedBytes = 0
+  #depth = 0
+  #isInString = false
+  #isEscaped = false
+
+  get isInObject(): boolean {
+    return this.#depth > 0
+  }
+
+  /** Returns the objects that end in the next part of the stream. */
+  split(part: Buffer): Buffer[] {
+    const objects: Buffer[] = []
+    let start = 0
+    for (let at = 0; at < part.length && !this.failure; at++) {
+      const byte = part[at]!
+      if (this.#isEscaped) this.#isEscaped = false
+      else if (this.#isInString) {
+        this.#isEscaped = byte === BACKSLASH
+        this.#isInString = byte !== QUOTE
+      } else if (byte === OPEN) this.#depth++
+      else if (this.#depth === 0) {
+        start = at + 1
+        if (byte > SPACE!) this.failure = invalid('the body', 'JSON objects, one after another')
+      } else if (byte === QUOTE) this.#isInString = true
+      else if (byte === CLOSE && --this.#depth === 0) {
+        objects.push(Buffer.concat([...this.#unfinished, part.subarray(start, at + 1)]))
+        this.#unfinished = []
+        this.#unfinishedBytes = 0
+        start = at + 1
+      }
+    }
+    if (this.isInObject) this.#keep(part.subarray(start))
+    return objects
+  }
+
+  #keep(bytes: Buffer): void {
+    this.#unfinished.push(Buffer.from(bytes))
+    // A tiny part costs more memory than its bytes.
+    this.#unfinishedBytes += Math.max(bytes.length, 128)
+    if (this.#unfinishedBytes > JSON_BYTES_MAX)
+      this.failure = refusal(
+        413,
+        'REQUEST_TOO_LARGE',
+        `a record may have at most ${JSON_BYTES_MAX} bytes of JSON`,
+      )
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Serves the produce requests of v2.
+ *
+ * Invariant: the whole body is checked before a record is written. From then on, each record has its own
+ * result.
+ */
+import type { HttpResponse } from '../../../base/http.ts'
+import type { Json, JsonParser } from '../../../base/json/json-parser.ts'
+import type { OutgoingRecord } from '../../../client/producer.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { RecordPart } from '../../../schemas/wire-format.ts'
+import { failureOf, refusal } from '../../api/failure.ts'
+import type { Host } from '../core/context.ts'
+import { type Produced, SharedProducer } from '../core/shared-producer.ts'
+import { type Call, type Format, formatOf, proxyError, respond, Totals, V2 } from './call.ts'
+import { bytesOf, integerOf, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
+import { encodeAll, findSchema, SCHEMA_TYPES } from './schemas.ts'
+
+const RECORDS_MAX = 10_000
+/** The number of records that are handed to the producer in one turn of the event loop. */
+const SLICE_RECORDS = 1_000
+const FIELDS = ['records', 'key_schema', 'key_schema_id', 'value_schema', 'value_schema_id']
+const RECORD_FIELDS = ['key', 'value', 'partition']
+const NO_HEADERS: OutgoingRecord['headers'] = []
+
+type Draft = { -readonly [Field in keyof OutgoingRecord]: OutgoingRecord[Field] }
+
+export async function produce(call: Call): Promise<HttpResponse> {
+  const { bus, request, parameters } = call
+  const type = request.header('content-type')
+  const format = formatOf(type)
+  if (!format || type!.includes(V2)) {
+    const message = 'the Content-Type must name the format, as in application/vnd.kafka.json.v2+json'
+    throw proxyError('UNSUPPORTED_MEDIA_TYPE', message)
+  }
+  if (!/^\d{1,9}$/.test(parameters.partition ?? '0'))
+    throw refusal(404, 'NOT_FOUND', 'a partition is a number')
+  const { records, fields } = await readRecords(
+    call,
+    parserOf(await request.body.read(JSON_BYTES_MAX)),
+    format,
+  )
+  const hasSchemas = format !== 'binary' && format !== 'json'
+  const keyId = hasSchemas ? await encodePart(call, format, 'key', fields, records) : null
+  const valueId = hasSchemas ? await encodePart(call, format, 'value', fields, records) : null
+  const results = await store(call, records)
+  const failures = new Map<unknown, ReturnType<typeof failedEntry>>()
+  const offsets = results.map(result => {
+    if ('offset' in result)
+      return { partition: result.partition, offset: result.offset, error_code: null, error: null }
+    if (!failures.has(result.error)) failures.set(result.error, failedEntry(result.error, bus.host))
+    return failures.get(result.error)!
+  })
+  const status = offsets.some(one => one.error_code === 40301) ? 403 : 200
+  return respond({ offsets, key_schema_id: keyId, value_schema_id: valueId }, V2, status)
+}
+
+/** Writes records to the topic in the path. Never rejects. */
+export async function store({ bus, principal, parameters }: Call, records: readonly OutgoingRecord[]) {
+  const results: Produced[] = []
+  for (let at = 0; at < records.length; at += SLICE_RECORDS) {
+    const slice = records.slice(at, at + SLICE_RECORDS)
+    const sending = bus.part(SharedProducer).send(principal, parameters.topic!, slice)
+    results.push(...(await sending.catch(error => slice.map(() => ({ error })))))
+  }
+  const totals = bus.part(Totals)
+  for (const result of results) if ('offset' in result) totals.produced++
+  return results
+}
+
+/** In a format with schemas, the keys and values of the records are still JSON. */
+async function readRecords({ bus: { host }, parameters }: Call, parser: JsonParser, format: Format) {
+  const records: Draft[] = []
+  const fields = new Map<string, Json>()
+  const timestamp = host.clock.wall()
+  const ofPath = parameters.partition === undefined ? undefined : Number(parameters.partition)
+  const plain = format === 'binary' ? format : 'json'
+  for (const name of parser.members()) {
+    if (!FIELDS.includes(name) || fields.has(name))
+      throw proxyError('INVALID_FIELD', `${name.slice(0, 100)}: there is no such field, or it comes twice`)
+    fields.set(name, name === 'records' ? null : parser.value())
+    if (name !== 'records') continue
+    for (const json of parser.elements()) {
+      if (records.length === RECORDS_MAX)
+        throw refusal(413, 'REQUEST_TOO_LARGE', `records: a request may have at most ${RECORDS_MAX}`)
+      const field = `records.${records.length}`
+      const given = objectOf(json, field, RECORD_FIELDS, 'INVALID_FIELD')
+      const key = bytesOf(given.get('key'), plain, `${field}.key`)
+      const value = bytesOf(given.get('value'), plain, `${field}.value`)
+      const partition = integerOf(given.get('partition'), `${field}.partition`) ?? ofPath
+      records.push({ key, value, headers: NO_HEADERS, timestamp, partition })
+      const pausing = host.turnBudget.pause()
+      if (pausing) await pausing
+    }
+  }
+  parser.end()
+  if (records.length === 0) throw proxyError('INVALID_FIELD', 'records: the request needs at least one')
+  return { records, fields }
+}
+
+/** Replaces the JSON in the keys or in the values by its encoding, and returns the id of the schema. */
+async function encodePart(
+  call: Call,
+  format: Format,
+  part: RecordPart,
+  fields: ReadonlyMap<string, Json>,
+  records: readonly Draft[],
+): Promise<number | null> {
+  const text = textOf(fields.get(`${part}_schema`), `${part}_schema`)
+  const id = integerOf(fields.get(`${part}_schema_id`), `${part}_schema_id`)
+  if (text === undefined && id === undefined) {
+    if (records.every(record => record[part] === null)) return null
+    const message = `a record has a ${part}, so the request needs ${part}_schema or ${part}_schema_id`
+    throw proxyError(part === 'key' ? 'KEY_SCHEMA_MISSING' : 'VALUE_SCHEMA_MISSING', message)
+  }
+  const schema = await findSchema(call, part, { type: SCHEMA_TYPES.get(format.toUpperCase()), text, id })
+  const encoded = await encodeAll(
+    call,
+    part,
+    schema,
+    records.map(record => String(record[part])),
+  )
+  for (const [index, record] of records.entries()) record[part] = encoded[index]!
+  return schema.id
+}
+
+function failedEntry(error: unknown, host: Host) {
+  const { status, message } = failureOf(error, host)
+  const mayRetry = error instanceof KafkaError ? error.isRetriable : status === 503
+  return {
+    partition: null,
+    offset: null,
+    error_code: status === 403 ? 40301 : mayRetry ? 50003 : 50002,
+    error: message,
+  }
+}

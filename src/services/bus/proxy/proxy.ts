@@ -1,0 +1,65 @@
+/**
+ * Serves the API of Confluent's REST Proxy: v2, and of v3 the cluster, its topics and produce.
+ * docs/reference/rest-proxy.md lists the routes, and the differences.
+ */
+import { HttpError, type HttpHandler } from '../../../base/http.ts'
+import { refusal } from '../../api/failure.ts'
+import { routeFinder } from '../../router.ts'
+import type { Bus } from '../core/context.ts'
+import { errorOf, type Handler, Totals, V2, V3 } from './call.ts'
+import { CONSUMER_ROUTES } from './consumer-routes.ts'
+import { Instances } from './instances.ts'
+import { METADATA_ROUTES } from './metadata.ts'
+import { produce } from './produce.ts'
+import { produceStream } from './produce-stream.ts'
+
+const findRoute = routeFinder<Handler>({
+  'POST /topics/:topic': produce,
+  'POST /topics/:topic/partitions/:partition': produce,
+  'POST /v3/clusters/:cluster/topics/:topic/records': produceStream,
+  ...CONSUMER_ROUTES,
+  ...METADATA_ROUTES,
+})
+
+export function openProxy(bus: Bus): HttpHandler {
+  const { host } = bus
+  const [totals, instances] = [bus.part(Totals), bus.part(Instances)]
+  const { metrics } = host
+  metrics.counter(
+    'loggerhead_events_proxy_produced_total',
+    'Records that the REST Proxy has stored.',
+    () => totals.produced,
+  )
+  metrics.counter(
+    'loggerhead_events_proxy_polled_total',
+    'Records that consumer instances have returned.',
+    () => totals.polled,
+  )
+  metrics.gauge(
+    'loggerhead_events_proxy_consumers',
+    'Consumer instances on this broker.',
+    () => instances.size,
+  )
+
+  return async request => {
+    const path = request.url.split('?', 1)[0]!.replace(/(?<=.)\/$/, '')
+    try {
+      const found = findRoute(request.method, path.split('/'))
+      if (!('handler' in found)) throw unknownRoute(found.methods)
+      const principal = await host.authenticate(request)
+      return await found.handler({ bus, principal, request, parameters: found.parameters })
+    } catch (error) {
+      if (request.signal.aborted) throw error
+      const { status, body } = errorOf(error, host)
+      const given = error instanceof HttpError && error.response.headers
+      const headers = { ...given, 'content-type': path.startsWith('/v3/') ? V3 : V2 }
+      return { status, headers, body: JSON.stringify(body) }
+    }
+  }
+}
+
+function unknownRoute(methods: readonly string[]): HttpError {
+  const allow = methods.join(', ')
+  if (allow) return refusal(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
+  return refusal(404, 'NOT_FOUND', 'the REST Proxy has no such route, and the event bus is below /events/v1')
+}
