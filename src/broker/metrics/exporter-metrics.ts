@@ -159,6 +159,8 @@ async function gatherGroups(
       for await (const { topic, partitionIndex, committed } of store.offsets(consumergroup)) {
         // Read one offset more than the limit allows, so that the registry notices that some are missing.
         if (samples.offsets.length > seriesMax) break
+        // In Kafka's protocol, a negative offset means that there is none.
+        if (committed.offset < 0) continue
         const partition = partitions.find(topic, partitionIndex)
         if (!metadata.findTopic(topic)?.partitions[partitionIndex]) continue
         const labels = { consumergroup, topic, partition: String(partitionIndex) }
