@@ -60,6 +60,7 @@ test('every limit with a metric is reached by a test', () => {
     'src/broker',
     'src/broker/connections',
     'src/services/bus/http',
+    'src/services/bus/mirror',
     'src/services/bus/proxy',
   ]
   const sources = folders.flatMap(folder =>

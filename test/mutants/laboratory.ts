@@ -181,6 +181,8 @@ const testsByFolder = {
   'src/services/registry/': REGISTRY,
   'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,
   'src/services/console/': CONSOLE,
+  'src/services/bus/mirror/': ['src/services/bus/mirror'],
+  'src/services/bus/http/queue': ['src/services/bus/http/queues.test.ts'],
   'src/server/': CONSOLE,
   'src/security/signed-login.ts': CONSOLE,
   'src/client/records/': ['src/client/records/work.test.ts'],

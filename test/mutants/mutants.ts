@@ -1,5 +1,6 @@
 /** The list of all mutants. */
 import { btreeMutants } from './btree-mutants.ts'
+import { busMutants } from './bus-mutants.ts'
 import { clusterMutants } from './cluster-mutants.ts'
 import { consoleMutants } from './console-mutants.ts'
 import { groupMutants } from './group-mutants.ts'
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...queueMutants,
   ...registryMutants,
   ...consoleMutants,
+  ...busMutants,
   ...kvMutants,
   ...regionMutants,
   ...transactionMutants,

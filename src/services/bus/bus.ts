@@ -10,6 +10,7 @@ import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
 import { serveBroker } from './core/remote.ts'
 import { Queues } from './http/queues.ts'
+import { Mirrors } from './mirror/mirrors.ts'
 import { openProxy } from './proxy/proxy.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
@@ -19,6 +20,7 @@ const OWN_PATHS = /^\/(?:events|openapi\.json)(?:[/?]|$)/
 export function open(host: Host): Service {
   const bus = new Bus(host)
   bus.part(Queues) // for its metric
+  bus.part(Mirrors)
   const api = new Api(bus, ROUTES)
   const proxy = openProxy(bus)
   return {

@@ -4,6 +4,8 @@ import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
 import { queueRoutes, settleReceipts } from './http/queues.ts'
 import { streamRoutes } from './http/stream-routes.ts'
+import { mirrorRemotes, mirrorRoutes } from './mirror/mirror-routes.ts'
+import { mirrorKind } from './mirror/mirrors.ts'
 import { PROXY_REMOTES } from './proxy/consumer-routes.ts'
 import { clusterAddresses } from './push/sender.ts'
 import type { WorkerKind } from './state/owner.ts'
@@ -13,20 +15,20 @@ export const ROUTES: Routes<Route> = {
   ...streamRoutes,
   ...queueRoutes,
   // subscriptions
-  // mirrors
+  ...mirrorRoutes,
 }
 
 export const REMOTES: readonly Remote[] = [
   clusterAddresses,
   // publish
   settleReceipts,
+  ...mirrorRemotes,
   ...PROXY_REMOTES,
-  // mirrors
   // subscriptions
 ]
 
 /** The kinds of workers whose records are in `__push_state`. */
 export const WORKER_KINDS: readonly WorkerKind[] = [
-  // mirrors
+  mirrorKind,
   // subscriptions
 ]

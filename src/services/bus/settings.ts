@@ -18,6 +18,10 @@ export const settings = {
       'Where the event bus listens, such as http://localhost:8082, which is the default with --dev. ' +
       'https:// needs a certificate in listener.name.events.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
   }),
+  'loggerhead.events.mirrors.max': int(100, {
+    min: 0,
+    doc: 'Number of mirrors of the key-value store on a broker, from which on it accepts no new one.',
+  }),
   'loggerhead.events.origins': list('', {
     pattern: {
       test: /^(?:\*|[a-z][a-z0-9+.-]*:\/\/(?:[a-z0-9_.-]+|\[[0-9a-f:.]+\])(?::\d{1,5})?)$/,

@@ -1,0 +1,56 @@
+/** Says what a mirror is: what a client sends, what `__push_state` stores, and what the API returns. */
+import * as v from 'valibot'
+import type { Span } from '../../../kv/mvcc/keys.ts'
+import { ALL_KEYS } from '../../../kv/mvcc/spans.ts'
+import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import type { Caller } from '../../service.ts'
+
+export const MirrorName = v.pipe(
+  v.string(),
+  v.regex(/^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$/, 'must be up to 100 letters, digits, and any of ._-'),
+)
+
+export const MirrorRequest = v.strictObject({
+  prefix: v.pipe(
+    v.string(),
+    v.maxLength(1_024),
+    v.description('The beginning of the keys. Empty: all keys.'),
+  ),
+  topic: v.pipe(v.string(), v.regex(/^[a-zA-Z0-9._-]{1,249}$/, 'must be the name of a topic')),
+})
+
+const MirrorStatus = v.object({
+  state: v.picklist(['starting', 'copying', 'following', 'failing']),
+  reason: v.optional(v.pipe(v.string(), v.description('Why it fails.'))),
+  revision: v.pipe(v.number(), v.description('The topic has all changes up to this revision.')),
+  lag: v.pipe(v.number(), v.description('The number of later revisions of the store.')),
+})
+export type MirrorStatus = v.InferOutput<typeof MirrorStatus>
+
+export const DescribedMirror = v.object({
+  name: v.string(),
+  prefix: v.string(),
+  topic: v.string(),
+  creator: v.string(),
+  broker: v.pipe(v.number(), v.description('The broker that runs it.')),
+  status: MirrorStatus,
+})
+export type DescribedMirror = v.InferOutput<typeof DescribedMirror>
+
+export interface MirrorDefinition extends v.InferOutput<typeof MirrorRequest> {
+  readonly name: string
+  /** A random text. An earlier mirror with the same name may have had another prefix. */
+  readonly id: string
+  readonly creator: Caller
+  /** The creator's user in the key-value store, which may have logins while Kafka's listeners have none. */
+  readonly storeUser?: string | undefined
+}
+
+/** Returns the group with the checkpoint of a mirror. Its transactional id is the same text. */
+export function groupOf(name: string): string {
+  return `mirror.${name}`
+}
+
+export function spanOfMirror({ prefix }: MirrorDefinition): Span {
+  return prefix === '' ? ALL_KEYS : prefixRange(Buffer.from(prefix))
+}

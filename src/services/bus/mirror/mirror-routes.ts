@@ -1,0 +1,77 @@
+/** The routes for mirrors. The rights on the group `mirror.NAME` say who may see or delete one. */
+import * as v from 'valibot'
+import { Operation } from '../../../security/acl.ts'
+import { onGroup, requireRights } from '../../api/rights.ts'
+import { json } from '../../router.ts'
+import type { Caller } from '../../service.ts'
+import { route } from '../core/route.ts'
+import { workerCall, workerList } from '../state/owner-calls.ts'
+import { DescribedMirror, groupOf, type MirrorDefinition, MirrorName, MirrorRequest } from './definition.ts'
+import { holdHistory, mirrorKind } from './mirrors.ts'
+import { storeUserOf } from './rights.ts'
+
+const put = workerCall(mirrorKind, 'put', { access: 'create' }, (one, wanted: Omit<MirrorDefinition, 'id'>) =>
+  one.put(wanted),
+)
+const describe = workerCall(mirrorKind, 'describe', { access: 'read' }, async one => one.describe())
+const remove = workerCall(mirrorKind, 'delete', { access: 'change' }, one => one.delete())
+const list = workerList(mirrorKind, 'list', one => one.mirror && one.describe())
+
+export const mirrorRemotes = [put, describe, remove, list, holdHistory]
+
+const Named = v.strictObject({ name: MirrorName })
+
+export const mirrorRoutes = {
+  'PUT /mirrors/:name': route({
+    summary: 'Copies the keys with a prefix and their changes into a compacted topic.',
+    input: Named,
+    body: MirrorRequest,
+    responses: {
+      200: { description: 'The mirror exists, and now runs as the caller.', schema: DescribedMirror },
+      201: { description: 'The new mirror.', schema: DescribedMirror },
+    },
+    async serve({ name }, call, request) {
+      // The owner checks all rights. Without this one, a caller must not even create `__push_state`.
+      requireRights([onGroup(groupOf(name), Operation.READ)], call)
+      const { user, host, proof } = call.principal as Caller
+      const wanted = { ...request, name, creator: { user, host, proof }, storeUser: await storeUserOf(call) }
+      const { isNew, mirror } = await put.call(call.bus, name, wanted)
+      return json(isNew ? 201 : 200, mirror)
+    },
+  }),
+
+  'GET /mirrors': route({
+    summary: 'Lists the mirrors that the caller may see.',
+    input: v.strictObject({}),
+    responses: {
+      200: { description: 'The mirrors.', schema: v.object({ mirrors: v.array(DescribedMirror) }) },
+    },
+    async serve(_, { bus, host, principal }) {
+      const mirrors = (await list.call(bus, {})).filter(({ name }) =>
+        host.allows(principal, Operation.DESCRIBE, onGroup(groupOf(name)).resource),
+      )
+      return json(200, { mirrors: mirrors.sort((a, b) => (a.name < b.name ? -1 : 1)) })
+    },
+  }),
+
+  'GET /mirrors/:name': route({
+    summary: 'Says how far a mirror has come, or why it fails.',
+    input: Named,
+    responses: { 200: { description: 'The mirror.', schema: DescribedMirror } },
+    async serve({ name }, call) {
+      requireRights([onGroup(groupOf(name))], call)
+      return json(200, await describe.call(call.bus, name, {}))
+    },
+  }),
+
+  'DELETE /mirrors/:name': route({
+    summary: 'Stops a mirror. Its topic stays.',
+    input: Named,
+    responses: { 204: { description: 'The mirror writes no more.' } },
+    async serve({ name }, call) {
+      requireRights([onGroup(groupOf(name), Operation.DELETE)], call)
+      await remove.call(call.bus, name, {})
+      return { status: 204 }
+    },
+  }),
+}

@@ -1,0 +1,205 @@
+/**
+ * Runs one mirror, until its owner stops it.
+ *
+ *                     ┌─ no checkpoint ─► copy ◄─ the history is gone ─┐
+ *     open the target ┤                    ▼                           │
+ *            ▲        └─ a checkpoint ─► follow ───────────────────────┤
+ *            └─────────── back-off ◄── abort ◄── any other error ──────┘
+ *
+ * Invariants:
+ * - A transaction has whole revisions. The copy is one transaction.
+ * - The creator's rights are checked after each read of the store. Even aborted records can be read.
+ */
+import { EventType } from '../../../kv/messages.ts'
+import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
+import { isKvError } from '../../../kv/regions/router.ts'
+import type { KvStore } from '../../../kv/server/kv-store.ts'
+import { StoredChanges } from '../../../kv/server/stored-changes.ts'
+import type { Watcher } from '../../../kv/server/watcher.ts'
+import { failureOf } from '../../api/failure.ts'
+import type { Bus } from '../core/context.ts'
+import { copy } from './copy.ts'
+import { type MirrorDefinition, type MirrorStatus, spanOfMirror } from './definition.ts'
+import { requireMirrorRights } from './rights.ts'
+import { Target } from './target.ts'
+
+/** The time after which a mirror without changes commits how far the store has come. */
+const ROUND_MS = 5_000
+const BACKOFF_MS = { min: 100, max: 30_000 }
+
+export class Mirror {
+  readonly definition: MirrorDefinition
+  /** The revision from which it needs the history. Until it has read its checkpoint, that may be any. */
+  heldRevision = 0
+  readonly #bus: Bus
+  readonly #stop = new AbortController()
+  readonly #ended: Promise<void>
+  #phase: MirrorStatus['state'] = 'starting'
+  /** The last error since the last commit. */
+  #reason: string | undefined
+  #store: KvStore | undefined
+  #revision = 0
+  /** A checkpoint whose history is gone. A restored store may have other changes after that revision. */
+  #lostRevision = 0
+  /** The watcher, while the topic has all changes that it has reported. */
+  #idle: Watcher | undefined
+  #backoffMs = BACKOFF_MS.min
+  #wake = () => {}
+
+  constructor(bus: Bus, definition: MirrorDefinition) {
+    this.definition = definition
+    this.#bus = bus
+    this.#ended = this.#run()
+  }
+
+  get status(): MirrorStatus {
+    const isCurrent = this.#idle && !this.#idle.hasNews(Infinity)
+    const revision = isCurrent ? this.#idle!.knownRevision : this.#revision
+    const lag = Math.max(0, (this.#store?.revision ?? 0) - revision)
+    const reason = this.#reason
+    return reason ? { state: 'failing', reason, revision, lag } : { state: this.#phase, revision, lag }
+  }
+
+  /** Resolves when the mirror has ended its transaction. */
+  stop(): Promise<void> {
+    this.#stop.abort()
+    this.#wake()
+    return this.#ended
+  }
+
+  async #run(): Promise<void> {
+    const { host } = this.#bus
+    const { name } = this.definition
+    while (!this.#stop.signal.aborted) {
+      try {
+        await this.#attempt()
+      } catch (error) {
+        if (this.#stop.signal.aborted || this.#bus.signal.aborted) return
+        const { message } = failureOf(error, host)
+        this.#reason = message
+        const fields = { event: 'mirror-failed', mirror: name, error: message }
+        host.logger.limited(`mirror ${name}`, fields, `the mirror ${name} fails, and tries again: ${message}`)
+        await this.#sleep(this.#backoffMs)
+        this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS.max)
+      }
+    }
+  }
+
+  /** Ends only with an error. */
+  async #attempt(): Promise<void> {
+    const { host, signal } = this.#bus
+    const kv = await host.kv()
+    const check = () => {
+      this.#stop.signal.throwIfAborted()
+      requireMirrorRights(this.definition, host, kv.authorizer)
+    }
+    check()
+    const { store } = await kv.open()
+    this.#store = store
+    const client = await host.client(this.definition.creator)
+    // A broker that stops does not wait for retries. The next owner aborts the transaction.
+    const close = () => void client.close()
+    signal.addEventListener('abort', close)
+    let target: Target | undefined
+    try {
+      check()
+      target = await Target.open(client, this.definition, host.settings.value('transaction.max.timeout.ms'))
+      this.#revision = this.heldRevision = target.revision
+      await store.whenCurrent()
+      // A restore may have turned the store back.
+      const isLost = target.revision > store.revision || target.revision === this.#lostRevision
+      if (target.revision === 0 || isLost) await this.#copy(store, target, check)
+      for (;;) {
+        await this.#follow(store, target, check).catch(error => {
+          if (!isKvError(error, 'COMPACTED')) throw error
+        })
+        this.#lostRevision = target.revision
+        await target.abort()
+        await this.#copy(store, target, check)
+      }
+    } finally {
+      await target?.abort().catch(() => {}) // the next `open` aborts it
+      signal.removeEventListener('abort', close)
+      await client.close()
+    }
+  }
+
+  async #copy(store: KvStore, target: Target, check: () => void): Promise<void> {
+    const { logger, turnBudget: budget } = this.#bus.host
+    const { name } = this.definition
+    if (target.revision > 0) {
+      const text = `the store has lost the changes after revision ${target.revision}: the mirror ${name} copies again`
+      logger.warn({ event: 'mirror-copied-again', mirror: name, revision: target.revision }, text)
+    }
+    this.#phase = 'copying'
+    await store.whenCurrent()
+    const { revision } = store
+    this.heldRevision = revision
+    const span = spanOfMirror(this.definition)
+    await copy({ store, span, revision, target, budget, signal: this.#stop.signal, check })
+    await this.#commit(target, revision, check)
+  }
+
+  /** Ends only with an error. */
+  async #follow(store: KvStore, target: Target, check: () => void): Promise<void> {
+    const { clock, settings } = this.#bus.host
+    const span = spanOfMirror(this.definition)
+    const options = { span, startRevision: target.revision + 1, isWanted: () => true }
+    const watcher = store.watches.open(options, () => this.#wake())
+    // The checkpoint is an offset, which expires unless it is committed again.
+    const refreshMs = (settings.value('offsets.retention.minutes') * 60_000) / 4
+    this.#phase = 'following'
+    try {
+      for (let committedMs = -Infinity; ; watcher.done()) {
+        const revision = await this.#writeNext(store, watcher, target, check)
+        check()
+        if (revision === target.revision && clock.mono() - committedMs < refreshMs) continue
+        await this.#commit(target, revision, check)
+        committedMs = clock.mono()
+      }
+    } finally {
+      this.#idle = undefined
+      watcher.close()
+    }
+  }
+
+  /** Waits for changes, for one round at most, and writes them. Returns the revision that they reach. */
+  async #writeNext(store: KvStore, watcher: Watcher, target: Target, check: () => void): Promise<number> {
+    this.#idle = watcher
+    if (!watcher.hasNews(Infinity)) await this.#sleep(ROUND_MS)
+    this.#stop.signal.throwIfAborted()
+    if (!watcher.hasNews(Infinity)) await Promise.all([target.verify(), store.watches.advance([watcher])])
+    if (!watcher.hasNews(Infinity)) return watcher.knownRevision
+    this.#idle = undefined
+    const changes = await watcher.take()
+    if (changes instanceof StoredChanges)
+      for await (const events of changes.parts(false)) await this.#write(events, target, check)
+    else if (changes) await this.#write(changes.events, target, check)
+    return changes?.revision ?? target.revision
+  }
+
+  async #write(events: readonly KvEvent[], target: Target, check: () => void): Promise<void> {
+    check()
+    for (const { type, kv } of events) {
+      await (type === EventType.DELETE ? target.delete(kv.key, kv.modRevision) : target.put(kv))
+      await this.#bus.host.turnBudget.pause()
+    }
+  }
+
+  async #commit(target: Target, revision: number, check: () => void): Promise<void> {
+    check()
+    await target.commit(revision)
+    this.#revision = this.heldRevision = revision
+    this.#backoffMs = BACKOFF_MS.min
+    this.#reason = undefined
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    if (this.#stop.signal.aborted) return
+    const woken = Promise.withResolvers<void>()
+    const timer = this.#bus.host.clock.after(ms, woken.resolve, 'mirror')
+    this.#wake = woken.resolve
+    await woken.promise
+    timer.cancel()
+  }
+}

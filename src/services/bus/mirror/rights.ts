@@ -1,0 +1,58 @@
+/**
+ * Checks that a mirror does only what its creator could do with a client of the store and one of Kafka.
+ *
+ * Invariant: the rights are looked up at each check, so a mirror stops when its creator loses one.
+ */
+import { CLIENT_HOST } from '../../../base/rpc.ts'
+import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
+import { KvError } from '../../../kv/errors.ts'
+import { contains } from '../../../kv/mvcc/spans.ts'
+import { Operation, ResourceType } from '../../../security/acl.ts'
+import { refusal } from '../../api/failure.ts'
+import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
+import type { Caller } from '../../service.ts'
+import type { Host } from '../core/context.ts'
+import type { Call } from '../core/route.ts'
+import { groupOf, type MirrorDefinition, spanOfMirror } from './definition.ts'
+
+/** Returns the user of the store as whom a caller has logged in, with a password or a token of the store. */
+export async function storeUserOf({ host, principal, request }: Call): Promise<string | undefined> {
+  host.requireReach('kv', principal)
+  const { authorizer } = await host.kv()
+  const token = request.header('token')
+  if (token === undefined && (principal as Caller).proof === 'password') return principal.user
+  if (authorizer.isOpen) return undefined
+  const headers: Record<string, string | undefined> = {
+    token,
+    authorization: request.header('authorization'),
+    [CLIENT_HOST]: principal.host,
+  }
+  return authorizer
+    .userOf(name => headers[name])
+    .catch(error => (error instanceof KvError ? undefined : Promise.reject(error)))
+}
+
+/** Throws a refusal that names the first right which the creator lacks. */
+export function requireMirrorRights(mirror: MirrorDefinition, host: Host, authorizer: KvAuthorizer): void {
+  const { name, topic, creator: principal, storeUser } = mirror
+  if (!host.canLogIn(principal))
+    throw refusal(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
+  const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: groupOf(name) }
+  const rights = [
+    onTopic(topic, Operation.WRITE),
+    onTopic(topic, Operation.READ),
+    onGroup(groupOf(name), Operation.READ),
+    { operation: Operation.WRITE, resource: transactions },
+  ]
+  requireRights(rights, { host, principal })
+  host.requireReach('kv', principal)
+  if (authorizer.isOpen) return
+  if (storeUser === undefined || !authorizer.accounts.canLogIn(storeUser)) {
+    const message = 'the key-value store demands a login: create the mirror as one of its users'
+    throw refusal(403, 'STORE_LOGIN_REQUIRED', message)
+  }
+  if (!authorizer.rightsOfUser(storeUser).readable.some(span => contains(span, spanOfMirror(mirror)))) {
+    const message = `in the key-value store, ${storeUser} needs a role that may read the whole prefix`
+    throw refusal(403, 'PERMISSION_DENIED', message)
+  }
+}
