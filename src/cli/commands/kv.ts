@@ -8,6 +8,7 @@ import { addCompactionCommand } from './kv/compaction.ts'
 import { addKeyCommands } from './kv/keys.ts'
 import { addLeaseCommands } from './kv/lease.ts'
 import { addTurnCommands } from './kv/locks.ts'
+import { addMirrorCommands } from './kv/mirror.ts'
 import { addRegionCommands } from './kv/region.ts'
 import { addRoleCommands } from './kv/roles.ts'
 import { addSnapshotCommands } from './kv/snapshot.ts'
@@ -48,6 +49,7 @@ export function register(program: Command, terminal: Terminal): void {
   addUserCommands(kv, terminal)
   addRoleCommands(kv, terminal)
   addVersionCommand(kv, program, terminal)
+  addMirrorCommands(kv, terminal)
   addRestoreCommand(kv, terminal)
   addCheckCommand(kv, terminal)
 }
