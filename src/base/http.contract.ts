@@ -109,6 +109,15 @@ export function describeHttpServer(name: string, create: (clock: Clock) => Subje
   }
 
   describe(`${name}: a listener`, () => {
+    test('lists the names of the headers', async () => {
+      const { fetch } = await serve(async ({ headerNames }) => ({
+        status: 200,
+        body: [...headerNames!()].join(),
+      }))
+      const names = String((await fetch('GET /', NOTHING, { 'x-in': 'a' })).body).split(',')
+      expect(names.filter(name => /^(?:x-|:)/.test(name))).toEqual(['x-in'])
+    })
+
     test('passes on the method, the raw path and the headers, and sends the response', async () => {
       const { fetch } = await serve(async ({ method, url, header }) => ({
         ...{ status: 418, headers: { 'x-out': 'yes' } },

@@ -20,6 +20,8 @@ export interface HttpRequest<Body = HttpBody> {
    * Returns a header. Its name is in lower case, or one that `rpc` defines, such as `CERTIFICATE_SUBJECT`.
    */
   readonly header: (name: string) => string | undefined
+  /** Returns the names of all headers. A request that the broker has made up itself may lack this. */
+  readonly headerNames?: () => Iterable<string>
   readonly body: Body
   /** Aborted when nobody reads the response any more, for example because the client has gone. */
   readonly signal: AbortSignal

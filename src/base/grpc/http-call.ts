@@ -156,7 +156,9 @@ export class HttpCall implements StreamEvents, BodySource {
     const header = (name: string) => this.#header(name)
     const [method, url] = [header(':method')!, header(':path')!]
     const { signal } = this.#stream
-    return handler({ method, url, clientHost: this.#client.remote.host, header, body: bodyOf(this), signal })
+    const headerNames = () => this.#headers.keys().filter(name => !name.startsWith(':'))
+    const clientHost = this.#client.remote.host
+    return handler({ method, url, clientHost, header, headerNames, body: bodyOf(this), signal })
   }
 
   async #send(response: HttpResponse): Promise<void> {

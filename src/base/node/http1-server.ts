@@ -134,6 +134,7 @@ export class Http1Server {
           if (name === CERTIFICATE_SUBJECT) return certificateSubjectOf(request.socket)
           return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
         },
+        headerNames: () => Object.keys(request.headers),
         body: bodyOf(body),
         signal: gone.signal,
       })
