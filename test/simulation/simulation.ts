@@ -37,6 +37,7 @@ export async function preload(services: Services): Promise<void> {
 }
 
 const ofConsole = [
+  import('../../src/services/api/openapi.ts'),
   import('../../src/services/console/api.ts'),
   import('../../src/services/console/routes.ts'),
 ]
