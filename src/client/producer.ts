@@ -60,6 +60,11 @@ export interface ProducerOptions {
    */
   transaction?: ProducerIdentity & { readonly transactionalId: string }
   /**
+   * The only broker that may store the records. A batch is then sent once, without a producer id. This is for
+   * a caller whose decision to write holds only while that broker leads.
+   */
+  onlyAt?: number
+  /**
    * A callback that is called for each acknowledged batch. The batches of one partition are acknowledged in
    * order.
    */
@@ -295,6 +300,7 @@ export class Producer {
    */
   async #identify(): Promise<ProducerIdentity | undefined> {
     if (this.#options.transaction) return this.#options.transaction
+    if (this.#options.onlyAt !== undefined) return undefined
     if (this.#acks !== -1 || !(await this.#client.toAny()).supports(InitProducerId)) return undefined
     return this.#client.retry(async () => {
       const answer = await this.#client.ask(InitProducerId, {
@@ -326,6 +332,7 @@ export class Producer {
    * because the connection was lost, or if a new topic is not known to all brokers yet.
    */
   #mayTryAgain(error: unknown): boolean {
+    if (this.#options.onlyAt !== undefined) return false
     if (error instanceof ConnectionError) return error.isTemporary
     return error instanceof KafkaError && error.isRetriable
   }
@@ -343,7 +350,7 @@ export class Producer {
 
   /** Sends a batch once. Returns the offset of the first record, or −1 if the broker does not return it. */
   async #sendOnce({ queue: { topic, partition }, bytes }: Batch): Promise<number> {
-    const leader = this.#client.view.findPartition(topic, partition)?.leader
+    const leader = this.#options.onlyAt ?? this.#client.view.findPartition(topic, partition)?.leader
     if (leader === undefined)
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${topic} has no partition ${partition}`)
     if (leader < 0) throw new KafkaError('LEADER_NOT_AVAILABLE', `${topic}-${partition} has no leader`)

@@ -3,6 +3,7 @@
 import type { Address } from '../base/network.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
+import { leaderLogOf } from '../broker/leader-log.ts'
 import { askingOf, isAllowed, isGranted } from '../broker/requests/access.ts'
 import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
@@ -74,6 +75,7 @@ export function serviceHostOf(
         Buffer.concat([Buffer.from(`${name}\0`), request]),
         timeoutMs,
       ),
+    leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
     kv: () => context.store.node(),
   }
 }

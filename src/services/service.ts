@@ -20,6 +20,7 @@ import type { Insight } from '../broker/insight/insight.ts'
 import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import type { SharedLog, SharedTopic } from '../broker/internal-topics/shared-log.ts'
 import type { KvNode } from '../broker/kv/kv-node.ts'
+import type { LeaderLog } from '../broker/leader-log.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
 import type { EffectiveName, ValueOf } from '../broker/settings/broker-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'
@@ -206,6 +207,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * docs/internals/peer-calls.md says. In a cluster, it needs feature level 16.
    */
   callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
+  /** Returns the log of a partition. It checks no rights, and throws unless this broker leads it. */
+  leaderLog(topic: string, partition: number): LeaderLog
   /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
   sharedLog(): Promise<SharedLog>
   /** Returns a file of the console's page; see `World.readAsset`. */

@@ -11,7 +11,7 @@ import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource, type TopicImage } from '../../cluster/metadata/metadata.ts'
-import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { Range, Status } from '../../coordinator/delivery/ranges.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
@@ -27,7 +27,7 @@ import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from './leaders.ts'
-import { batchesOf } from './log-batches.ts'
+import { readBatches } from './log-batches.ts'
 import type { QueueSettings } from './queue-settings.ts'
 
 export interface DeadLetterOptions {
@@ -176,7 +176,7 @@ export class DeadLetters {
     // The loop does not visit the offsets that are deleted on the way.
     for (const offset of left) {
       if (offset >= Math.max(readEnd, partition.logStartOffset)) {
-        const { batches, nextOffset } = await readBatches(partition, offset)
+        const { batches, nextOffset } = await readBatches(partition, offset, READ_BYTES)
         readEnd = nextOffset
         for await (const record of this.#recordsIn(batches, partition, left)) yield record
       }
@@ -220,18 +220,6 @@ function* offsetsOf(ranges: readonly Range[]): Generator<[number, Status]> {
 
 function offsetsOnly(wanted: ReadonlyMap<number, unknown>): Iterable<Original> {
   return wanted.keys().map(offset => ({ offset }))
-}
-
-/** Returns copies of the batches from an offset on. Letters refer to them, and the log reuses its memory. */
-async function readBatches(partition: Partition, offset: number) {
-  const slice = await partition.read(offset, READ_BYTES, IsolationLevel.READ_UNCOMMITTED, true)
-  const batches = [...batchesOf(slice)].flatMap(({ isVoid, part, at, end }) =>
-    isVoid ? [] : Buffer.from(part.subarray(at, end)),
-  )
-  for (const ref of slice.refs) ref.release()
-  if (slice.nextOffset <= offset)
-    throw new KafkaError('OFFSET_NOT_AVAILABLE', `offset ${offset} cannot be read`)
-  return { batches, nextOffset: slice.nextOffset }
 }
 
 function letterOf({ groupId, partition }: LetterSource, status: Status, original: Original): Letter {

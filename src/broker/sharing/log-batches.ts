@@ -1,6 +1,7 @@
 /** Reads the log of a partition for a share group, and shows its batches without opening them. */
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import type { LogBatch } from '../../coordinator/delivery/share-partition.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -59,4 +60,16 @@ export function bytesOf(batches: readonly StoredBatch[]): Buffer[] {
     parts.push(part.subarray(at, batches[i]!.end))
   }
   return parts
+}
+
+/** Returns copies of the batches from an offset on. The log reuses its memory. */
+export async function readBatches(partition: Partition, offset: number, bytesMax: number) {
+  const slice = await partition.read(offset, bytesMax, IsolationLevel.READ_UNCOMMITTED, true)
+  const batches = [...batchesOf(slice)].flatMap(({ isVoid, part, at, end }) =>
+    isVoid ? [] : Buffer.from(part.subarray(at, end)),
+  )
+  for (const ref of slice.refs) ref.release()
+  if (slice.nextOffset <= offset)
+    throw new KafkaError('OFFSET_NOT_AVAILABLE', `offset ${offset} cannot be read`)
+  return { batches, nextOffset: slice.nextOffset }
 }

@@ -7,3 +7,20 @@ test('an unknown path names the document that lists the routes', () =>
     expect([status, json.error]).toEqual([404, 'NOT_FOUND'])
     expect(json.message).toContain('/events/v1/openapi.json')
   }))
+
+test('everybody gets the OpenAPI document at both paths, and all its references lead somewhere', () =>
+  BusScene.play(
+    async scene => {
+      const { text, json } = await scene.as('nobody').fetch('GET /openapi.json')
+      expect((await scene.fetch('GET /events/v1/openapi.json')).text).toBe(text)
+      expect(json.paths['/topics/{topic}'].post.parameters).toMatchObject([
+        { name: 'topic', in: 'path', required: true },
+        { name: 'key', in: 'query', required: false },
+        { name: 'partition', schema: { type: 'integer' } },
+        { name: 'Idempotency-Key', in: 'header' },
+      ])
+      for (const [, target] of text.matchAll(/"\$ref":"#\/([^"]*)"/g))
+        expect(json).toHaveProperty(target!.split('/'))
+    },
+    { users: {} },
+  ))

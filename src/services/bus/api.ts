@@ -12,6 +12,8 @@ import type { Bus } from './core/context.ts'
 import type { Route } from './core/route.ts'
 
 export const PREFIX = '/events/v1'
+/** Tools look for the OpenAPI document here, so it is also served without the prefix. */
+export const DOCUMENT_PATH = '/openapi.json'
 
 export class Api {
   readonly #bus: Bus
@@ -43,7 +45,7 @@ export class Api {
 
   #routeOf({ method, url }: HttpRequest) {
     const path = url.split('?', 1)[0]!
-    const found = this.#find(method, path.slice(PREFIX.length).split('/'))
+    const found = this.#find(method, (path === DOCUMENT_PATH ? path : path.slice(PREFIX.length)).split('/'))
     if ('handler' in found) return found
     const allow = found.methods.join(', ')
     if (allow) throw refusal(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })

@@ -9,8 +9,11 @@ import type { Service } from '../service.ts'
 import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
 import { serveBroker } from './core/remote.ts'
+import { IdempotencyTable } from './http/idempotency.ts'
+import { PublishMetrics } from './http/publish.ts'
 import { Queues } from './http/queues.ts'
 import { Mirrors } from './mirror/mirrors.ts'
+import { withDocument } from './openapi.ts'
 import { openProxy } from './proxy/proxy.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
@@ -19,9 +22,12 @@ const OWN_PATHS = /^\/(?:events|openapi\.json)(?:[/?]|$)/
 
 export function open(host: Host): Service {
   const bus = new Bus(host)
-  bus.part(Queues) // for its metric
+  // These parts have metrics, which exist before their first use.
+  bus.part(IdempotencyTable)
+  bus.part(PublishMetrics)
+  bus.part(Queues)
   bus.part(Mirrors)
-  const api = new Api(bus, ROUTES)
+  const api = new Api(bus, withDocument(ROUTES))
   const proxy = openProxy(bus)
   return {
     http: request => (OWN_PATHS.test(request.url) ? api.serve(request) : proxy(request)),

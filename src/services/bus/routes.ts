@@ -2,6 +2,8 @@
 import type { Routes } from '../router.ts'
 import type { Remote } from './core/remote.ts'
 import type { Route } from './core/route.ts'
+import { appendAtLeader } from './http/idempotency.ts'
+import { publishRoutes } from './http/publish.ts'
 import { queueRoutes, settleReceipts } from './http/queues.ts'
 import { streamRoutes } from './http/stream-routes.ts'
 import { mirrorRemotes, mirrorRoutes } from './mirror/mirror-routes.ts'
@@ -11,7 +13,7 @@ import { clusterAddresses } from './push/sender.ts'
 import type { WorkerKind } from './state/owner.ts'
 
 export const ROUTES: Routes<Route> = {
-  // publish
+  ...publishRoutes,
   ...streamRoutes,
   ...queueRoutes,
   // subscriptions
@@ -20,7 +22,7 @@ export const ROUTES: Routes<Route> = {
 
 export const REMOTES: readonly Remote[] = [
   clusterAddresses,
-  // publish
+  appendAtLeader,
   settleReceipts,
   ...mirrorRemotes,
   ...PROXY_REMOTES,

@@ -4,6 +4,10 @@ import { int, list, type Setting } from '../../broker/settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {
+  'loggerhead.events.body.bytes.max': int(1 << 20, {
+    min: 1,
+    doc: "Maximum size of a request that publishes to /events/v1. The topic's max.message.bytes applies too.",
+  }),
   'loggerhead.events.buffer.bytes.max': int(64 << 20, {
     min: 1,
     doc: 'Maximum size of the records that the event bus has taken and that are not committed yet. One user gets at most half of what the others leave. Further requests get status 503.',
@@ -11,6 +15,10 @@ export const settings = {
   'loggerhead.events.consumers.max': int(500, {
     min: 0,
     doc: 'Maximum number of consumer instances of the REST Proxy on one broker. Each may hold a few megabytes of records.',
+  }),
+  'loggerhead.events.idempotency.keys.max': int(500_000, {
+    min: 1,
+    doc: 'Maximum number of values of Idempotency-Key that a broker remembers for the partitions that it leads. Each takes about 150 bytes for three minutes. Requests with further keys get status 503.',
   }),
   'loggerhead.events.listeners': endpoints('', {
     devPort: 8082,

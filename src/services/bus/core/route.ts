@@ -24,6 +24,10 @@ export interface Route<Input = unknown, Body = unknown> {
   readonly input: v.GenericSchema<unknown, Input>
   /** The schema of a JSON body. Without it, the handler may read `call.request.body` itself. */
   readonly body?: v.GenericSchema<unknown, Body>
+  /** The bodies that the handler reads itself, by media type. Only the OpenAPI document uses them. */
+  readonly rawBodies?: Readonly<Record<string, v.GenericSchema | undefined>>
+  /** The optional headers that the handler reads and checks itself, for the same document. */
+  readonly headers?: Readonly<Record<string, v.GenericSchema>>
   /** The responses by status, without the failures. The default `type` is JSON. */
   readonly responses: Readonly<
     Record<number, { description: string; schema?: v.GenericSchema; type?: string }>

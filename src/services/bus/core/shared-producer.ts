@@ -29,11 +29,19 @@ const SESSIONS_MAX = 1_000
 /** A producer forgets no topic, so it is replaced after this many. */
 const TOPICS_MAX = 10_000
 
-/** The producer of one user. */
+interface Producers {
+  readonly client: KafkaClient
+  /** Follows the leaders. */
+  readonly producer: Producer
+  /** Writes only to this broker, and never retries. */
+  readonly local: Producer
+}
+
+/** The producers of one user. */
 interface Session {
   readonly key: string
   readonly principal: Principal
-  readonly opened: Promise<{ client: KafkaClient; producer: Producer }>
+  readonly opened: Promise<Producers>
   /** The size of the records that are not acknowledged yet. */
   bytes: number
   /** Whether it closes after its last acknowledgement. */
@@ -65,19 +73,15 @@ export class SharedProducer {
    */
   async send(principal: Principal, name: string, records: readonly OutgoingRecord[]): Promise<Produced[]> {
     const topic = await this.requireTopic(principal, name)
-    const count = topic.partitions.length
     const submit = (producer: Producer, record: OutgoingRecord): Produced | Promise<Produced> => {
       const partition = record.partition ?? this.partitionOf(topic, record.key)
-      if (topic.partitions[partition] === undefined) {
-        const reason = `topic ${name} has ${count} partitions, so there is none with number ${partition}`
-        return { error: new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason) }
-      }
+      if (!topic.partitions[partition]) return { error: unknownPartition(topic, partition) }
       return producer.submit(name, partition, [record]).then(
         offset => ({ partition, offset }),
         error => ({ error }),
       )
     }
-    return this.#use(principal, topic, sizeOfAll(records), producer =>
+    return this.#use(principal, topic, sizeOfAll(records), ({ producer }) =>
       Promise.all(records.map(record => submit(producer, record))),
     )
   }
@@ -87,8 +91,20 @@ export class SharedProducer {
    * The topic must come from `requireTopic`.
    */
   append(principal: Principal, topic: TopicImage, partition: number, records: readonly OutgoingRecord[]) {
-    return this.#use(principal, topic, sizeOfAll(records), producer =>
+    return this.#use(principal, topic, sizeOfAll(records), ({ producer }) =>
       producer.submit(topic.name, partition, records),
+    )
+  }
+
+  /** Like `append`, but fails unless this broker leads the partition. No later leader is asked. */
+  appendAsLeader(
+    principal: Principal,
+    topic: TopicImage,
+    partition: number,
+    records: readonly OutgoingRecord[],
+  ) {
+    return this.#use(principal, topic, sizeOfAll(records), ({ local }) =>
+      local.submit(topic.name, partition, records),
     )
   }
 
@@ -129,18 +145,18 @@ export class SharedProducer {
     principal: Principal,
     topic: TopicImage,
     bytes: number,
-    work: (producer: Producer) => Promise<T>,
+    work: (producers: Producers) => Promise<T>,
     mayRenew = true,
   ): Promise<T> {
     const session = this.#sessionOf(principal, topic.name)
     this.#reserve(session, bytes)
     try {
-      const producer = await this.#prepare(session, topic).catch(error => {
+      const producers = await this.#prepare(session, topic).catch(error => {
         this.#retire(session)
         // A client ends with its user's password, and the caller may have logged in with a new one.
         if (!mayRenew || (error as KafkaError).error !== 'SASL_AUTHENTICATION_FAILED') throw error
       })
-      return await (producer ? work(producer) : this.#use(principal, topic, bytes, work, false))
+      return await (producers ? work(producers) : this.#use(principal, topic, bytes, work, false))
     } finally {
       this.#sticky = undefined
       this.#bytes -= bytes
@@ -149,14 +165,15 @@ export class SharedProducer {
     }
   }
 
-  /** Returns the producer when its client works, and knows the topic as this broker does. */
-  async #prepare(session: Session, { name, topicId, partitions }: TopicImage): Promise<Producer> {
-    const { client, producer } = await session.opened
+  /** Returns the producers when their client works, and knows the topic as this broker does. */
+  async #prepare(session: Session, { name, topicId, partitions }: TopicImage): Promise<Producers> {
+    const producers = await session.opened
+    const { client } = producers
     const seen = client.view.topics.get(name)
     if (seen?.topicId !== topicId || seen.partitions.length < partitions.length) await client.refresh([name])
     if (client.view.topics.size > TOPICS_MAX) this.#retire(session)
     client.requireLogin()
-    return producer
+    return producers
   }
 
   /**
@@ -171,7 +188,11 @@ export class SharedProducer {
   }
 
   #open(key: string, principal: Principal): Session {
-    const opened = this.#host.client(principal).then(client => ({ client, producer: new Producer(client) }))
+    const opened = this.#host.client(principal).then(client => ({
+      client,
+      producer: new Producer(client),
+      local: new Producer(client, { onlyAt: this.#host.membership.nodeId }),
+    }))
     opened.catch(() => {}) // a full buffer may keep the caller from waiting for it
     const session = { key, principal, opened, bytes: 0, isRetired: false }
     this.#sessions.set(key, session)
@@ -193,6 +214,11 @@ export class SharedProducer {
     this.#bytes += bytes
     session.bytes += bytes
   }
+}
+
+export function unknownPartition({ name, partitions }: TopicImage, partition: number): KafkaError {
+  const reason = `topic ${name} has ${partitions.length} partitions, so there is none with number ${partition}`
+  return new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason)
 }
 
 function close({ opened }: Session): void {

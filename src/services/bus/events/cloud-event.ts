@@ -207,12 +207,14 @@ function dataOf(payloads: ReadonlyMap<string, string>, attributes: Map<string, s
   return json === 'null' ? null : Buffer.from(json.startsWith('"') ? JSON.parse(json) : json)
 }
 
-/** Yields the events of a batch one by one, so that the caller can pause. Throws `InvalidEvent`. */
-export function* parseBatch(bytes: Buffer): Generator<CloudEvent, void> {
+/**
+ * Returns the events of a batch. Each is read in its turn, so the caller can pause. Throws `InvalidEvent`.
+ */
+export function parseBatch(bytes: Buffer): Iterable<CloudEvent> {
   const text = textOf(bytes)?.trim()
   if (!text?.startsWith('[') || !text.endsWith(']'))
     throw new InvalidEvent('a batch must be a JSON array in UTF-8')
-  for (const element of splitJson(text)) yield parseStructured(Buffer.from(element))
+  return splitJson(text).map(element => parseStructured(Buffer.from(element)))
 }
 
 /**

@@ -1,0 +1,261 @@
+/**
+ * Stores the records of a request with an `Idempotency-Key` once, however often and wherever it is sent. The
+ * leader of the partition decides, with a table of recent keys:
+ *
+ *     the key is in the table ─► the first outcome, or 422 if the records differ
+ *     otherwise ─► scan the end of the log, if the table may lack some of it ─► append
+ *
+ * The first record has the header `loggerhead.idempotency`: a hash of user and key, a space, and the number
+ * of records. So the log is the truth, and the table only its cache.
+ *
+ * Invariants:
+ * - Records go only to the broker that has decided. Its producer could otherwise reach a new leader after
+ *   that one's scan.
+ * - A new term, or an append with an unknown outcome, demands a new scan.
+ * - A key is never forgotten early. A full table refuses new ones.
+ * - The digest of records comes from the records. So a Kafka client that forges the header cannot make other
+ *   records count as stored.
+ */
+import { LRUCache } from 'lru-cache'
+import type { Timer } from '../../../base/clock.ts'
+import type { OutgoingRecord } from '../../../client/producer.ts'
+import { Pauses } from '../../../client/retry.ts'
+import { INFLATE_LIMITS } from '../../../protocol/compression.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import {
+  type BatchRecord,
+  buildBatch,
+  currentRecord,
+  openRecordsAside,
+  readRecords,
+} from '../../../protocol/record.ts'
+import { maxTimestampOf, NO_PRODUCER_ID, producerIdOf } from '../../../protocol/record-batch.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { hash } from '../../../security/hashes.ts'
+import { failureOf, refusal } from '../../api/failure.ts'
+import type { TopicImage } from '../../service.ts'
+import type { Bus, Host } from '../core/context.ts'
+import { callBroker, remote } from '../core/remote.ts'
+import { SharedProducer } from '../core/shared-producer.ts'
+
+/** The largest number of records in one request. */
+export const RECORDS_MAX = 1_000
+
+const KEYS_SETTING = 'loggerhead.events.idempotency.keys.max'
+const HEADER = Buffer.from('loggerhead.idempotency')
+/** The two minutes that clients are promised, and room for brokers whose clocks differ. */
+const WINDOW_MS = 150_000
+const GENERATION_MS = 30_000
+const RETRY_MS = 10_000
+const SCANS_MAX = 10_000
+/** The errors with status 503 after which nothing is stored, and which another attempt would only repeat. */
+const OVERLOAD = ['THROTTLING_QUOTA_EXCEEDED', 'NOT_ENOUGH_REPLICAS']
+
+interface Append {
+  readonly principal: Principal
+  readonly topic: string
+  readonly partition: number
+  /** A batch of records from `markRecords`. */
+  readonly payload: Buffer
+}
+
+interface Entry {
+  readonly digest: string
+  /** The offset of the first record. A promise until its commit. */
+  offset: number | Promise<number>
+}
+
+/** Returns the records of one partition with the headers by which a leader recognizes them. */
+export function markRecords(records: readonly OutgoingRecord[], user: string, key: string): OutgoingRecord[] {
+  const [first, ...others] = records as [OutgoingRecord]
+  const mark = { key: HEADER, value: `${digestOf(`${key}\n${user}`)} ${records.length}` }
+  return [{ ...first, headers: [...first.headers, { key: 'idempotency-key', value: key }, mark] }, ...others]
+}
+
+export const appendAtLeader = remote('append-once', async (append: Append, bus) => ({
+  offset: await bus.part(IdempotencyTable).append(append),
+}))
+
+/** Asks the partition's leader, and the next one if that fails. Resolves with the first offset. */
+export async function appendOnce(bus: Bus, append: Append): Promise<number> {
+  const { host } = bus
+  const { topic, partition } = append
+  const pauses = new Pauses(host.clock, RETRY_MS)
+  for (;;) {
+    try {
+      const leader = host.leaderOf(topic, partition)
+      if (leader < 0) throw new KafkaError('LEADER_NOT_AVAILABLE', `${topic}-${partition} has no leader`)
+      return (await callBroker(bus, leader, appendAtLeader, append)).offset
+    } catch (error) {
+      const { status, error: name } = failureOf(error, host)
+      // A broker that has just lost its replica does not know the partition.
+      const mayHelp = status === 404 ? host.findTopic(topic) : status === 503 && !OVERLOAD.includes(name)
+      if (!mayHelp || bus.signal.aborted || !(await pauses.next())) throw error
+    }
+  }
+}
+
+export class IdempotencyTable {
+  readonly #host: Host
+  readonly #producer: SharedProducer
+  /** The keys by their age, newest first. They expire a whole generation at a time. */
+  #generations: Map<string, Entry>[] = []
+  #timer: Timer | undefined
+  /** The latest scan of each partition, unless an append has had an unknown outcome since its start. */
+  readonly #scans = new LRUCache<string, { readonly term: number; readonly done: Promise<void> }>({
+    max: SCANS_MAX,
+  })
+  #repeats = 0
+
+  constructor(bus: Bus) {
+    this.#host = bus.host
+    this.#producer = bus.part(SharedProducer)
+    const { metrics } = bus.host
+    metrics.gauge('loggerhead_events_idempotency_keys', 'Keys that this broker remembers.', () => this.#size)
+    const help = 'Appends that were left out, because their Idempotency-Key was known.'
+    metrics.counter('loggerhead_events_idempotent_repeats_total', help, () => this.#repeats)
+  }
+
+  async append({ principal, topic: name, partition, payload }: Append): Promise<number> {
+    const topic = await this.#producer.requireTopic(principal, name)
+    const records = readRecords(payload)
+    const place = `${topic.topicId} ${partition}`
+    const key = digestOf(`${place} ${markOf(records[0]!)!.id}`)
+    const digest = digestOfRecords(records)
+    for (let awaited: object | undefined; ; ) {
+      const known = this.#find(key)
+      if (known) return this.#repeat(known, digest)
+      this.#requireRoom()
+      const scan = this.#scanOf(topic, partition, place)
+      if (scan === awaited) break
+      await scan.done
+      awaited = scan
+    }
+    const entry: Entry = {
+      digest,
+      offset: this.#producer.appendAsLeader(principal, topic, partition, records),
+    }
+    const generation = this.#add(key, entry)
+    try {
+      entry.offset = await entry.offset
+      return entry.offset
+    } catch (error) {
+      generation.delete(key)
+      if (!isRefusal(error, this.#host)) this.#scans.delete(place)
+      throw error
+    }
+  }
+
+  reset(): void {
+    this.close()
+    this.#generations = []
+    this.#scans.clear()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  get #size(): number {
+    return this.#generations.reduce((sum, { size }) => sum + size, 0)
+  }
+
+  #find(key: string): Entry | undefined {
+    return this.#generations.find(generation => generation.has(key))?.get(key)
+  }
+
+  #repeat(known: Entry, digest: string): number | Promise<number> {
+    if (known.digest !== digest)
+      throw refusal(422, 'IDEMPOTENCY_KEY_REUSED', 'Idempotency-Key: other events were sent with this key')
+    this.#repeats++
+    return known.offset
+  }
+
+  #requireRoom(): void {
+    const most = this.#host.settings.value(KEYS_SETTING)
+    if (this.#size < most) return
+    this.#host.noteLimit(KEYS_SETTING)
+    const reason = `the leader remembers too many keys (${KEYS_SETTING}=${most}): try again later`
+    throw new KafkaError('THROTTLING_QUOTA_EXCEEDED', reason)
+  }
+
+  #add(key: string, entry: Entry): Map<string, Entry> {
+    if (this.#generations.length === 0) this.#beginGeneration()
+    return this.#generations[0]!.set(key, entry)
+  }
+
+  #beginGeneration(): void {
+    this.#generations.unshift(new Map())
+    const age = () => {
+      this.#generations.splice(WINDOW_MS / GENERATION_MS)
+      if (this.#size > 0) this.#beginGeneration()
+      else this.#generations = []
+    }
+    this.#timer = this.#host.clock.after(GENERATION_MS, age, 'idempotency-keys')
+  }
+
+  /** Returns a scan after which the table has all keys of a partition. Throws unless this broker leads it. */
+  #scanOf({ name }: TopicImage, partition: number, place: string) {
+    const log = this.#host.leaderLog(name, partition)
+    const latest = this.#scans.get(place)
+    if (latest?.term === log.term) return latest
+    const sinceMs = this.#host.clock.wall() - WINDOW_MS
+    const scan = { term: log.term, done: this.#scan(log.batchesSince(sinceMs), sinceMs, place) }
+    scan.done.catch(() => this.#scans.peek(place) === scan && this.#scans.delete(place))
+    this.#scans.set(place, scan)
+    return scan
+  }
+
+  async #scan(batches: AsyncIterable<Buffer>, sinceMs: number, place: string): Promise<void> {
+    for await (const bytes of batches) {
+      await this.#host.turnBudget.pause()
+      // Most batches have a producer id, and those of `appendAsLeader` have none.
+      if (producerIdOf(bytes, 0) !== NO_PRODUCER_ID || maxTimestampOf(bytes, 0) < sinceMs) continue
+      const batch = await openRecordsAside(bytes, INFLATE_LIMITS)
+      let records: BatchRecord[] = []
+      let mark: ReturnType<typeof markOf>
+      for (let index = 0; index < batch.count; index++) {
+        if (index % 256 === 255) await this.#host.turnBudget.pause()
+        batch.cursor.next()
+        if (!mark && !batch.cursor.findHeader(HEADER)) continue
+        const record = currentRecord(batch)
+        const next = markOf(record)
+        if (next) [mark, records] = [next, []]
+        if (!mark || records.push(record) < mark.count) continue
+        this.#restore(digestOf(`${place} ${mark.id}`), records)
+        mark = undefined
+      }
+    }
+  }
+
+  #restore(key: string, records: readonly BatchRecord[]): void {
+    if (this.#find(key)) return
+    this.#requireRoom()
+    this.#add(key, { digest: digestOfRecords(records), offset: records[0]!.offset })
+  }
+}
+
+/** Returns whether an error proves that nothing was stored. */
+function isRefusal(error: unknown, host: Host): boolean {
+  const { status, error: name } = failureOf(error, host)
+  return status < 500 || OVERLOAD.includes(name)
+}
+
+function markOf({ headers }: BatchRecord): { id: string; count: number } | undefined {
+  const [id, count] = String(headers.findLast(({ key }) => key.equals(HEADER))?.value).split(' ', 2)
+  return Number(count) >= 1 && Number(count) <= RECORDS_MAX ? { id: id!, count: Number(count) } : undefined
+}
+
+/** A retry has other timestamps, and its client may order the headers otherwise. */
+function digestOfRecords(records: readonly BatchRecord[]): string {
+  const contents = records.map(({ key, value, headers }) => ({
+    key,
+    value,
+    headers: headers.toSorted((a, b) => a.key.compare(b.key)),
+  }))
+  return digestOf(buildBatch(contents))
+}
+
+function digestOf(content: string | Buffer): string {
+  return hash('sha256', Buffer.from(content)).toString('base64url', 0, 15)
+}

@@ -1,0 +1,235 @@
+import { expect, test } from 'vitest'
+import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
+import { basicLogin } from '../../../../test/support/console-users.ts'
+import { hitsOf } from '../../../../test/support/limit-hits.ts'
+import { storedRecords } from '../../../../test/support/stored-records.ts'
+import { setPassword } from '../../../client/admin/users.ts'
+import { partitionOfKey } from '../../../client/murmur2.ts'
+import { Producer } from '../../../client/producer.ts'
+import { createTopics, deleteTopics, growTopics } from '../../../client/topics.ts'
+
+const ORDERS = 'POST /events/v1/topics/orders'
+const BATCH = { 'content-type': 'application/cloudevents-batch+json' }
+const eventWith = (more: object) => ({
+  specversion: '1.0',
+  id: '1',
+  source: '/s',
+  type: 't',
+  data: 1,
+  ...more,
+})
+/** Events for the partitions 0, 2 and 0 of three. */
+const SPREAD = ['1', '2', '5'].map((partitionkey, data) => eventWith({ partitionkey, data }))
+
+const stored = (scene: BusScene) => storedRecords(scene.cluster.client, 'orders')
+const values = async (scene: BusScene) => (await stored(scene)).map(({ value }) => value)
+const once = (client: BusClient, key: string, body: string) =>
+  client.fetch(ORDERS, body, { 'idempotency-key': key })
+
+async function createOrders({ cluster }: BusScene, partitions: number, configs = {}): Promise<void> {
+  const topic = {
+    name: 'orders',
+    partitions,
+    replicationFactor: 1,
+    configs: new Map(Object.entries<string>(configs)),
+  }
+  expect((await createTopics(cluster.client, [topic]))[0]!.error).toBeUndefined()
+}
+
+test('a plain body and an event in binary mode become records of a new topic', () =>
+  BusScene.play(async scene => {
+    const plain = await scene.fetch(`${ORDERS}?key=k`, '0.10', { 'content-type': 'text/plain' })
+    expect([plain.status, plain.json]).toEqual([200, { partition: 0, offset: 0 }])
+    const ce = { 'ce-specversion': '1.0', 'ce-id': '1', 'ce-source': '/s', 'ce-type': 't' }
+    await scene.fetch(ORDERS, 'x', { ...ce, 'ce-partitionkey': '%C3%A4' })
+    await scene.fetch(ORDERS, '', ce)
+    expect(await stored(scene)).toMatchObject([
+      { key: 'k', value: '0.10', headers: { 'content-type': 'text/plain' } },
+      { key: 'ä', value: 'x', headers: { ce_specversion: '1.0', ce_id: '1', ce_partitionkey: 'ä' } },
+      { key: null, value: '{"specversion":"1.0","id":"1","source":"/s","type":"t"}' },
+    ])
+    expect((await scene.fetch(ORDERS, 'x', { 'ce-id': '1' })).json.message).toBe('specversion is missing')
+    expect((await scene.fetch(ORDERS, 'x', { 'content-encoding': 'gzip' })).status).toBe(415)
+  }))
+
+test('a batch gets the place of each event, and a bad batch writes nothing', () =>
+  BusScene.play(async scene => {
+    await createOrders(scene, 3, { 'max.message.bytes': '1000', 'cleanup.policy': 'compact' })
+    const refusalOf = async (last: object) =>
+      (await scene.fetch(ORDERS, [...SPREAD, eventWith(last)], BATCH)).json
+    expect(await refusalOf({ id: '' })).toEqual({
+      error: 'INVALID_EVENT',
+      message: 'event 3: id must not be empty',
+    })
+    expect(await refusalOf({ partitionkey: '2', data: 'x'.repeat(1000) })).toMatchObject({
+      error: 'MESSAGE_TOO_LARGE',
+    })
+    expect(await refusalOf({})).toEqual({
+      error: 'INVALID_RECORD',
+      message: expect.stringMatching(/^event 3: .*key/),
+    })
+    expect(await values(scene)).toEqual([])
+    expect((await scene.fetch(ORDERS, SPREAD, BATCH)).json).toEqual([
+      { partition: 0, offset: 0 },
+      { partition: 2, offset: 0 },
+      { partition: 0, offset: 1 },
+    ])
+  }))
+
+test('a batch writes nothing if one of its events fails the schema check', () =>
+  BusScene.play(async scene => {
+    await createOrders(scene, 3, { 'confluent.key.schema.validation': 'true' })
+    const keyless = Array.from({ length: 2 }, () => eventWith({}))
+    const batch = [...keyless, ...SPREAD]
+    expect((await scene.fetch(ORDERS, batch, BATCH)).json.message).toMatch(
+      /^event \d: its key has no schema id/,
+    )
+    expect(await values(scene)).toEqual([])
+  }))
+
+test('requests share a producer, and a refused record fails only its own', () =>
+  BusScene.play(async scene => {
+    await createOrders(scene, 1, { 'max.message.bytes': '300', 'cleanup.policy': 'compact' })
+    const sent = Array.from({ length: 20 }, (_, n) => ({
+      key: n !== 5,
+      value: n === 12 ? 'x'.repeat(300) : `${n}`,
+    }))
+    const responses = await Promise.all(
+      sent.map(({ key, value }) => scene.fetch(`${ORDERS}${key ? '?key=k' : ''}`, value)),
+    )
+    expect(responses.map(({ status }) => status)).toEqual(sent.map((_, n) => ({ 5: 400, 12: 413 })[n] ?? 200))
+    const records = await stored(scene)
+    expect(records).toHaveLength(18)
+    for (const [n, { status, json }] of responses.entries())
+      if (status === 200) expect(records[json.offset]!.value).toBe(`${n}`)
+    expect(new Set(records.map(({ producerId }) => producerId)).size).toBe(1)
+  }))
+
+test('new partitions, a deleted topic and its successor count at once', () =>
+  BusScene.play(
+    async scene => {
+      const { client } = scene.cluster
+      await createOrders(scene, 1)
+      expect((await scene.fetch(`${ORDERS}?partition=2`, 'a')).status).toBe(404)
+      await once(scene, 'k', 'b')
+      await growTopics(client, new Map([['orders', 3]]))
+      expect((await scene.fetch(`${ORDERS}?key=2`, 'c')).json.partition).toBe(
+        partitionOfKey(Buffer.from('2'), 3),
+      )
+      await deleteTopics(client, ['orders'])
+      expect((await scene.fetch(ORDERS, 'd')).status).toBe(404)
+      await createOrders(scene, 1)
+      await once(scene, 'k', 'b')
+      await scene.fetch(ORDERS, 'e')
+      expect(await values(scene)).toEqual(['b', 'e'])
+    },
+    { settings: { 'auto.create.topics.enable': 'false' } },
+  ))
+
+test('a user needs WRITE, and CREATE for a new topic, and has keys of its own', () =>
+  BusScene.play(
+    async scene => {
+      const { client } = scene.cluster
+      expect((await scene.as('ada').fetch(ORDERS, 'a')).status).toBe(403)
+      await createOrders(scene, 1)
+      expect((await once(scene.as('bob'), 'k', 'b')).json.message).toContain('WRITE on the topic orders')
+      await scene.console.grant({ bob: ['WRITE TOPIC orders'] })
+      for (const user of ['ada', 'bob', 'ada']) await once(scene.as(user), 'k', 'same')
+      await setPassword(client, 'ada', 'another', client.random)
+      await scene.fetch(ORDERS, 'c', { authorization: basicLogin('ada', 'another') })
+      expect(await values(scene)).toEqual(['same', 'same', 'c'])
+    },
+    { users: { ada: ['WRITE TOPIC orders'], bob: [] } },
+  ))
+
+test('retries with a key get the first response for two minutes, and other events under it are refused', () =>
+  BusScene.play(async scene => {
+    await createOrders(scene, 3)
+    const send = async (batch: object[]) =>
+      (await scene.fetch(ORDERS, batch, { ...BATCH, 'idempotency-key': 'k' })).json
+    const [first, ...concurrent] = await Promise.all([send(SPREAD), send(SPREAD), send(SPREAD)])
+    await scene.cluster.pause(120_000)
+    expect([...concurrent, await send(SPREAD)]).toEqual([first, first, first])
+    expect((await send(SPREAD.slice(0, 1))).error).toBe('IDEMPOTENCY_KEY_REUSED')
+    expect(await values(scene)).toEqual(['0', '2', '1'])
+    await scene.cluster.pause(61_000)
+    expect(await send(SPREAD)).not.toEqual(first)
+  }))
+
+test('a restarted broker finds the keys in its log, and a forged header does not count as the event', () =>
+  BusScene.play(async scene => {
+    const { cluster } = scene
+    await createOrders(scene, 1, { 'compression.type': 'gzip' })
+    const send = async () => (await scene.fetch(ORDERS, SPREAD, { ...BATCH, 'idempotency-key': 'k' })).json
+    const first = await send()
+    await scene.fetch('POST /events/v1/topics/spied', 'real', { 'idempotency-key': 'next' })
+    const { headers } = (await storedRecords(cluster.client, 'spied'))[0]!
+    await cluster.client.requireTopic('orders')
+    const forged = Object.entries(headers).map(([key, value]) => ({ key, value }))
+    const record = {
+      key: null,
+      value: Buffer.from('forged'),
+      headers: forged,
+      timestamp: cluster.client.clock.wall(),
+    }
+    await new Producer(cluster.client, { acks: 1 }).submit('orders', 0, [record])
+    await cluster.brokers.get(1)!.close()
+    await cluster.start(1)
+    expect(await send()).toEqual(first)
+    expect((await once(scene, 'next', 'real')).status).toBe(422)
+  }))
+
+test.each(['killed', 'cut off'])('retries write each event once when the leader is %s', fault =>
+  BusScene.play(
+    async scene => {
+      const { cluster } = scene
+      const { network } = cluster.simulation
+      await scene.console.createTopic('orders')
+      const leader = cluster.leadersOf('orders', 1)[0]!
+      const others = cluster.nodes.filter(nodeId => nodeId !== leader)
+      await once(scene.on(others[0]!), 'first', 'first')
+      const keys = Array.from({ length: 12 }, (_, n) => `${n}`)
+      const attempts = []
+      for (const [n, key] of keys.entries()) {
+        attempts.push(once(scene.on(fault === 'killed' ? others[0]! : leader), key, key))
+        await cluster.pause(1)
+        if (n !== 8) continue
+        if (fault === 'killed') cluster.hosts.get(leader)!.cutPower()
+        else for (const other of others) network.cut(`broker-${leader}`, `broker-${other}`)
+      }
+      const retries = await Promise.all(keys.map(key => once(scene.on(others[1]!), key, key)))
+      network.heal()
+      for (const [n, { status, json }] of (await Promise.all(attempts)).entries())
+        if (status === 200) expect(json).toEqual(retries[n]!.json)
+      await cluster.pause(3_000)
+      const found = await values(scene)
+      expect(found).toHaveLength(keys.length + 1)
+      expect(retries.map(({ json }) => found[json.offset])).toEqual(keys)
+    },
+    { brokers: 3 },
+  ),
+)
+
+test('a large body, a full buffer and a full table are refused with their settings', () =>
+  BusScene.play(
+    async scene => {
+      const broker = scene.cluster.brokers.get(1)!
+      expect((await scene.fetch(ORDERS, 'x'.repeat(201))).json.message).toContain('body.bytes.max=200')
+      expect(await hitsOf(broker, 'loggerhead.events.body.bytes.max')).toBe(1)
+      await once(scene, 'a', 'a')
+      expect((await once(scene, 'b', 'b')).json.message).toContain('idempotency.keys.max=1')
+      expect((await once(scene, 'a', 'a')).status).toBe(200)
+      expect(await hitsOf(broker, 'loggerhead.events.idempotency.keys.max')).toBe(1)
+      const both = await Promise.all([1, 2].map(() => scene.fetch(ORDERS, 'x'.repeat(200))))
+      expect(both.map(({ status }) => status).sort()).toEqual([200, 503])
+      expect(await hitsOf(broker, 'loggerhead.events.buffer.bytes.max')).toBe(1)
+      expect((await scene.fetch(ORDERS, 'x')).status).toBe(200)
+    },
+    {
+      settings: {
+        'loggerhead.events.body.bytes.max': 200,
+        'loggerhead.events.buffer.bytes.max': 400,
+        'loggerhead.events.idempotency.keys.max': 1,
+      },
+    },
+  ))

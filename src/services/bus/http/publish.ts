@@ -1,0 +1,217 @@
+/**
+ * Serves `POST /topics/T`. The content type and the headers say what the body is:
+ *
+ *     application/cloudevents+json         one event
+ *     application/cloudevents-batch+json   an array of events
+ *     any other, with `ce-` headers        the data of one event
+ *     any other                            the value of a plain record
+ *
+ * Invariants:
+ * - The response comes after the commit.
+ * - A bad request writes nothing. The records of one partition are in one batch. If there are several
+ *   partitions, the topic's own checks see every batch before the first one is sent.
+ */
+import * as v from 'valibot'
+import type { HttpRequest } from '../../../base/http.ts'
+import type { OutgoingRecord } from '../../../client/producer.ts'
+import { InvalidRecordsError } from '../../../protocol/errors.ts'
+import { buildBatch } from '../../../protocol/record.ts'
+import { failureOf, refusal } from '../../api/failure.ts'
+import { checkInput } from '../../api/input.ts'
+import { json } from '../../router.ts'
+import type { TopicImage } from '../../service.ts'
+import type { Bus, Host } from '../core/context.ts'
+import { type Call, route } from '../core/route.ts'
+import { SharedProducer, unknownPartition } from '../core/shared-producer.ts'
+import {
+  BATCH_TYPE,
+  InvalidEvent,
+  isEnvelope,
+  parseBatch,
+  parseBinary,
+  parseStructured,
+  recordOf,
+  STRUCTURED_TYPE,
+} from '../events/cloud-event.ts'
+import { appendOnce, markRecords, RECORDS_MAX } from './idempotency.ts'
+
+const BODY_SETTING = 'loggerhead.events.body.bytes.max'
+
+const natural = v.pipe(v.number(), v.integer(), v.minValue(0))
+const text = v.pipe(v.string(), v.minLength(1))
+const Input = v.strictObject({
+  topic: v.pipe(v.string(), v.regex(/^[a-zA-Z0-9._-]{1,249}$/, 'this is no name of a topic')),
+  key: v.optional(v.pipe(v.string(), v.description('The key of the records that have no partitionkey.'))),
+  partition: v.optional(v.pipe(natural, v.description('By default, the key chooses the partition.'))),
+})
+const headers = {
+  'Idempotency-Key': v.pipe(
+    v.string(),
+    v.regex(/^[ -~]{1,255}$/, 'use 1 to 255 printable characters of ASCII'),
+    v.description(
+      'A retry with the same key within two minutes gets the first response, and writes nothing.',
+    ),
+  ),
+}
+const Headers = v.object(headers)
+const Event = v.looseObject({ specversion: v.literal('1.0'), id: text, source: text, type: text })
+const Stored = v.object({ partition: natural, offset: natural })
+
+type Content = Pick<OutgoingRecord, 'key' | 'value' | 'headers'>
+
+/** The records of a request that go to one partition. */
+interface Part {
+  readonly partition: number
+  /** The places of the records in the request. */
+  readonly indexes: number[]
+  records: OutgoingRecord[]
+}
+
+export const publishRoutes = {
+  'POST /topics/:topic': route({
+    summary: 'Stores any body, or CloudEvents in binary, structured or batch mode.',
+    input: Input,
+    headers,
+    rawBodies: { [STRUCTURED_TYPE]: Event, [BATCH_TYPE]: v.array(Event), '*/*': undefined },
+    responses: {
+      200: {
+        description: 'The place of the record, after its commit. A batch gets the place of each event.',
+        schema: v.union([Stored, v.array(Stored)]),
+      },
+    },
+    async serve(input, call) {
+      const { request, host, bus } = call
+      const key = request.header('idempotency-key')
+      if (key !== undefined) checkInput({ 'Idempotency-Key': key }, Headers)
+      const content = await readContent(request, host)
+      const stored = await publish(Array.isArray(content) ? content : [content], input, key, call)
+      bus.part(PublishMetrics).records += stored.length
+      return json(200, Array.isArray(content) ? stored : stored[0]!)
+    },
+  }),
+}
+
+export class PublishMetrics {
+  records = 0
+
+  constructor({ host }: Bus) {
+    const help = 'Records that POST /events/v1/topics has acknowledged.'
+    host.metrics.counter('loggerhead_events_published_total', help, () => this.records)
+  }
+}
+
+/** Returns the records in a request, and an array only for a batch. */
+async function readContent(request: HttpRequest, host: Host): Promise<Content | Content[]> {
+  const type = request.header('content-type')
+  const format = isEnvelope(type) ? type!.split(';', 1)[0]!.trim().toLowerCase() : undefined
+  if (format !== undefined && format !== STRUCTURED_TYPE && format !== BATCH_TYPE)
+    throw refusal(
+      415,
+      'UNSUPPORTED_MEDIA_TYPE',
+      `Content-Type: send events as ${STRUCTURED_TYPE} or ${BATCH_TYPE}`,
+    )
+  if ((request.header('content-encoding') ?? 'identity') !== 'identity')
+    throw refusal(415, 'UNSUPPORTED_MEDIA_TYPE', 'Content-Encoding: send the body without compression')
+  const body = await readBody(request, host)
+  let batch: Content[] | undefined
+  try {
+    if (format === STRUCTURED_TYPE) return recordOf(parseStructured(body))
+    if (format === undefined) return contentOf(request, type, body)
+    const events = parseBatch(body)
+    batch = []
+    for (const event of events) {
+      if (batch.push(recordOf(event)) > RECORDS_MAX)
+        throw refusal(413, 'REQUEST_TOO_LARGE', `a batch may have at most ${RECORDS_MAX} events`)
+      await host.turnBudget.pause()
+    }
+    return batch
+  } catch (error) {
+    if (!(error instanceof InvalidEvent)) throw error
+    throw refusal(400, 'INVALID_EVENT', `${batch ? `event ${batch.length}: ` : ''}${error.message}`)
+  }
+}
+
+function readBody(request: HttpRequest, host: Host): Promise<Buffer> {
+  const most = host.settings.value(BODY_SETTING)
+  return request.body.read(most).catch(error => {
+    if (error.response?.status !== 413) throw error
+    host.noteLimit(BODY_SETTING)
+    throw refusal(413, 'REQUEST_TOO_LARGE', `the body is larger than ${BODY_SETTING}=${most}`)
+  })
+}
+
+/** Returns the record for an event in binary mode, or for a plain body. */
+function contentOf(request: HttpRequest, type: string | undefined, body: Buffer): Content {
+  const names = [...(request.headerNames?.() ?? [])].filter(name => name.startsWith('ce-'))
+  if (names.length === 0)
+    return { key: null, value: body, headers: type ? [{ key: 'content-type', value: type }] : [] }
+  if (type) names.push('content-type')
+  return recordOf(
+    parseBinary(
+      names.map(name => [name, request.header(name)!]),
+      body,
+    ),
+  )
+}
+
+async function publish(
+  contents: readonly Content[],
+  input: v.InferOutput<typeof Input>,
+  idempotencyKey: string | undefined,
+  call: Call,
+): Promise<v.InferOutput<typeof Stored>[]> {
+  const { bus, host, principal } = call
+  const producer = bus.part(SharedProducer)
+  const topic = await producer.requireTopic(principal, input.topic)
+  if (input.partition !== undefined && !topic.partitions[input.partition])
+    throw unknownPartition(topic, input.partition)
+  const commonKey = input.key === undefined ? null : Buffer.from(input.key)
+  const spareKey = idempotencyKey === undefined ? null : Buffer.from(idempotencyKey)
+  const timestamp = host.clock.wall()
+  const byPartition = new Map<number, Part>()
+  for (const [index, { key: ownKey, value, headers }] of contents.entries()) {
+    const key = ownKey ?? commonKey
+    const partition = input.partition ?? producer.partitionOf(topic, key ?? spareKey)
+    if (!byPartition.has(partition)) byPartition.set(partition, { partition, indexes: [], records: [] })
+    const part = byPartition.get(partition)!
+    part.indexes.push(index)
+    part.records.push({ key, value, headers, timestamp })
+  }
+  const parts = [...byPartition.values()]
+  if (idempotencyKey !== undefined)
+    for (const part of parts) part.records = markRecords(part.records, principal.user, idempotencyKey)
+  if (contents.length > 1) for (const part of parts) await check(topic, part, host)
+  const append = ({ partition, records }: Part) =>
+    idempotencyKey === undefined
+      ? producer.append(principal, topic, partition, records)
+      : appendOnce(bus, { principal, topic: topic.name, partition, payload: buildBatch(records) })
+  return placesOf(parts, await Promise.allSettled(parts.map(append)), host)
+}
+
+/** Rejects if the topic would refuse the records of a partition, and names the event. */
+async function check({ name }: TopicImage, { indexes, records }: Part, host: Host): Promise<void> {
+  await host.turnBudget.pause()
+  await host.checkBatch(name, buildBatch(records)).catch(error => {
+    if (!(error instanceof InvalidRecordsError)) throw error
+    const { batchIndex, reason } = error.records[0]!
+    throw refusal(400, error.error, `event ${indexes[batchIndex]}: ${reason}`)
+  })
+}
+
+/** Returns the place of each record in the order of the request. Throws if a partition has failed. */
+function placesOf(parts: readonly Part[], outcomes: readonly PromiseSettledResult<number>[], host: Host) {
+  const places: v.InferOutput<typeof Stored>[] = []
+  let count = 0
+  for (const [at, outcome] of outcomes.entries()) {
+    if (outcome.status === 'rejected') continue
+    const { partition, indexes } = parts[at]!
+    for (const [delta, index] of indexes.entries())
+      places[index] = { partition, offset: outcome.value + delta }
+    count += indexes.length
+  }
+  const failed = outcomes.find(outcome => outcome.status === 'rejected')
+  if (!failed) return places
+  if (count === 0) throw failed.reason
+  const { status, error, message } = failureOf(failed.reason, host)
+  throw refusal(status, error, `${message}; other partitions have stored ${count} of the events`)
+}
