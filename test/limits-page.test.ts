@@ -159,8 +159,8 @@ test('fixed limits have the values of the source', () => {
       'ANSWERS_MAX = 10_000',
     ],
     'connections with HTTP/1.1 to the key-value store, or to another service': [
-      'src/base/node/http1-server.ts',
-      'connectionsMax: 1_000',
+      'src/base/http.ts',
+      'HTTP1_CONNECTIONS_MAX = 1_000',
     ],
     'time until a client of the key-value store with gRPC has made its first call': [
       'src/base/grpc/grpc-server.ts',

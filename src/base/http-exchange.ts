@@ -42,6 +42,7 @@ export const NO_BODY: HttpBody = {
 
 /** Returns a text or bytes as a buffer. Bytes are not copied. */
 export function bufferOf(part: string | Uint8Array): Buffer {
+  if (Buffer.isBuffer(part)) return part
   return typeof part === 'string' ? Buffer.from(part) : Buffer.from(part.buffer, part.byteOffset, part.length)
 }
 

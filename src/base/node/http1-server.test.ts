@@ -84,6 +84,20 @@ test('closes connections with an unfinished request or an unread response', asyn
   expect(deaf.socket.bytesRead).toBeLessThan(20 << 20)
 })
 
+test('sends a part that many responses share between their own parts', async () => {
+  const shared = Buffer.alloc(100_000, 'x')
+  const { url } = await serve(request => ({
+    status: 200,
+    async body(write) {
+      for (let count = 0; count < 20; count++) for (const part of [request.url, shared]) await write(part)
+    },
+  }))
+  for (const path of ['/a', '/b']) {
+    const text = await (await fetch(url + path)).text()
+    expect(text.replaceAll(String(shared), '*')).toBe(`${path}*`.repeat(20))
+  }
+})
+
 test('limits the number of connections', async () => {
   const { url, listener } = await serve(() => hello, { connectionsMax: 2 })
   const held = [await dial(listener, ''), await dial(listener, '')]

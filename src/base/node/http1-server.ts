@@ -209,9 +209,11 @@ function sinkOf(
   const writeChunk = (chunk: string | Buffer) =>
     new Promise<void>(resolve => {
       if (response.destroyed || response.writableEnded) return resolve()
+      const framed = response.chunkedEncoding ? sharedChunkOf(chunk) : undefined
+      const target = framed ? response.req.socket : response
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
-      if (response.write(chunk)) return afterTick(resolve)
+      if (target.write(framed ?? chunk)) return framed ? resolve() : afterTick(resolve)
       const stall = new StallWatch()
       const check = () => {
         stall.check(true, 0)
@@ -221,10 +223,10 @@ function sinkOf(
       let timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
       const goOn = () => {
         timer.cancel()
-        response.off('drain', goOn).off('close', goOn)
+        target.off('drain', goOn).off('close', goOn)
         resolve()
       }
-      response.on('drain', goOn).on('close', goOn)
+      target.on('drain', goOn).on('close', goOn)
     })
   const writeSlices = async (bytes: Buffer) => {
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
@@ -235,7 +237,8 @@ function sinkOf(
   return {
     signal: gone.signal,
     budget,
-    write: part => (typeof part === 'string' ? writeChunk(part) : writeSlices(part)),
+    write: part =>
+      typeof part === 'string' || part.length <= SLICE_BYTES ? writeChunk(part) : writeSlices(part),
     async withRoom(work) {
       if (!(await account.take(2 * STREAMING_BYTES, gone.signal))) return
       await work().finally(() => account.add(-2 * STREAMING_BYTES))
@@ -245,6 +248,23 @@ function sinkOf(
       gone.abort()
     },
   }
+}
+
+/** The parts that have been written, each with its chunk once it was written twice. */
+const chunks = new WeakMap<Buffer, Buffer | undefined>()
+
+/**
+ * Returns a part as a chunk of HTTP/1.1, if it has gone to another client before. Node would write each copy
+ * as four pieces, which doubles the cost of a broadcast.
+ */
+function sharedChunkOf(part: string | Buffer): Buffer | undefined {
+  if (typeof part === 'string' || part.length === 0) return undefined
+  let chunk = chunks.get(part)
+  if (chunk) return chunk
+  if (chunks.has(part))
+    chunk = Buffer.concat([Buffer.from(`${part.length.toString(16)}\r\n`), part, Buffer.from('\r\n')])
+  chunks.set(part, chunk)
+  return chunk
 }
 
 let reason: unknown
