@@ -71,7 +71,9 @@ export class ClusterView {
   }
 
   findPartition(topic: string, partition: number): PartitionView | undefined {
-    return this.topics.get(topic)?.partitions.find(one => one.partition === partition)
+    const partitions = this.topics.get(topic)?.partitions ?? []
+    const likely = partitions[partition]
+    return likely?.partition === partition ? likely : partitions.find(one => one.partition === partition)
   }
 }
 
