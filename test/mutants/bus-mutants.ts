@@ -13,4 +13,17 @@ export const busMutants: readonly Mutant[] = [
     file: 'src/services/bus/http/queues.ts',
     text: 'one.user === user && ',
   },
+  {
+    breaks: 'the id of a stream moves in one partition only',
+    file: 'src/services/bus/http/stream-entries.ts',
+    text: 'moving.offsets[partition] = offset + 1',
+    instead: 'moving.offsets = before.offsets.with(partition, offset + 1)',
+  },
+  {
+    breaks: 'a ticket opens the streams of any topic',
+    file: 'src/server/sessions.ts',
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: this is source text
+    text: ' ${subject}`',
+    instead: '`',
+  },
 ]

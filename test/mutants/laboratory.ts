@@ -131,6 +131,7 @@ const REGISTRY = [
 const CONSOLE = [
   ...['api', 'page', 'routes', 'sessions'].map(name => `src/services/console/${name}.test.ts`),
   'src/server/health-port.test.ts',
+  'src/server/sessions.test.ts',
 ]
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
@@ -183,6 +184,9 @@ const testsByFolder = {
   'src/services/console/': CONSOLE,
   'src/services/bus/mirror/': ['src/services/bus/mirror'],
   'src/services/bus/http/queue': ['src/services/bus/http/queues.test.ts'],
+  'src/services/bus/http/stream': ['stream', 'stream-entries'].map(
+    name => `src/services/bus/http/${name}.test.ts`,
+  ),
   'src/server/': CONSOLE,
   'src/security/signed-login.ts': CONSOLE,
   'src/client/records/': ['src/client/records/work.test.ts'],

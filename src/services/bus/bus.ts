@@ -12,6 +12,7 @@ import { serveBroker } from './core/remote.ts'
 import { IdempotencyTable } from './http/idempotency.ts'
 import { PublishMetrics } from './http/publish.ts'
 import { Queues } from './http/queues.ts'
+import { Streams } from './http/streams.ts'
 import { Mirrors } from './mirror/mirrors.ts'
 import { withDocument } from './openapi.ts'
 import { openProxy } from './proxy/proxy.ts'
@@ -27,6 +28,7 @@ export function open(host: Host): Service {
   bus.part(PublishMetrics)
   bus.part(Queues)
   bus.part(Mirrors)
+  bus.part(Streams)
   const api = new Api(bus, withDocument(ROUTES))
   const proxy = openProxy(bus)
   return {

@@ -2,10 +2,12 @@ import { describe, expect, test } from 'vitest'
 import { BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
 import { aclOf } from '../../../../test/support/console-users.ts'
 import { openStream } from '../../../../test/support/event-stream.ts'
+import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { createTransactionTopics, PLACE, startProducer } from '../../../../test/support/transaction-scenes.ts'
 import { deleteAcls } from '../../../client/admin/acls.ts'
 import { alterQuotas } from '../../../client/admin/quotas.ts'
 import { deleteUser } from '../../../client/admin/users.ts'
+import { Producer } from '../../../client/producer.ts'
 import { loadCel } from '../../../client/records/scan.ts'
 import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { ScramMechanism } from '../../../security/credentials.ts'
@@ -32,11 +34,15 @@ describe('a stream', () => {
     BusScene.play(
       async scene => {
         const { cluster, console } = scene
-        await console.createTopic('t', 3)
+        await console.createTopic('t', 4)
         await console.produce('t', ['"before"'])
         const first = await follow(scene)
-        for (const partition of [0, 1, 2])
-          await console.produce('t', [`${partition}`, `1${partition}`], partition)
+        const producer = new Producer(cluster.client)
+        for (const value of [0, 1, 2, 3, 4, 5]) {
+          const record = { key: null, value: Buffer.from(`${value}`), headers: [], timestamp: 0 }
+          await producer.send('t', { ...record, partition: value % 4 })
+        }
+        await producer.flush()
         await cluster.until(() => first.data().length === 6)
         const ids = first.frames.flatMap(({ id }) => id ?? [])
         expect(ids).toHaveLength(7)
@@ -175,6 +181,8 @@ describe('a stream', () => {
         const browser = await follow(scene)
         expect(browser.headers()[':status']).toBe('200')
         expect(browser.notices('failure')).toMatchObject([{ error: 'TOO_MANY_STREAMS' }])
+        const broker = scene.cluster.brokers.get(1)!
+        expect(await hitsOf(broker, 'loggerhead.events.streams.max')).toBe(2)
         stream.close()
         await scene.cluster.pause(10)
         const early = await follow(scene, 'missing/stream', stream.lastId())
