@@ -109,10 +109,12 @@ async function prepareTopic(host: Host, { topic, creator }: MirrorDefinition): P
         ['cleanup.policy', 'compact'],
         ['max.message.bytes', String(bytesMax)],
       ])
-      const [created] = await createTopics(client, [
-        { name: topic, partitions: -1, replicationFactor: -1, configs },
-      ])
-      if (created!.error) throw created!.error
+      await client.retry(async () => {
+        const [created] = await createTopics(client, [
+          { name: topic, partitions: -1, replicationFactor: -1, configs },
+        ])
+        if (created!.error) throw created!.error
+      })
       await settle(client, [topic], ({ errorCode }) => errorCode === ErrorCode.NONE)
       return
     }

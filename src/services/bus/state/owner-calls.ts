@@ -7,7 +7,7 @@
  * - Only a call that `creates` a worker creates the topic.
  */
 import { partitionOfKey } from '../../../client/murmur2.ts'
-import { Pauses } from '../../../client/retry.ts'
+import { Pauses, retrying } from '../../../client/retry.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
 import type { ServiceTopic } from '../../service.ts'
@@ -93,10 +93,12 @@ export function workerList<Kind extends Worker, Input extends object, Row>(
 }
 
 async function countPartitions({ host }: Bus, creates: boolean): Promise<number> {
-  if (creates && !host.findTopic(stateTopic.name))
-    await host.machineOf(stateTopic).catch(error => {
+  const create = () =>
+    host.machineOf(stateTopic).catch(error => {
       if (!(error instanceof KafkaError && error.error === 'REPLICA_NOT_AVAILABLE')) throw error
     })
+  // The controller may be changing, as it does just after the start of a cluster.
+  if (creates && !host.findTopic(stateTopic.name)) await retrying(host.clock, SEARCH_MS, create)
   return host.findTopic(stateTopic.name)?.partitions.length ?? 0
 }
 
