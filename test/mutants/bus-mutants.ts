@@ -9,6 +9,18 @@ export const busMutants: readonly Mutant[] = [
     instead: 'await this.#producer.commit().catch',
   },
   {
+    breaks: 'a poll counts although its client has gone',
+    file: 'src/services/bus/proxy/consumer.ts',
+    text: 'if (wasSent) readAhead',
+    instead: 'readAhead',
+  },
+  {
+    breaks: 'a consumer instance that expires commits the records of its last poll',
+    file: 'src/services/bus/proxy/instances.ts',
+    text: "void this.delete(key, 'processed')",
+    instead: "void this.delete(key, 'position')",
+  },
+  {
     breaks: 'a pull queue accepts the receipt of another user',
     file: 'src/services/bus/http/queues.ts',
     text: 'one.user === user && ',

@@ -182,6 +182,7 @@ const testsByFolder = {
   'src/services/registry/': REGISTRY,
   'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,
   'src/services/console/': CONSOLE,
+  'src/services/bus/proxy/': ['src/services/bus/proxy'],
   'src/services/bus/mirror/': ['src/services/bus/mirror'],
   'src/services/bus/http/queue': ['src/services/bus/http/queues.test.ts'],
   'src/services/bus/http/stream': ['stream', 'stream-entries'].map(
