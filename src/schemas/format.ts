@@ -66,6 +66,12 @@ export interface Format<Parsed extends Schema = Schema> {
   ): Difference[]
 }
 
+/**
+ * `readable` is the default. `standard` is Avro's own JSON encoding, which wraps the values of unions and
+ * shows a decimal as bytes. The other formats have only one style.
+ */
+export type JsonStyle = 'readable' | 'standard'
+
 /** A parsed schema. Payloads are without the id and the indexes that precede them in a record. */
 export interface Schema {
   /** Returns the text that the registry stores. */
@@ -83,7 +89,7 @@ export interface Schema {
   /** Returns the value of a payload for a program. It has only what `structuredClone` can copy. */
   decode(payload: Buffer, indexes: MessageIndexes, budget: Budget): unknown
   /** Returns the value of a payload as one line of JSON, from which `encode` makes the same value again. */
-  toJson(payload: Buffer, indexes: MessageIndexes, budget: Budget): string
+  toJson(payload: Buffer, indexes: MessageIndexes, budget: Budget, style?: JsonStyle): string
   /**
    * Returns the payload for a value in JSON. Throws a `SchemaError` that names the field that does not fit.
    */

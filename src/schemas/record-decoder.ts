@@ -8,6 +8,7 @@ import { LRUCache } from 'lru-cache'
 import {
   Budget,
   DEFAULT_LIMITS,
+  type JsonStyle,
   type Schema,
   SchemaError,
   type SchemaSource,
@@ -51,6 +52,7 @@ export function decodeTagged<As extends 'decode' | 'toJson'>(
   { id, header, bytes }: TaggedPayload,
   as: As,
   budget = budgetFor(bytes),
+  style?: JsonStyle,
 ): ReturnType<Schema[As]> {
   let fault: string | undefined
   // The serializer of kafkajs writes Protobuf without indexes.
@@ -59,7 +61,7 @@ export function decodeTagged<As extends 'decode' | 'toJson'>(
       const prefix = readIndexes(header ?? bytes, hasIndexes)
       if (!prefix) throw new SchemaError('the indexes of its message are malformed')
       const payload = header ? bytes : bytes.subarray(prefix.end)
-      return schema[as](payload, prefix.indexes, budget) as ReturnType<Schema[As]>
+      return schema[as](payload, prefix.indexes, budget, style) as ReturnType<Schema[As]>
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
       fault ??= error.message

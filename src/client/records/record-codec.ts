@@ -5,7 +5,13 @@
  * up with the rights of its user, and runs the task again.
  */
 import { coordinatorRecordJson, RECORD_TYPES_BY_TOPIC } from '../../protocol/internal/coordinator-json.ts'
-import { DEFAULT_LIMITS, type Schema, SchemaError, type SchemaType } from '../../schemas/format.ts'
+import {
+  DEFAULT_LIMITS,
+  type JsonStyle,
+  type Schema,
+  SchemaError,
+  type SchemaType,
+} from '../../schemas/format.ts'
 import { budgetFor, decodeTagged } from '../../schemas/record-decoder.ts'
 import { parse, type SchemaLookup } from '../../schemas/tasks.ts'
 import { findSchemaTag, type RecordPart, readIndexes, type TaggedRecord } from '../../schemas/wire-format.ts'
@@ -56,7 +62,7 @@ export class RecordCodec {
   }
 
   /** Returns undefined if the part is in no format that needs decoding. */
-  decode(record: TaggedRecord, part: RecordPart): Decoding | undefined {
+  decode(record: TaggedRecord, part: RecordPart, style?: JsonStyle): Decoding | undefined {
     if (RECORD_TYPES_BY_TOPIC.has(this.#topic)) return this.#decodeInternal(record, part)
     const tag = findSchemaTag(record, part)
     if (!tag) return undefined
@@ -65,7 +71,7 @@ export class RecordCodec {
     const bytes = record[part]!
     const budget = budgetFor(bytes)
     try {
-      const json = decodeTagged(found, { ...tag, bytes }, 'toJson', budget)
+      const json = decodeTagged(found, { ...tag, bytes }, 'toJson', budget, style)
       this.steps += json.length >> 3
       return { json, schema: { type: found.type, id: tag.id } }
     } catch (error) {

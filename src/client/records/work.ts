@@ -144,11 +144,12 @@ export async function matchEvents(
   return results
 }
 
-/** Returns the keys and values of the first records as JSON, by the schemas that they name. */
+/** Returns the keys and values of the first records as standard JSON, by the schemas that they name. */
 export function decodeRecords({ records }: { records: readonly TaggedRecord[] }, codec: RecordCodec) {
   const decoded: Record<RecordPart, Decoding>[] = []
   for (const record of records) {
-    const decode = (part: RecordPart) => codec.decode(record, part) ?? { fault: 'names no schema' }
+    const decode = (part: RecordPart) =>
+      codec.decode(record, part, 'standard') ?? { fault: 'names no schema' }
     decoded.push({ key: decode('key'), value: decode('value') })
     if (codec.steps > DECODING_STEPS_MAX) break
   }

@@ -223,6 +223,15 @@ describe('a payload', () => {
     expect(encode(withField(['null', 'string']), '{"note":{"string":"a"}}')).toEqual(bytesOf('02 02 61'))
   })
 
+  test("is printed in Avro's JSON encoding if the style is standard", () => {
+    const schema = {
+      type: 'array',
+      items: ['null', 'string', { type: 'bytes', logicalType: 'decimal', precision: 4 }],
+    }
+    const json = parse(schema).toJson(bytesOf('06 00 02 02 61 04 02 41 00'), [], new Budget(), 'standard')
+    expect(json).toBe('[null,{"string":"a"},{"bytes":"A"}]')
+  })
+
   test('gets the defaults of missing fields, which are never wrapped', () => {
     const schema = record(
       'Order',

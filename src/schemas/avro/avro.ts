@@ -8,6 +8,7 @@ import {
   Budget,
   type Checks,
   type Format,
+  type JsonStyle,
   type MessageIndexes,
   type Schema,
   SchemaError,
@@ -87,16 +88,16 @@ class AvroSchema implements Schema {
     return this.#read(payload, budget, 'value')
   }
 
-  toJson(payload: Buffer, _: MessageIndexes, budget: Budget): string {
-    return printJson(this.#read(payload, budget, 'json') as Json)
+  toJson(payload: Buffer, _: MessageIndexes, budget: Budget, style?: JsonStyle): string {
+    return printJson(this.#read(payload, budget, 'json', style) as Json)
   }
 
   encode(json: string, _: MessageIndexes, budget: Budget): Buffer {
     return encode(this.root, readJson(json, budget), budget)
   }
 
-  #read(payload: Buffer, budget: Budget, walk: 'check' | 'value' | 'json'): unknown {
-    const decoder = new Decoder(payload, budget)
+  #read(payload: Buffer, budget: Budget, walk: 'check' | 'value' | 'json', style?: JsonStyle): unknown {
+    const decoder = new Decoder(payload, budget, style)
     const result = decoder[walk](this.root, 0)
     decoder.requireEnd()
     return result

@@ -4,7 +4,7 @@
  * The three walks accept the same payloads. Each value takes a step from the budget, also one without bytes.
  */
 import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import type { Budget } from '../format.ts'
+import type { Budget, JsonStyle } from '../format.ts'
 import { plainBranch, wrappedBranch } from './branches.ts'
 import { Cursor } from './cursor.ts'
 import { decimalJson } from './decimal.ts'
@@ -13,9 +13,11 @@ import { shortestFloat } from './numbers.ts'
 
 export class Decoder extends Cursor {
   readonly #budget: Budget
+  readonly #isStandard: boolean
 
-  constructor(payload: Buffer, budget: Budget) {
+  constructor(payload: Buffer, budget: Budget, style?: JsonStyle) {
     super(payload)
+    this.#isStandard = style === 'standard'
     this.#budget = budget
   }
 
@@ -81,9 +83,10 @@ export class Decoder extends Cursor {
     const type = this.#begin(declared, depth)
     const value = this.#plainJson(type, declared, depth)
     if (declared.kind !== 'union') return value
-    const isClear =
-      wrappedBranch(declared, value, this.#budget) < 0 &&
-      declared.branches[plainBranch(declared, value, this.#budget)] === type
+    const isClear = this.#isStandard
+      ? type.kind === 'null'
+      : wrappedBranch(declared, value, this.#budget) < 0 &&
+        declared.branches[plainBranch(declared, value, this.#budget)] === type
     return isClear ? value : new Map([[this.#printed(labelOf(type)), value]])
   }
 
@@ -92,7 +95,7 @@ export class Decoder extends Cursor {
       case 'bytes':
       case 'fixed': {
         const bytes = this.bytes(this.#sizeOf(type, declared, depth))
-        const decimal = decimalJson(type, bytes)
+        const decimal = this.#isStandard ? undefined : decimalJson(type, bytes)
         if (decimal) this.#budget.spend(4 + (decimal.text.length >> 3))
         return decimal ?? bytes.toString('latin1')
       }

@@ -27,6 +27,7 @@ import {
   proxyError,
   respond,
   Totals,
+  V2,
 } from './call.ts'
 import type { Consumer } from './consumer.ts'
 import { findInstance, Instances, instanceKey } from './instances.ts'
@@ -217,7 +218,7 @@ async function forward(operation: string, call: Call): Promise<HttpResponse> {
       ...(await callBroker(bus, owner, operate, input, FORWARD_MS)),
     }))
   if (!payload) return json === undefined ? { status: 204 } : respond(json)
-  const type = `application/vnd.kafka.${input.accepted}.v2+json`
+  const type = request.header('accept') === V2 ? V2 : `application/vnd.kafka.${input.accepted}.v2+json`
   const headers = { 'content-type': type, 'content-length': `${payload.length}` }
   if (receipt === undefined) return { status: 200, headers, body: payload }
   // The server holds back the last byte until this ends, so the next poll cannot overtake the receipt.

@@ -80,7 +80,7 @@ async function produceAll(call: Call, objects: readonly Buffer[]): Promise<strin
     const outcome = 'error' in draft ? draft : { ...draft, ...results.next().value! }
     lines += lineOf(
       'error' in outcome
-        ? errorOf(outcome.error, host).body
+        ? failureLineOf(errorOf(outcome.error, host))
         : {
             error_code: 200,
             cluster_id: host.membership.clusterId,
@@ -95,6 +95,12 @@ async function produceAll(call: Call, objects: readonly Buffer[]): Promise<strin
     await host.turnBudget.pause()
   }
   return lines
+}
+
+/** v3 has other codes than v2 for schemas, and for a partition that does not exist. */
+function failureLineOf({ status, body }: ReturnType<typeof errorOf>) {
+  const code = body.error_code
+  return { ...body, error_code: status === 422 ? status : code === 40403 ? 40401 : code }
 }
 
 function lineOf(json: object): string {
