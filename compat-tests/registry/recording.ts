@@ -26,7 +26,7 @@ export function writeRecording(recording: Recording): void {
 }
 
 /** Prints each exchange and each record on a line of its own, so that a diff shows what has changed. */
-function print(value: unknown): string {
+export function print(value: unknown): string {
   if (typeof value !== 'object') return JSON.stringify(value)
   if (Array.isArray(value)) return `[\n${value.map(item => JSON.stringify(item)).join(',\n')}\n]`
   const members = Object.entries(value!).map(([name, inner]) => `${JSON.stringify(name)}: ${print(inner)}`)

@@ -28,6 +28,7 @@ export const isAlwaysRun = oneOf(
   'raw-frames/**',
   'etcd/etcd3.test.ts',
   'registry/rest.test.ts',
+  'rest-proxy/rest.test.ts',
   'docker/run.test.ts',
 )
 
