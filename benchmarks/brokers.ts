@@ -32,6 +32,8 @@ export interface Recipe {
   /** The number of nodes, 1 by default. Each has a replica of every partition, and the first one leads. */
   nodes?: number
   settings?: Settings
+  /** Further settings of one node of Loggerhead. */
+  settingsOf?: (nodeId: number) => Settings
   /** Additional options for `loggerhead start`. */
   flags?: readonly string[]
   /** Additional options for Node. */
@@ -208,6 +210,7 @@ async function loggerhead(place: Place, places: readonly Place[], recipe: Recipe
     'loggerhead.kv.listeners': 'http://localhost:0',
     'loggerhead.schemas.listeners': 'http://localhost:0',
     ...recipe.settings,
+    ...recipe.settingsOf?.(place.id),
   }
   const set = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
   const command = [commandIn(dirname(dirname(place.dataFolder))), 'start', '--data', place.dataFolder]

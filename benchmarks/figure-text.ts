@@ -25,11 +25,13 @@ export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string
   return must.or ? `${goal}, or ${mustText({ must: must.or, unit })}` : goal
 }
 
-/** Prints a row of a table: what was measured, both sides, the ratio, the goal and the verdict. */
-export function printFinding(finding: Finding): void {
+/** Returns a row of a table: what was measured, both sides, the ratio, the goal and the verdict. */
+export function tableRowOf(finding: Finding): string {
   const { what, unit, ours, theirs } = finding
   // The unit is in the first column already.
   const goal = mustText({ ...finding, unit: '' }).trim()
   const cells = [`${what}, ${unit}`, spread(ours), spread(theirs), spread(ratios(finding)), goal]
-  console.log(`| ${cells.join(' | ')} | ${verdict(finding)} |`)
+  return `| ${cells.join(' | ')} | ${verdict(finding)} |`
 }
+
+export const printFinding = (finding: Finding) => console.log(tableRowOf(finding))

@@ -82,6 +82,7 @@ export interface Shape {
   batch?: string
   /** The path of a file with the HTTP requests to send (load/http.go). */
   requests?: string
+  'media-type'?: string
 }
 
 /** Builds the generator. Go's cache makes this fast if nothing has changed. */

@@ -7,7 +7,7 @@ import type { Finding, Must } from '../finding.ts'
 import { packageIn } from '../install.ts'
 import { load } from '../load.ts'
 import { settleDisk } from '../machine.ts'
-import { inTurn, startIdle } from '../rounds.ts'
+import { compareIdle, inTurn } from '../rounds.ts'
 import { NEEDLE, Stage } from './stage.ts'
 
 export interface Bench {
@@ -54,22 +54,8 @@ const unasked: Row = async ({ folder, baseFolder, rounds }) => {
     () =>
       prepareBroker('without', { kind: 'loggerhead', settings: baseFolder ? {} : off }, baseFolder ?? folder),
   ]
-  const samples = await inTurn(sides, 3 * rounds, async prepare => startIdle(await prepare()))
   const what = `a broker without visitors, against ${baseFolder ? 'the older commit' : 'one with the console off'}`
-  return [
-    finding(
-      what,
-      'ms to start',
-      samples.map(side => side.map(({ ms }) => ms)),
-      factor(1.03),
-    ),
-    finding(
-      what,
-      'MB',
-      samples.map(side => side.map(({ megabytes }) => megabytes)),
-      factor(1.03),
-    ),
-  ]
+  return compareIdle(what, sides, 3 * rounds)
 }
 
 /** Health checks follow each other without a pause, so the slowest shows the longest turn of the broker. */

@@ -17,7 +17,7 @@ import (
 )
 
 // runHTTP sends the requests of a file in turn. Each line is `METHOD PATH`, followed by a tab and a JSON body
-// if it has one. An answer with another status than 200 ends the run.
+// if it has one. An answer whose status is not 2xx ends the run.
 func runHTTP(o options) (r report, err error) {
 	file, err := os.ReadFile(o.requests)
 	if err != nil {
@@ -26,8 +26,8 @@ func runHTTP(o options) (r report, err error) {
 	var requests [][]byte
 	for _, line := range bytes.Split(file, []byte("\n")) {
 		start, body, _ := bytes.Cut(line, []byte("\t"))
-		const form = "%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
-		requests = append(requests, fmt.Appendf(nil, form, start, o.broker, len(body), body))
+		const form = "%s HTTP/1.1\r\nHost: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s"
+		requests = append(requests, fmt.Appendf(nil, form, start, o.broker, o.mediaType, len(body), body))
 	}
 	var taken atomic.Int64
 	before, start := usageOf(o.pids), time.Now()
@@ -76,7 +76,7 @@ func converse(address string, next func() []byte) (latencies []time.Duration, er
 		if err != nil {
 			return nil, err
 		}
-		if answer.StatusCode != http.StatusOK {
+		if answer.StatusCode/100 != 2 {
 			body, _ := io.ReadAll(answer.Body)
 			return nil, fmt.Errorf("status %d: %s", answer.StatusCode, body)
 		}

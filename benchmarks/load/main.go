@@ -35,7 +35,7 @@ var modes = map[string]func(options) (report, error){
 }
 
 type options struct {
-	broker, pids, topic, group, batch, requests, authority string
+	broker, pids, topic, group, batch, requests, mediaType, authority string
 	folder, sync, layout, followers                        string
 	connections, partitions, partition, replicas, inFlight int
 	records, valueBytes, acks, bytesMax, tailBytes         int
@@ -54,6 +54,7 @@ func parse(arguments []string) (o options) {
 	flags.StringVar(&o.group, "group", "load", "consumer group")
 	flags.StringVar(&o.batch, "batch", "", "produce: a file with the batch to send, which has -records records")
 	flags.StringVar(&o.requests, "requests", "", "http: a file with the requests to send")
+	flags.StringVar(&o.mediaType, "media-type", "application/json", "http: the Content-Type of the requests")
 	flags.IntVar(&o.connections, "connections", 1, "connections, or members of a group")
 	flags.IntVar(&o.partitions, "partitions", 1, "partitions; each connection uses one")
 	flags.BoolVar(&o.spread, "spread", false, "produce: the requests of all connections visit all partitions in turn")

@@ -11,7 +11,7 @@ import { Connection, recordBatch } from '../../compat-tests/support/wire.ts'
 import { prepareBroker } from '../brokers.ts'
 import { type Finding, type Must, median } from '../finding.ts'
 import { type LoadReport, load } from '../load.ts'
-import { inTurn, REST_MS, startIdle } from '../rounds.ts'
+import { atLeast, atMost, compareIdle, finding, inTurn, REST_MS, startIdle } from '../rounds.ts'
 import { formats } from './schemas.ts'
 import { prepareLoggerhead, type Registry, type Request } from './servers.ts'
 
@@ -29,8 +29,6 @@ export interface Bench {
 
 type Row = (bench: Bench) => Promise<Finding[]>
 
-const atLeast = (bound: number, aim: number): Must => ({ of: 'ratio', atLeast: bound, aim })
-const atMost = (bound: number, aim = bound): Must => ({ of: 'ratio', atMost: bound, aim })
 const range = (count: number) => Array.from({ length: count }, (_, index) => index)
 
 let names = 0
@@ -48,17 +46,6 @@ async function warmInTurn<Sample>(
 ) {
   for (const registry of registries) await registry.warmUp(rounds, () => measure(registry))
   return inTurn(registries, rounds, measure)
-}
-
-function finding<Sample>(
-  what: string,
-  unit: string,
-  [ours, theirs = []]: Sample[][],
-  of: (sample: Sample) => number,
-  must?: Must,
-): Finding {
-  const known = theirs.map(of).filter(Number.isFinite)
-  return { what, unit, ours: ours!.map(of), theirs: known, ...(must && known.length > 0 && { must }) }
 }
 
 const throughput = (what: string, reports: LoadReport[][], must: Must) => [
@@ -168,12 +155,8 @@ const unasked: Row = async ({ folder, baseFolder, rounds }) => {
     () =>
       prepareBroker('without', { kind: 'loggerhead', settings: baseFolder ? {} : off }, baseFolder ?? folder),
   ]
-  const samples = await inTurn(sides, 3 * rounds, async prepare => startIdle(await prepare()))
   const what = `a broker that is not asked, against ${baseFolder ? 'the older commit' : 'one with the registry off'}`
-  return [
-    finding(what, 'ms to start', samples, ({ ms }) => ms, atMost(1.03)),
-    finding(what, 'MB', samples, ({ megabytes }) => megabytes, atMost(1.03)),
-  ]
+  return compareIdle(what, sides, 3 * rounds)
 }
 
 const check: Row = async ({ folder, rounds, seconds }) => {

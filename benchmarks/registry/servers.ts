@@ -4,15 +4,13 @@ import { join } from 'node:path'
 import { freePort, until } from '../../compat-tests/support/process.ts'
 import { BrokerNode, prepareBroker } from '../brokers.ts'
 import { type LoadReport, load, type Shape } from '../load.ts'
+import { warmUp } from '../rounds.ts'
 
 /** A method, a path and a body. */
 export type Request = readonly [method: string, path: string, body?: object]
 
 /** The process of a registry. */
 type Process = Pick<BrokerNode, 'pid' | 'launch' | 'end'>
-
-/** A warm-up ends after this many times its minimum of runs. */
-const WARM_UP_FACTOR = 6
 
 export class Registry {
   readonly #url: URL
@@ -51,15 +49,8 @@ export class Registry {
     return load('http', this.#target(), { ...shape, requests: file })
   }
 
-  /** Repeats some work `runs` times, and then while a JVM spends a tenth of its time on compiling. */
-  async warmUp(runs: number, work: () => Promise<unknown>): Promise<void> {
-    for (let run = 1; run <= runs * WARM_UP_FACTOR; run++) {
-      const before = await load('usage', this.#target())
-      await work()
-      const { compilerSeconds, cpuSeconds } = await load('usage', this.#target())
-      if (run >= runs && compilerSeconds - before.compilerSeconds <= (cpuSeconds - before.cpuSeconds) / 10)
-        return
-    }
+  warmUp(runs: number, work: () => Promise<unknown>): Promise<void> {
+    return warmUp(this.#target(), runs, work)
   }
 
   async residentMegabytes(): Promise<number> {

@@ -114,12 +114,17 @@ export const endToEnd: Row = {
   },
 }
 
-/** Runs a program of the folder `clients`, and returns the JSON that it prints. */
-export async function runNodeClient<T>(program: string, ...args: string[]): Promise<T> {
+/** Installs the Node clients if needed, and returns the path of a program in the folder `clients`. */
+export function nodeClientPath(program: string): string {
   const folder = join(repository, 'benchmarks/kafka/clients')
   if (!installLocked(folder, 'bench: installing the clients (once)', ['--ignore-scripts']))
     throw new Error('`npm ci` failed; its message is above')
-  return JSON.parse(await runOrThrow(node, [join(folder, program), ...args], { timeoutMs }))
+  return join(folder, program)
+}
+
+/** Runs a program of the folder `clients`, and returns the JSON that it prints. */
+export async function runNodeClient<T>(program: string, ...args: string[]): Promise<T> {
+  return JSON.parse(await runOrThrow(node, [nodeClientPath(program), ...args], { timeoutMs }))
 }
 
 const nodeClient = (id: string, name: string): Row => ({
