@@ -26,6 +26,18 @@ test('a port on one address is reached from other machines only if the console h
   expect(obstacleOf('http://10.0.0.1:2379', LOCAL)).toBeUndefined()
 })
 
+test('for a client of the event bus, the addresses of the bus count, and not those of the console', () => {
+  const isReached = (httpHost: string, ...hosts: string[]) => {
+    const overrides = { 'loggerhead.http.host': httpHost, 'loggerhead.kv.listeners': 'http://10.0.0.1:2379' }
+    const config = loadConfig({ overrides, table: allSettings() })
+    const entrance = hosts.map(host => ({ host }))
+    return findObstacle(portOf(etcd.port, config), REMOTE, { config }, entrance) === undefined
+  }
+  expect(isReached('localhost', '10.0.0.1', 'localhost')).toBe(true)
+  expect(isReached('10.0.0.1', '')).toBe(false)
+  expect(isReached('10.0.0.1', '10.0.0.1', '192.168.0.1')).toBe(false)
+})
+
 test('a closed port is reached by nobody, except on the machine of an embedded broker', () => {
   expect(obstacleOf('', LOCAL)).toMatch('loggerhead.kv.listeners is empty')
   expect(obstacleOf('', LOCAL, {}, true)).toBeUndefined()

@@ -59,12 +59,12 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const { services: definitions = SERVICES as Services, onLocked, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
-  const siblings: Siblings = {
-    ...siblingsOf(name => services.find(({ port }) => port?.name === name), options),
+  const siblingsFor = (asker: ServiceDefinition): Siblings => ({
+    ...siblingsOf(name => services.find(({ port }) => port?.name === name), asker, options),
     httpPorts: () => [healthPort, ...services].flatMap(one => one?.addresses ?? []).map(({ port }) => port),
-  }
+  })
   const services: HostedService[] = definitions.map(
-    one => new HostedService(one, start, started.promise, siblings),
+    one => new HostedService(one, start, started.promise, siblingsFor(one)),
   )
   const phase = new Phase(services)
   const metrics = healthRoutes(phase)
@@ -124,11 +124,15 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
 /** Lets the services use each other for their callers. `find` returns the service that has a port. */
 function siblingsOf(
   find: (port: string) => HostedService | undefined,
+  asker: ServiceDefinition,
   options: ServedBrokerOptions,
 ): Pick<Siblings, 'requireReach' | 'schemas'> {
   const requireReach: Siblings['requireReach'] = (name, { host }) => {
     const port = find(name)?.port
-    const message = port ? findObstacle(port, host, options) : `this broker has no service for ${name}`
+    const entrance = asker.port && find(asker.port.name)?.port?.endpoints
+    const message = port
+      ? findObstacle(port, host, options, entrance)
+      : `this broker has no service for ${name}`
     if (message !== undefined) throw new HttpError(json(403, { error: 'PORT_NOT_REACHABLE', message }))
   }
   return {
