@@ -62,6 +62,7 @@ test('every limit with a metric is reached by a test', () => {
     'src/services/bus/http',
     'src/services/bus/mirror',
     'src/services/bus/proxy',
+    'src/services/bus/push',
   ]
   const sources = folders.flatMap(folder =>
     readdirSync(new URL(`../${folder}`, import.meta.url))

@@ -16,6 +16,7 @@ import { Streams } from './http/streams.ts'
 import { Mirrors } from './mirror/mirrors.ts'
 import { withDocument } from './openapi.ts'
 import { openProxy } from './proxy/proxy.ts'
+import { registerPushMetrics } from './push/metrics.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
 
@@ -29,6 +30,7 @@ export function open(host: Host): Service {
   bus.part(Queues)
   bus.part(Mirrors)
   bus.part(Streams)
+  registerPushMetrics(bus)
   const api = new Api(bus, withDocument(ROUTES))
   const proxy = openProxy(bus)
   return {

@@ -9,28 +9,25 @@ import { streamRoutes } from './http/stream-routes.ts'
 import { mirrorRemotes, mirrorRoutes } from './mirror/mirror-routes.ts'
 import { mirrorKind } from './mirror/mirrors.ts'
 import { PROXY_REMOTES } from './proxy/consumer-routes.ts'
-import { clusterAddresses } from './push/sender.ts'
+import { subscriptionRemotes, subscriptionRoutes } from './push/routes.ts'
+import { subscriptions } from './push/subscription.ts'
 import type { WorkerKind } from './state/owner.ts'
 
 export const ROUTES: Routes<Route> = {
   ...publishRoutes,
   ...streamRoutes,
   ...queueRoutes,
-  // subscriptions
+  ...subscriptionRoutes,
   ...mirrorRoutes,
 }
 
 export const REMOTES: readonly Remote[] = [
-  clusterAddresses,
   appendAtLeader,
   settleReceipts,
   ...mirrorRemotes,
   ...PROXY_REMOTES,
-  // subscriptions
+  ...subscriptionRemotes,
 ]
 
 /** The kinds of workers whose records are in `__push_state`. */
-export const WORKER_KINDS: readonly WorkerKind[] = [
-  mirrorKind,
-  // subscriptions
-]
+export const WORKER_KINDS: readonly WorkerKind[] = [mirrorKind, subscriptions]

@@ -50,6 +50,15 @@ export const settings = {
     'Ranges in which sinks may be, besides the public addresses. --dev and embedded brokers also allow loopback and private ones. ' +
       'No range opens link-local addresses, or the ports of the cluster.',
   ),
+  'loggerhead.push.retries.max': int(10_000, {
+    min: 1,
+    max: 100_000,
+    doc: 'Maximum number of events of one subscription that wait for another attempt. New events then stay in their topics.',
+  }),
+  'loggerhead.push.subscriptions.max': int(1_000, {
+    min: 0,
+    doc: 'Maximum number of push subscriptions in the cluster.',
+  }),
 }
 
 function networks(doc: string): Setting<readonly string[]> {

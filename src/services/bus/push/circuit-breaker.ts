@@ -1,0 +1,46 @@
+/**
+ * Decides how many requests a sink gets at a time. It has no clock: callers pass the time.
+ *
+ *     closed ── 10 failures in a row ──► open: one probe after 1 s, 2 s, 4 s … 1 min
+ *        ▲                                 │ the sink works
+ *        └── one more with each success ◄──┘
+ */
+
+const FAILURES_MAX = 10
+const PROBE_MS = { min: 1_000, max: 60_000 }
+
+export class CircuitBreaker {
+  /** The time before which the sink gets no request. */
+  nextAt = 0
+  #failures = 0
+  #probeMs = PROBE_MS.min
+  #limit = Number.POSITIVE_INFINITY
+
+  get isOpen(): boolean {
+    return this.#failures >= FAILURES_MAX
+  }
+
+  /** The number of requests that may be in flight. */
+  get limit(): number {
+    return this.#limit
+  }
+
+  noteSuccess(): void {
+    this.#failures = 0
+    this.#probeMs = PROBE_MS.min
+    this.#limit++
+  }
+
+  noteFailure(now: number, isProbe: boolean): void {
+    // The requests that were in flight when the circuit opened say nothing new.
+    if (this.isOpen && !isProbe) return
+    if (++this.#failures < FAILURES_MAX) return
+    this.#limit = 1
+    this.holdUntil(now + this.#probeMs)
+    this.#probeMs = Math.min(2 * this.#probeMs, PROBE_MS.max)
+  }
+
+  holdUntil(time: number): void {
+    this.nextAt = Math.max(this.nextAt, time)
+  }
+}

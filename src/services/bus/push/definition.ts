@@ -1,0 +1,43 @@
+/** Defines what a PUT stores of a subscription, and the rights that follow from it. */
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { Operation } from '../../../security/acl.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { onGroup, onTopic, type RequiredRight } from '../../api/rights.ts'
+import type { Host } from '../core/context.ts'
+import type { Spec } from './schemas.ts'
+
+export type FullSpec = Spec & { readonly deadLetterTopic: string | null }
+
+export interface Definition {
+  readonly spec: FullSpec
+  /** The sender of the latest PUT. It has chosen the sink, so delivery has its rights. */
+  readonly principal: Principal
+  /** The offsets that `from` has resolved to, by topic id. Other partitions are newer, and begin at 0. */
+  readonly starts: Readonly<Record<string, readonly number[]>>
+  readonly secret: string
+  readonly oldSecret?: { readonly secret: string; readonly until: number }
+}
+
+export function groupOf(name: string): string {
+  return `push.${name}`
+}
+
+/** Returns the rights to change a subscription. They cover all that its sink gets to see. */
+export function rightsToChange(name: string, { topics }: FullSpec): RequiredRight[] {
+  return [onGroup(groupOf(name), Operation.READ), ...topics.map(topic => onTopic(topic, Operation.READ))]
+}
+
+export function rightsToDeliver(name: string, spec: FullSpec): RequiredRight[] {
+  const toBury = spec.deadLetterTopic === null ? [] : [onTopic(spec.deadLetterTopic, Operation.WRITE)]
+  return [...rightsToChange(name, spec), ...toBury]
+}
+
+/** Lends a client with the rights of a principal. */
+export async function withClient<Result>(
+  host: Host,
+  principal: Principal,
+  use: (client: KafkaClient) => Promise<Result>,
+): Promise<Result> {
+  const client = await host.client(principal)
+  return use(client).finally(() => client.close())
+}

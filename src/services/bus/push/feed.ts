@@ -1,0 +1,169 @@
+/**
+ * Reads the committed records after some cursors, as the user of a subscription. Whenever the cursors are
+ * other ones, or one was moved, the feed begins again with a new `Reader`.
+ *
+ * Invariant: a cursor gets each record once and in order, and only those of the topic with its id.
+ */
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { readBounds } from '../../../client/offsets.ts'
+import { type ReadBatch, Reader } from '../../../client/reader.ts'
+import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { failureOf } from '../../api/failure.ts'
+import type { Host } from '../core/context.ts'
+import type { Cursor, PlacedRecord } from './cursor.ts'
+
+/** A long wait makes an idle subscription cheap. */
+const WAIT_MS = 10_000
+/** The number of records between two looks at the window and at the turn of the event loop. */
+const SLICE_RECORDS = 256
+
+/** The subscription, as its feeds see it. */
+export interface FeedTarget {
+  readonly principal: Principal
+  readonly fetchBytes: number
+  /** While this is false, the feed waits for `resume`. */
+  readonly hasRoom: boolean
+  /** Returns the event of each record, or undefined for one that is not to be delivered. */
+  select(cursor: Cursor, records: readonly BatchRecord[]): Promise<(PlacedRecord | undefined)[]>
+  /** Takes events in, and moves the cursor to `next`. */
+  take(
+    cursor: Cursor,
+    records: readonly BatchRecord[],
+    events: readonly (PlacedRecord | undefined)[],
+    next: number,
+  ): void
+  /** Moves a cursor to the start of its partition, because the records before that are deleted. */
+  skip(cursor: Cursor, start: number): void
+}
+
+export class Feed {
+  /** Why the latest reader has failed, for all partitions or for one. */
+  problem: string | undefined
+  readonly #host: Host
+  readonly #target: FeedTarget
+  /** The cursors whose partitions have lost their ends. */
+  readonly #beyondEnd = new Set<Cursor>()
+  #cursors: readonly Cursor[] = []
+  #reading = new AbortController()
+  #wake: (() => void) | undefined
+
+  constructor(host: Host, target: FeedTarget) {
+    this.#host = host
+    this.#target = target
+  }
+
+  /** Reads these cursors from now on. After a problem, this tries again. */
+  follow(cursors: readonly Cursor[]): void {
+    const isSame =
+      cursors.length === this.#cursors.length && cursors.every((one, at) => one === this.#cursors[at])
+    if (isSame && this.problem === undefined) return
+    this.#cursors = cursors
+    this.#restart()
+  }
+
+  resume(): void {
+    this.#wake?.()
+    this.#wake = undefined
+  }
+
+  #restart(): void {
+    this.#reading.abort()
+    this.resume()
+    this.#reading = new AbortController()
+    this.problem = undefined
+    const { signal } = this.#reading
+    if (this.#cursors.length > 0) this.#read(this.#cursors, signal).catch(error => this.#fail(error, signal))
+  }
+
+  /** Looks up the bounds of partitions. A reader that waits for room or for a retry does not see them. */
+  async survey(client: KafkaClient, cursors: readonly Cursor[]): Promise<void> {
+    const byKey = new Map(cursors.map(cursor => [keyOf(cursor), cursor]))
+    await client.refresh([...new Set(cursors.map(({ topic }) => topic))])
+    let hasMoved = false
+    for (const { start, end, ...partition } of await readBounds(
+      client,
+      cursors,
+      'read-committed',
+      () => {},
+    )) {
+      const cursor = byKey.get(keyOf(partition))!
+      if (this.#host.findTopic(cursor.topic)?.topicId !== cursor.topicId) continue
+      const before = cursor.next
+      if (this.#beyondEnd.delete(cursor) && cursor.next > end) [cursor.next, cursor.end] = [end, end]
+      if (cursor.source === 'live') cursor.end = Math.max(cursor.end, end)
+      if (cursor.next < start) this.#target.skip(cursor, start)
+      hasMoved ||= cursor.next !== before
+    }
+    if (hasMoved) this.#restart()
+  }
+
+  async #read(cursors: readonly Cursor[], signal: AbortSignal): Promise<void> {
+    const client = await this.#host.client(this.#target.principal)
+    const byKey = new Map(cursors.map(cursor => [keyOf(cursor), cursor]))
+    const positions = cursors.map(({ topic, partition, source, next, end }) => ({
+      topic,
+      partition,
+      offset: next,
+      endOffset: source === 'live' ? Number.POSITIVE_INFINITY : end,
+    }))
+    const onUnreadable = (partition: TopicPartition, error: KafkaError) => {
+      if (error.error === 'OFFSET_OUT_OF_RANGE') this.#beyondEnd.add(byKey.get(keyOf(partition))!)
+      this.#fail(error, signal)
+    }
+    const maxBytes = this.#target.fetchBytes
+    // With `ordering`, only the partitions that are in the window together are delivered in parallel.
+    const partitionBytesMax = Math.ceil(maxBytes / Math.min(cursors.length, 32))
+    const reader = new Reader(client, positions, {
+      isolation: 'read-committed',
+      maxWaitMs: WAIT_MS,
+      maxBytes,
+      partitionBytesMax,
+      onUnreadable,
+    })
+    const stop = () => {
+      reader.stop()
+      void client.close()
+    }
+    signal.addEventListener('abort', stop)
+    try {
+      if (signal.aborted) return
+      for await (const batch of reader.batches()) {
+        const cursor = byKey.get(keyOf(batch))!
+        // The reader follows the name. The topic with the new id gets cursors of its own.
+        if (client.view.topicIdOf(cursor.topic) !== cursor.topicId)
+          throw new KafkaError('UNKNOWN_TOPIC_ID', `the topic ${cursor.topic} was deleted`)
+        await this.#hand(cursor, batch, signal)
+      }
+    } finally {
+      stop()
+    }
+  }
+
+  async #hand(cursor: Cursor, batch: ReadBatch, signal: AbortSignal): Promise<void> {
+    const target = this.#target
+    const { records, logStartOffset, nextOffset } = batch
+    if (signal.aborted) return
+    if (cursor.source === 'live') cursor.end = Math.max(cursor.end, batch.lastStableOffset)
+    const start = Math.min(logStartOffset, records[0]?.offset ?? nextOffset)
+    if (cursor.next < start) target.skip(cursor, start)
+    for (let at = 0; at === 0 || at < records.length; at += SLICE_RECORDS) {
+      while (!target.hasRoom && !signal.aborted)
+        await new Promise<void>(resolve => {
+          this.#wake = resolve
+        })
+      await this.#host.turnBudget.pause()
+      if (signal.aborted) return
+      const slice = records.slice(at, at + SLICE_RECORDS)
+      const events = await target.select(cursor, slice)
+      if (signal.aborted) return
+      target.take(cursor, slice, events, records[at + SLICE_RECORDS]?.offset ?? nextOffset)
+    }
+  }
+
+  #fail(error: unknown, signal: AbortSignal): void {
+    if (!signal.aborted) this.problem = `a partition cannot be read: ${failureOf(error, this.#host).message}`
+  }
+}

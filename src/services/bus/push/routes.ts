@@ -1,0 +1,219 @@
+/**
+ * The routes of subscriptions. Any broker takes a request, checks what needs no state, and passes it on to
+ * the subscription's owner. The right on the group comes first, so a stranger cannot find out which exist.
+ */
+import * as v from 'valibot'
+import { Operation } from '../../../security/acl.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { refusal } from '../../api/failure.ts'
+import { onGroup, requireRights } from '../../api/rights.ts'
+import { json } from '../../router.ts'
+import type { Remote } from '../core/remote.ts'
+import { type Call, type Route, route } from '../core/route.ts'
+import { Filter } from '../events/filter.ts'
+import { workerCall, workerList } from '../state/owner-calls.ts'
+import { TEST_MS_MAX } from './courier.ts'
+import { hasLoop } from './dead-letter.ts'
+import { type FullSpec, groupOf, rightsToDeliver } from './definition.ts'
+import { PushResources } from './resources.ts'
+import {
+  attemptSchema,
+  type Range,
+  rangeSchema,
+  specSchema,
+  subscriptionName,
+  subscriptionSchema,
+} from './schemas.ts'
+import { checkSink, clusterAddresses } from './sender.ts'
+import { headersProblemOf } from './sink-request.ts'
+import { type Subscription, subscriptions } from './subscription.ts'
+
+const SUBSCRIPTIONS_MAX = 'loggerhead.push.subscriptions.max'
+const named = v.strictObject({ name: subscriptionName })
+const VIEW = { description: 'The subscription with its status.', schema: subscriptionSchema }
+
+interface Asked<Body = undefined> {
+  readonly principal: Principal
+  readonly body: Body
+}
+
+const put = workerCall(
+  subscriptions,
+  'put',
+  { access: 'create' },
+  (one, { principal, body }: Asked<FullSpec>) => one.put(principal, body),
+)
+const list = workerList(subscriptions, 'list', (one, { principal }: { principal: Principal }) =>
+  one.isVisibleTo(principal) ? one.view() : undefined,
+)
+const flows = workerList(subscriptions, 'flows', ({ name, runner }) => {
+  const spec = runner?.definition.spec
+  return spec && { name, topics: spec.topics, deadLetterTopic: spec.deadLetterTopic }
+})
+
+/** A route that the owner serves. Its only response has `status`, and by default the subscription. */
+interface Action<Body> extends Pick<Route<unknown, Body>, 'summary' | 'body'> {
+  readonly status?: number
+  readonly response?: Route['responses'][number]
+  /** The right on the group. The default is READ. */
+  readonly operation?: number
+  readonly isRead?: boolean
+  serve(subscription: Subscription, principal: Principal, body: Body): Promise<object> | object
+}
+
+function action<Body = undefined>(method: string, definition: Action<Body>) {
+  const { serve, status = 200, response = VIEW, operation = Operation.READ, isRead, ...declared } = definition
+  const options = { access: isRead ? 'read' : 'change', timeoutMs: TEST_MS_MAX + 5_000 } as const
+  const remote = workerCall(subscriptions, method, options, async (one, { principal, body }: Asked<Body>) =>
+    serve(one, principal, body),
+  )
+  const served = route({
+    ...declared,
+    input: named,
+    responses: { [status]: response },
+    async serve({ name }, call, body: Body) {
+      requireRights([onGroup(groupOf(name), operation)], call)
+      const output = await remote.call(call.bus, name, { principal: call.principal, body })
+      return status === 204 ? { status } : json(status, output)
+    },
+  })
+  return { ...served, remote }
+}
+
+const actions = {
+  'GET /subscriptions/:name': action('describe', {
+    summary: 'Describes a subscription.',
+    operation: Operation.DESCRIBE,
+    isRead: true,
+    serve: one => one.describe(),
+  }),
+  'DELETE /subscriptions/:name': action('delete', {
+    summary: 'Deletes a subscription with its waiting retries. Its dead letters stay.',
+    status: 204,
+    response: { description: 'The subscription is deleted.' },
+    serve: (one, principal) => one.delete(principal).then(() => ({})),
+  }),
+  'POST /subscriptions/:name/pause': action('pause', {
+    summary: 'Pauses delivery. The events stay in their topics.',
+    serve: (one, principal) => one.pause(principal),
+  }),
+  'POST /subscriptions/:name/resume': action('resume', {
+    summary: 'Resumes delivery.',
+    serve: (one, principal) => one.resume(principal),
+  }),
+  'POST /subscriptions/:name/retry': action('retry', {
+    summary: 'Makes all waiting retries due, and ends the wait for a sink that has failed.',
+    serve: (one, principal) => one.retry(principal),
+  }),
+  'POST /subscriptions/:name/replay': action('replay', {
+    summary: 'Sends a range of the topics again.',
+    body: rangeSchema,
+    status: 202,
+    serve: (one, principal, range: Range) => one.startJob(principal, 'replay', range),
+  }),
+  'POST /subscriptions/:name/redrive': action('redrive', {
+    summary: 'Sends dead letters again, to this subscription only.',
+    body: rangeSchema,
+    status: 202,
+    serve: (one, principal, range: Range) => one.startJob(principal, 'redrive', range),
+  }),
+  'DELETE /subscriptions/:name/job': action('cancel', {
+    summary: 'Cancels a replay or a redrive.',
+    serve: (one, principal) => one.cancelJob(principal),
+  }),
+  'POST /subscriptions/:name/test': action('test', {
+    summary: 'Sends one event of the type loggerhead.test to the sink.',
+    response: { description: 'The attempt, also if it has failed.', schema: attemptSchema },
+    isRead: true,
+    serve: (one, principal) => one.test(principal),
+  }),
+  'GET /subscriptions/:name/attempts': action('attempts', {
+    summary: 'Lists the last 100 attempts of the broker that delivers.',
+    response: {
+      description: 'The newest comes first.',
+      schema: v.object({ attempts: v.array(attemptSchema) }),
+    },
+    isRead: true,
+    serve: (one, principal) => ({ attempts: one.attempts(principal) }),
+  }),
+  'POST /subscriptions/:name/secret': action('rotate', {
+    summary: 'Replaces the secret. The old one also signs for a day.',
+    response: {
+      description: 'The new secret. It is shown only once.',
+      schema: v.object({ secret: v.string() }),
+    },
+    serve: (one, principal) => one.rotateSecret(principal),
+  }),
+}
+
+export const subscriptionRoutes = {
+  'GET /subscriptions': route({
+    summary: 'Lists the subscriptions that the caller may describe.',
+    input: v.strictObject({}),
+    responses: {
+      200: {
+        description: 'In the order of their names.',
+        schema: v.object({ subscriptions: v.array(subscriptionSchema) }),
+      },
+    },
+    async serve(_, { bus, principal }) {
+      const views = await list.call(bus, { principal })
+      return json(200, { subscriptions: views.sort((a, b) => (a.name < b.name ? -1 : 1)) })
+    },
+  }),
+  'PUT /subscriptions/:name': route({
+    summary: 'Creates a subscription, or replaces its fields. Delivery then has the rights of the caller.',
+    input: named,
+    body: specSchema,
+    responses: {
+      200: VIEW,
+      201: { ...VIEW, description: 'The new subscription. Its secret is shown only once.' },
+    },
+    async serve({ name }, call, { deadLetterTopic = `dlq.${name}`, ...fields }) {
+      const spec = { ...fields, topics: [...new Set(fields.topics)], deadLetterTopic }
+      await checkSpec(name, spec, call)
+      const view = await put.call(call.bus, name, { principal: call.principal, body: spec })
+      return json(view.secret === undefined ? 200 : 201, view)
+    },
+  }),
+  ...actions,
+}
+
+export const subscriptionRemotes: readonly Remote[] = [
+  clusterAddresses,
+  put,
+  list,
+  flows,
+  ...Object.values(actions).map(({ remote }) => remote),
+]
+
+async function checkSpec(name: string, spec: FullSpec, call: Call): Promise<void> {
+  const { bus, host } = call
+  const check = (field: string, problem: string | undefined) => {
+    if (problem) throw refusal(400, 'INVALID_REQUEST', `${field}: ${problem}`)
+  }
+  requireRights(rightsToDeliver(name, spec), call)
+  check('headers', headersProblemOf(spec.headers))
+  check('filters', await new Filter(spec.filters, bus.part(PushResources).thread).findFault())
+  check('sink', await checkSink(bus, spec.sink))
+  if (spec.deadLetterTopic?.startsWith('__'))
+    check('deadLetterTopic', 'names that begin with __ are for internal topics')
+  const unknown = spec.topics.find(topic => !host.findTopic(topic))
+  if (unknown)
+    throw refusal(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topics: there is no topic ${unknown}: create it first`)
+  const all = await flows.call(bus, {})
+  const others = all.filter(other => other.name !== name)
+  if (hasLoop(spec, others))
+    check(
+      'deadLetterTopic',
+      'the subscription would read its own dead letters, directly or through another one',
+    )
+  const most = host.settings.value(SUBSCRIPTIONS_MAX)
+  if (others.length < most || others.length < all.length) return
+  host.noteLimit(SUBSCRIPTIONS_MAX)
+  throw refusal(
+    409,
+    'TOO_MANY_SUBSCRIPTIONS',
+    `${SUBSCRIPTIONS_MAX} is ${most}: delete a subscription, or raise it`,
+  )
+}

@@ -1,0 +1,307 @@
+/**
+ * Runs the state machine of one subscription: carries out its effects, and keeps its timers.
+ *
+ *     topics ─► Intake ─► Delivery ─┬─► Courier ─► the sink, the dead letters
+ *                                   └─► Progress ─► __push_state
+ *
+ * Invariants:
+ * - No request has an event that the subscription's user may not read at that moment.
+ * - After `stop`, nothing is sent, and a late response changes nothing.
+ */
+import type { Timer } from '../../../base/clock.ts'
+import { commitOffsets } from '../../../client/group-offsets.ts'
+import { Operation } from '../../../security/acl.ts'
+import { failureOf } from '../../api/failure.ts'
+import { lackOf, onTopic, type RequiredRight } from '../../api/rights.ts'
+import type { Bus, Host } from '../core/context.ts'
+import type { Store } from '../state/store.ts'
+import { Courier } from './courier.ts'
+import { firstOf, positionOf, remainingOf, type Task } from './cursor.ts'
+import { failureTextOf } from './dead-letter.ts'
+import { type Definition, groupOf, rightsToDeliver, withClient } from './definition.ts'
+import { Delivery, type Effects, type Policy, RETRY_BYTES_MAX } from './delivery.ts'
+import { Intake } from './intake.ts'
+import { type Ledger, Progress } from './progress.ts'
+import { PushResources } from './resources.ts'
+import { durationMsOf, type Status } from './schemas.ts'
+
+const RETRIES_MAX = 'loggerhead.push.retries.max'
+/** The events of about this time are sent again after a crash. */
+const CHECKPOINT_MS = 500
+/** The interval of the look at rights and topics, which needs no request. */
+const WATCH_MS = 2_000
+const SURVEY_MS = 10_000
+const GONE = 410
+
+export class Runner {
+  readonly name: string
+  readonly delivery: Delivery
+  readonly courier: Courier
+  readonly intake: Intake
+  readonly progress: Progress
+  definition: Definition
+  readonly #host: Host
+  readonly #resources: PushResources
+  /** Due times outlast this broker, so they are wall times. But a jump of the clock must not move them. */
+  readonly #epochMs: number
+  readonly #timers: Partial<Record<'due' | 'checkpoint' | 'watch', Timer | undefined>> = {}
+  readonly #problems: Partial<Record<'state' | 'deadLetter' | 'sink', string | undefined>> = {}
+  #dueAt = Number.POSITIVE_INFINITY
+  #surveyAt = 0
+  /** The positions as the group has them. */
+  #committed = ''
+  #committing: Promise<void> | undefined
+  #isStopped = false
+
+  constructor(bus: Bus, store: Store, definition: Definition) {
+    const { host } = bus
+    this.#host = host
+    this.#resources = bus.part(PushResources)
+    this.#epochMs = host.clock.wall() - host.clock.mono()
+    this.name = store.name
+    this.definition = definition
+    const effects: Effects = {
+      send: task => void this.#send(task),
+      bury: task => void this.#bury(task),
+      save: task => this.progress.save(task),
+      forget: task => this.progress.forget(task),
+      blockingChanged: () => this.#isStopped || this.intake.update(),
+    }
+    this.delivery = new Delivery(policyOf(definition, host), effects, host.random)
+    this.progress = new Progress(store, this.delivery, error => this.#noteWrite(error))
+    this.courier = new Courier(bus, store.name)
+    this.intake = new Intake(bus, this)
+    this.#resources.running++
+    this.configure(definition)
+  }
+
+  get ledger(): Ledger {
+    return this.progress.ledger
+  }
+
+  /** Applies a definition from now on. The events that are read already stay. */
+  configure(definition: Definition): void {
+    if (this.#isStopped) return
+    this.definition = definition
+    this.delivery.policy = policyOf(definition, this.#host)
+    this.courier.configure(definition)
+    this.intake.suspend()
+    this.watch()
+  }
+
+  /** Starts what can start, and lets the progress be written soon. */
+  proceed(): void {
+    if (this.#isStopped) return
+    this.#poll()
+    const checkpoint = () => {
+      this.#timers.checkpoint = undefined
+      this.progress.write().catch(() => this.proceed())
+    }
+    this.#timers.checkpoint ??= this.#host.clock.after(CHECKPOINT_MS, checkpoint, 'push-checkpoint')
+  }
+
+  /** Makes all retries due, and ends the wait for the sink. */
+  hurry(): void {
+    this.delivery.hurry(this.#now())
+    this.#poll()
+  }
+
+  pause(reason: string): void {
+    if (this.ledger.paused !== null) return
+    this.ledger.paused = reason
+    const fields = { event: 'push-paused', subscription: this.name, reason }
+    this.#host.logger.warn(fields, `the subscription ${this.name} is paused: ${reason}`)
+    this.proceed()
+  }
+
+  /** Returns why the subscription's user lacks one of some rights, or undefined. */
+  findLack(
+    rights: readonly RequiredRight[] = rightsToDeliver(this.name, this.definition.spec),
+  ): string | undefined {
+    const [host, { principal }] = [this.#host, this.definition]
+    const lacking = rights.find(({ operation, resource }) => !host.allows(principal, operation, resource))
+    if (lacking) return lackOf(lacking, { host: { authorize: () => false }, principal })!.message
+    return host.canLogIn(principal) ? undefined : `the user ${principal.user} can no longer log in`
+  }
+
+  /** Checks the rights and the topics, now and then again and again. */
+  watch(): void {
+    if (this.#isStopped) return
+    this.#timers.watch?.cancel()
+    this.#timers.watch = this.#host.clock.after(WATCH_MS, () => this.watch(), 'push-watch')
+    const lack = this.findLack()
+    if (lack) {
+      this.pause(lack)
+      this.intake.suspend()
+      return
+    }
+    this.intake.update()
+    this.#poll()
+    if (this.delivery.isFull) this.#host.noteLimit(RETRIES_MAX)
+    const cursors = [...this.delivery.cursors.values()]
+    const isIdle = remainingOf(cursors) + this.delivery.retries.size === 0 && !this.intake.problem
+    if (this.#surveyAt === 0 || (!isIdle && this.#now() >= this.#surveyAt)) void this.survey()
+    this.#commit()
+  }
+
+  /** Updates the backlog. Never rejects, because the feeds report why a topic cannot be read. */
+  async survey(): Promise<void> {
+    this.#surveyAt = this.#now() + SURVEY_MS
+    await withClient(this.#host, this.definition.principal, client => this.intake.survey(client)).catch(
+      () => {},
+    )
+  }
+
+  status(): Status {
+    const { delivery, ledger, intake } = this
+    const live = intake.liveCursors()
+    const oldest = [firstOf(delivery.retries), ...live.map(({ open }) => firstOf(open))]
+    const oldestMs = oldest.reduce(
+      (least, task) => Math.min(least, task?.timestamp ?? least),
+      Number.POSITIVE_INFINITY,
+    )
+    const [state, reason] = this.#state()
+    return {
+      state,
+      reason,
+      broker: this.#host.membership.nodeId,
+      backlog: remainingOf(live),
+      retries: delivery.retries.size,
+      oldestEventAgeMs: Number.isFinite(oldestMs)
+        ? Math.max(0, Math.round(this.#host.clock.wall() - oldestMs))
+        : null,
+      ...ledger.counts,
+      job: ledger.job && { ...ledger.job, remaining: remainingOf(intake.jobCursors()) },
+    }
+  }
+
+  async stop(): Promise<void> {
+    if (this.#isStopped) return
+    this.#isStopped = true
+    this.#resources.running--
+    for (const timer of Object.values(this.#timers)) timer?.cancel()
+    this.intake.suspend()
+    this.courier.close()
+    await this.progress.close()
+  }
+
+  #state(): [Status['state'], string | null] {
+    const { delivery, ledger, intake } = this
+    const { sink, state, deadLetter } = this.#problems
+    if (ledger.paused !== null) return ['paused', ledger.paused]
+    if (delivery.breaker.isOpen) return ['circuit-open', `the sink fails: ${sink}`]
+    const limits = `${RETRIES_MAX}=${delivery.policy.retriesMax}, or ${RETRY_BYTES_MAX >> 20} MiB`
+    const full = delivery.isFull ? `new events wait, because too many retries do (${limits})` : undefined
+    const problem = state ?? deadLetter ?? full ?? intake.problem
+    return problem === undefined ? ['active', null] : ['blocked', problem]
+  }
+
+  #now(): number {
+    return Math.floor(this.#epochMs + this.#host.clock.mono())
+  }
+
+  #poll(): void {
+    if (this.#isStopped || this.ledger.paused !== null) return
+    const now = this.#now()
+    const dueAt = this.delivery.poll(now)
+    this.intake.noteRoom()
+    if (dueAt >= this.#dueAt) return
+    const wake = () => {
+      this.#dueAt = Number.POSITIVE_INFINITY
+      this.#poll()
+    }
+    this.#dueAt = dueAt
+    this.#timers.due?.cancel()
+    this.#timers.due = this.#host.clock.after(Math.min(dueAt - now, SURVEY_MS), wake, 'push-due')
+  }
+
+  async #send(task: Task): Promise<void> {
+    const { delivery, ledger } = this
+    try {
+      task.record ??= await this.progress.readRecord(task)
+      const response = await this.#sendIfAllowed(task)
+      if (this.#isStopped) return
+      if (response?.status === GONE) this.pause(`the sink has responded with ${GONE} Gone`)
+      if (!response || response.status === GONE) delivery.unsent(task, this.#now())
+      else {
+        const isAccepted = response.status >= 200 && response.status < 300
+        ledger.counts[isAccepted ? 'delivered' : 'failedAttempts']++
+        if (!isAccepted) this.#problems.sink = failureTextOf(response.status, response.text)
+        delivery.responded(task, response, this.#now())
+      }
+    } catch (error) {
+      if (this.#isStopped) return
+      this.#problems.state = `an event cannot be sent: ${failureOf(error, this.#host).message}`
+      delivery.postpone(task, this.#now())
+    }
+    this.proceed()
+  }
+
+  async #sendIfAllowed({ place, record, attempts }: Task) {
+    const right = onTopic(place.topic, Operation.READ)
+    if (this.#host.allows(this.definition.principal, right.operation, right.resource))
+      return this.#isStopped ? undefined : this.courier.send({ place, record: record! }, attempts + 1)
+    await Promise.resolve() // an effect must not call the state machine at once
+    this.pause(this.findLack([right]) ?? 'a right was missing')
+    return undefined
+  }
+
+  async #bury(task: Task): Promise<void> {
+    const topic = this.definition.spec.deadLetterTopic
+    const write = async () => {
+      if (topic === null) return
+      task.record ??= await this.progress.readRecord(task)
+      await this.courier.bury(task, topic)
+    }
+    const failure = await write().catch(error => failureOf(error, this.#host))
+    if (this.#isStopped) return
+    this.#problems.deadLetter = failure
+      ? `a dead letter cannot be written to ${topic}: ${failure.message}`
+      : undefined
+    if (!failure) this.ledger.counts[topic === null ? 'dropped' : 'deadLetters']++
+    this.delivery.buried(task, !failure, this.#now())
+    this.proceed()
+  }
+
+  #noteWrite(error: unknown): void {
+    if (this.#isStopped) return
+    this.#problems.state =
+      error === undefined
+        ? undefined
+        : `the progress cannot be saved: ${failureOf(error, this.#host).message}`
+    this.#poll()
+  }
+
+  /** Copies the positions to a consumer group, only so that Kafka's tools show the backlog. */
+  #commit(): void {
+    const exists = ({ topic }: { topic: string }) => this.#host.findTopic(topic) !== undefined
+    const offsets = this.intake
+      .liveCursors()
+      .filter(exists)
+      .map(cursor => ({ topic: cursor.topic, partition: cursor.partition, offset: positionOf(cursor) }))
+    const text = offsets.map(({ offset }) => offset).join()
+    if (this.#committing || text === this.#committed) return
+    this.#committed = text
+    this.#committing = withClient(this.#host, this.definition.principal, client =>
+      commitOffsets(client, groupOf(this.name), offsets),
+    )
+      .catch(() => {
+        this.#committed = ''
+      })
+      .finally(() => {
+        this.#committing = undefined
+      })
+  }
+}
+
+function policyOf({ spec }: Definition, host: Host): Policy {
+  const { retry, concurrency, rate, ordering } = spec
+  const retriesMax = host.settings.value(RETRIES_MAX)
+  return {
+    scheduleMs: retry.map(durationMsOf),
+    concurrency,
+    rate,
+    isOrdered: ordering === 'partition',
+    retriesMax,
+  }
+}

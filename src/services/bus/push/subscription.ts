@@ -1,0 +1,242 @@
+/**
+ * The worker of one subscription, on the broker that owns it. It serves the requests that read or change the
+ * subscription, and has a `Runner` while the subscription exists.
+ *
+ * Invariants:
+ * - Only a user who may read all its topics changes a subscription, or sees the responses of its sink.
+ * - A PUT makes its sender the user of the subscription. So nobody chooses a sink for another user's rights.
+ * - A change is durable before it is confirmed.
+ */
+import { withinTime } from '../../../base/clock.ts'
+import { partitionsOf } from '../../../client/cluster-view.ts'
+import { deleteGroup } from '../../../client/groups.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { offsetsAt, readBounds } from '../../../client/offsets.ts'
+import { settle } from '../../../client/topics.ts'
+import { Operation } from '../../../security/acl.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { refusal } from '../../api/failure.ts'
+import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
+import type { Bus, Host } from '../core/context.ts'
+import type { WorkerKind } from '../state/owner.ts'
+import { notFound } from '../state/owner-calls.ts'
+import type { Store } from '../state/store.ts'
+import { remainingOf } from './cursor.ts'
+import {
+  type Definition,
+  type FullSpec,
+  groupOf,
+  rightsToChange,
+  rightsToDeliver,
+  withClient,
+} from './definition.ts'
+import { isWhole, type JobKind, planJob } from './job.ts'
+import { Runner } from './runner.ts'
+import type { Attempt, Range, SubscriptionView } from './schemas.ts'
+import { newSecret } from './signature.ts'
+
+const OLD_SECRET_MS = 86_400_000
+/** The time for which a GET waits for the ends of the partitions. After it, the backlog is the last known. */
+const SURVEY_MS = 1_000
+
+export const subscriptions: WorkerKind<Subscription> = {
+  name: 'subscription',
+  start: (bus, store) => new Subscription(bus, store),
+}
+
+export class Subscription {
+  readonly name: string
+  runner: Runner | undefined
+  readonly #bus: Bus
+  readonly #host: Host
+  readonly #store: Store
+  #test: Promise<Attempt> | undefined
+  #isStopped = false
+
+  constructor(bus: Bus, store: Store) {
+    this.name = store.name
+    this.#bus = bus
+    this.#host = bus.host
+    this.#store = store
+    this.#run()
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.runner?.stop()
+  }
+
+  isVisibleTo(principal: Principal): boolean {
+    const { operation, resource } = onGroup(groupOf(this.name))
+    return this.runner !== undefined && this.#host.allows(principal, operation, resource)
+  }
+
+  view(): SubscriptionView {
+    const runner = this.#require()
+    const { headers, ...spec } = runner.definition.spec
+    const { user } = runner.definition.principal
+    return { name: this.name, ...spec, headerNames: Object.keys(headers), user, status: runner.status() }
+  }
+
+  async describe(): Promise<SubscriptionView> {
+    const late = () => new Error('the survey takes long')
+    await withinTime(this.#host.clock, SURVEY_MS, this.#require().survey(), late, 'push-survey').catch(
+      () => {},
+    )
+    return this.view()
+  }
+
+  async put(principal: Principal, spec: FullSpec): Promise<SubscriptionView> {
+    const old = this.runner && this.#requireFor(principal).definition
+    requireRights(rightsToDeliver(this.name, spec), { host: this.#host, principal })
+    if (old && old.spec.ordering !== spec.ordering)
+      throw refusal(
+        409,
+        'ORDERING_IS_FIXED',
+        `ordering: it stays ${old.spec.ordering}, unless you delete the subscription`,
+      )
+    const starts = await withClient(this.#host, principal, client => startsOf(client, spec, old))
+    const secret = old?.secret ?? newSecret(this.#host.random)
+    await this.#define({ ...old, spec, principal, starts, secret })
+    return { ...this.view(), ...(!old && { secret }) }
+  }
+
+  async delete(principal: Principal): Promise<void> {
+    await this.#requireFor(principal).stop()
+    try {
+      await this.#store.clear()
+    } finally {
+      this.#run()
+    }
+    // The group only shows the backlog. If the user may not delete it, its offsets expire.
+    await withClient(this.#host, principal, client => deleteGroup(client, groupOf(this.name))).catch(() => {})
+  }
+
+  pause(principal: Principal): Promise<SubscriptionView> {
+    const runner = this.#requireFor(principal)
+    runner.pause(`the user ${principal.user} has paused it`)
+    return this.#confirm(runner)
+  }
+
+  resume(principal: Principal): Promise<SubscriptionView> {
+    const runner = this.#requireFor(principal)
+    const lack = runner.findLack()
+    if (lack)
+      throw refusal(409, 'USER_LACKS_RIGHTS', `${lack}: change that, or PUT the subscription as another user`)
+    runner.ledger.paused = null
+    runner.delivery.breaker.nextAt = 0
+    return this.#confirm(runner)
+  }
+
+  retry(principal: Principal): SubscriptionView {
+    this.#requireFor(principal).hurry()
+    return this.view()
+  }
+
+  async rotateSecret(principal: Principal): Promise<{ secret: string }> {
+    const { definition } = this.#requireFor(principal)
+    const secret = newSecret(this.#host.random)
+    const oldSecret = { secret: definition.secret, until: this.#host.clock.wall() + OLD_SECRET_MS }
+    await this.#define({ ...definition, secret, oldSecret })
+    return { secret }
+  }
+
+  attempts(principal: Principal): Attempt[] {
+    return this.#requireFor(principal).courier.attempts()
+  }
+
+  /** Callers share a test that is under way, so that they cannot flood the sink. */
+  test(principal: Principal): Promise<Attempt> {
+    const { courier } = this.#requireFor(principal)
+    this.#test ??= courier.test().finally(() => {
+      this.#test = undefined
+    })
+    return this.#test
+  }
+
+  async startJob(principal: Principal, kind: JobKind, range: Range): Promise<SubscriptionView> {
+    const runner = this.#requireFor(principal)
+    const { ledger, delivery, definition, intake } = runner
+    if (remainingOf(intake.jobCursors()) > 0)
+      throw refusal(409, 'JOB_IN_PROGRESS', `a ${ledger.job!.kind} is under way: wait for it, or cancel it`)
+    const topics =
+      kind === 'replay' ? definition.spec.topics : [this.#requireDeadLetters(principal, definition)]
+    const cursors = await withClient(this.#host, principal, client =>
+      planJob(client, runner, kind, topics, range),
+    )
+    for (const { id, source } of delivery.cursors.values()) if (source === kind) delivery.cursors.delete(id)
+    for (const cursor of cursors) delivery.cursors.set(cursor.id, cursor)
+    ledger.job = { kind, total: remainingOf(cursors) }
+    if (kind === 'redrive') ledger.isRedriveWhole = isWhole(range)
+    return this.#confirm(runner)
+  }
+
+  cancelJob(principal: Principal): Promise<SubscriptionView> {
+    const runner = this.#requireFor(principal)
+    const cursors = runner.intake.jobCursors()
+    runner.delivery.rewind(cursors)
+    for (const cursor of cursors) cursor.end = 0
+    return this.#confirm(runner)
+  }
+
+  #run(): void {
+    const definition = this.#store.get<Definition>('definition')
+    this.runner = definition && !this.#isStopped ? new Runner(this.#bus, this.#store, definition) : undefined
+  }
+
+  async #define(definition: Definition): Promise<void> {
+    await this.#store.write([{ item: 'definition', fields: definition }])
+    if (this.runner) this.runner.configure(definition)
+    else this.#run()
+  }
+
+  /** Lets a change of the progress take effect, and makes it durable. */
+  async #confirm(runner: Runner): Promise<SubscriptionView> {
+    runner.watch()
+    await runner.progress.write()
+    return this.view()
+  }
+
+  #require(): Runner {
+    if (this.runner) return this.runner
+    if (this.#isStopped) throw refusal(503, 'NOT_LEADER_OR_FOLLOWER', 'the subscription has moved: try again')
+    throw notFound(subscriptions.name, this.name)
+  }
+
+  #requireFor(principal: Principal): Runner {
+    const runner = this.#require()
+    requireRights(rightsToChange(this.name, runner.definition.spec), { host: this.#host, principal })
+    return runner
+  }
+
+  /** Returns the topic of the dead letters. Both the caller and the subscription's user must read it. */
+  #requireDeadLetters(caller: Principal, { spec, principal: user }: Definition): string {
+    const [host, topic] = [this.#host, spec.deadLetterTopic]
+    if (topic === null) throw refusal(409, 'NO_DEAD_LETTERS', 'the subscription has no deadLetterTopic')
+    for (const principal of [caller, user])
+      requireRights([onTopic(topic, Operation.READ)], { host, principal })
+    if (!host.findTopic(topic))
+      throw refusal(409, 'NO_DEAD_LETTERS', `there are no dead letters, because ${topic} does not exist`)
+    return topic
+  }
+}
+
+/** Resolves `from` for the topics that a subscription does not have yet. */
+async function startsOf(
+  client: KafkaClient,
+  { topics, from }: FullSpec,
+  old: Definition | undefined,
+): Promise<Definition['starts']> {
+  // This broker may hear of a new topic later than the one that has taken the request.
+  await settle(client, topics, ({ errorCode }) => errorCode === 0)
+  const starts = topics.map(async topic => {
+    const view = await client.requireTopic(topic)
+    if (view.isInternal) throw refusal(400, 'INVALID_REQUEST', `topics: ${topic} is an internal topic`)
+    if (old?.spec.topics.includes(topic)) return [view.topicId, old.starts[view.topicId] ?? []]
+    const bounds = await readBounds(client, partitionsOf([view]), 'read-committed')
+    if (from === 'earliest' || from === 'latest')
+      return [view.topicId, bounds.map(({ start, end }) => (from === 'latest' ? end : start))]
+    return [view.topicId, await offsetsAt(client, bounds, { at: 'time', timeMs: Date.parse(from) })]
+  })
+  return Object.fromEntries(await Promise.all(starts))
+}

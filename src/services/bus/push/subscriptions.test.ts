@@ -1,0 +1,314 @@
+import { expect, test } from 'vitest'
+import { aclOf } from '../../../../test/support/console-users.ts'
+import { hitsOf } from '../../../../test/support/limit-hits.ts'
+import { loggedLines } from '../../../../test/support/logged-lines.ts'
+import { BILLING, PushScene, SUBSCRIPTIONS } from '../../../../test/support/push-scene.ts'
+import { storedRecords } from '../../../../test/support/stored-records.ts'
+import { deleteAcls } from '../../../client/admin/acls.ts'
+import { deleteUser, listUsers } from '../../../client/admin/users.ts'
+import { fetchCommitted } from '../../../client/group-offsets.ts'
+import { TransactionalProducer } from '../../../client/records/transactional-producer.ts'
+import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
+import { signatureOf } from './signature.ts'
+
+test('delivers the matching, committed events after the PUT, signed, and shows no secret again', () =>
+  PushScene.play(async scene => {
+    const { bus, sink, cluster } = scene
+    await scene.publish('{"n":9}')
+    const spec = {
+      format: 'structured',
+      filters: [{ cel: 'data.n > 1' }],
+      headers: { token: 'sesame' },
+    } as const
+    const { status, json: created } = await scene.put({ ...spec, filters: [...spec.filters] })
+    expect([status, created.deadLetterTopic, created.headerNames]).toEqual([201, 'dlq.billing', ['token']])
+    const aborted = await TransactionalProducer.open(cluster.client, {
+      transactionalId: 't',
+      timeoutMs: 9_000,
+    })
+    await aborted.send('orders', {
+      key: null,
+      value: Buffer.from('{"n":8}'),
+      headers: [],
+      timestamp: 0,
+      partition: 0,
+    })
+    await aborted.flush()
+    await scene.publish('{"n":1} {"n":2} text')
+    expect(sink.requests).toEqual([])
+    await aborted.abort()
+    await cluster.pause(3_000)
+    expect(scene.bodies.map(body => JSON.parse(body).data)).toEqual([{ n: 2 }])
+    expect(await scene.status()).toMatchObject({ state: 'active', backlog: 0, delivered: 1, filterErrors: 1 })
+    expect(await fetchCommitted(cluster.client, 'push.billing')).toContainEqual({
+      topic: 'orders',
+      partition: 0,
+      offset: 6,
+    })
+    expect(await cluster.brokers.get(1)!.metrics()).toContain(
+      'loggerhead_push_attempts_total{subscription="billing",outcome="delivered"} 1',
+    )
+
+    const { secret } = (await scene.post('secret')).json
+    expect((await scene.post('test')).json).toMatchObject({ status: 200, attempt: 1 })
+    for (const [index, secrets] of [[created.secret], [secret, created.secret]].entries()) {
+      const { headers, body } = sink.requests[index]!
+      const signature = signatureOf(
+        secrets,
+        headers['webhook-id']!,
+        Number(headers['webhook-timestamp']),
+        body,
+      )
+      expect(headers).toMatchObject({ 'webhook-signature': signature, token: 'sesame' })
+    }
+    const reads = [SUBSCRIPTIONS, BILLING, `${BILLING}/attempts`].map(path => bus.fetch(`GET ${path}`))
+    for (const { status, text } of await Promise.all([...reads, scene.put()])) {
+      expect(status).toBe(200)
+      expect(text).not.toMatch(/whsec_|sesame/)
+    }
+
+    expect((await bus.fetch(`DELETE ${BILLING}`)).status).toBe(204)
+    await scene.publish('late')
+    expect((await bus.fetch(`GET ${BILLING}`)).json.error).toBe('SUBSCRIPTION_NOT_FOUND')
+    expect([sink.requests.length, sink.connections.size]).toEqual([2, 0])
+  }))
+
+test('refuses a bad subscription with the name of the field, and one too many', () =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster } = scene
+      const refusalOf = async (...put: Parameters<PushScene['put']>) => {
+        const { status, json } = await scene.put(...put)
+        return `${status} ${json.message}`
+      }
+      expect((await bus.fetch(`GET ${SUBSCRIPTIONS}`)).json).toEqual({ subscriptions: [] })
+      expect(await refusalOf({}, '..')).toMatch(/^400 name: /)
+      expect(await refusalOf({ retry: ['5s', '0s'] })).toMatch(/^400 retry.1: a duration from 1ms/)
+      expect(await refusalOf({ sink: 'http://169.254.169.254/' })).toMatch(/^400 sink: /)
+      expect(await refusalOf({ headers: { a: 'b\r\nc: d' } })).toMatch(/^400 headers: /)
+      expect(await refusalOf({ filters: [{ cel: '1 +' }] })).toMatch(/^400 filters: /)
+      expect(await refusalOf({ topics: ['typo'] })).toMatch(/^404 topics: there is no topic typo/)
+      expect(await refusalOf({ deadLetterTopic: 'orders' })).toMatch(/^400 deadLetterTopic: .* its own dead/)
+      expect(cluster.brokers.get(1)!.context.cluster.metadata.findTopic('__push_state')).toBeUndefined()
+
+      await bus.console.createTopic('failed')
+      await scene.put({ deadLetterTopic: 'failed' })
+      expect(await refusalOf({ ordering: 'partition' })).toMatch(/^409 ordering: /)
+      expect(await refusalOf({ topics: ['__push_state'] })).toMatch(/^400 topics: .* internal/)
+      expect(await refusalOf({ topics: ['failed'], deadLetterTopic: 'orders' }, 'back')).toMatch(/^400 dead/)
+      expect(await refusalOf({}, 'second')).toMatch(/^409 loggerhead.push.subscriptions.max is 1/)
+      expect(await hitsOf(cluster.brokers.get(1)!, 'loggerhead.push.subscriptions.max')).toBe(1)
+    },
+    { settings: { 'loggerhead.push.subscriptions.max': 1 } },
+  ))
+
+test('writes dead letters, and sends them and old events again with their ids, also across a restart', () =>
+  PushScene.play(async scene => {
+    const { cluster, sink, accepted } = scene
+    scene.respond = body => (body === 'a' ? 200 : { status: body === 'b' ? 500 : 422, body: 'no' })
+    await scene.put({ retry: ['10h'], rate: 2 })
+    await scene.publish('a b c', { thenMs: 2_000 })
+    expect(await scene.status()).toMatchObject({
+      retries: 1,
+      deadLetters: 1,
+      oldestEventAgeMs: expect.any(Number),
+    })
+    await scene.post('retry')
+    await cluster.pause(1_000)
+    const letters = await storedRecords(cluster.client, 'dlq.billing')
+    expect(letters.map(({ value }) => value)).toEqual(['c', 'b'])
+    expect(letters[1]!.headers).toMatchObject({
+      '__dlq.errors.topic': 'orders',
+      '__dlq.errors.partition': '0',
+      '__dlq.errors.offset': '1',
+      '__dlq.errors.group': 'push.billing',
+      '__dlq.errors.delivery.count': '2',
+      '__dlq.errors.message': 'status 500: no',
+      '__dlq.errors.status': '500',
+    })
+    const { attempts } = (await scene.bus.fetch(`GET ${BILLING}/attempts`)).json
+    expect(attempts[0]).toMatchObject({ offset: 1, attempt: 2, status: 500, response: 'no' })
+
+    scene.respond = () => 200
+    await scene.bus.console.produce('dlq.billing', ['no dead letter'])
+    await scene.post('pause')
+    expect((await scene.post('redrive', {})).json.status.job).toMatchObject({ kind: 'redrive', total: 3 })
+    expect((await scene.post('replay', {})).json.error).toBe('JOB_IN_PROGRESS')
+    cluster.hosts.get(1)!.cutPower()
+    await cluster.start(1)
+    expect(await scene.status()).toMatchObject({ state: 'paused', deadLetters: 2, job: { total: 3 } })
+    await scene.post('resume')
+    await cluster.pause(2_000)
+    expect((await scene.post('redrive', {})).json.status.job.total).toBe(0)
+    await scene.post('replay', { partition: 0, from: 0, to: 1 })
+    await cluster.pause(1_000)
+    expect(accepted).toEqual(['a', 'c', 'b', 'a'])
+    expect(new Set(sink.requests.map(({ headers }) => headers['webhook-id'])).size).toBe(3)
+
+    await scene.post('pause')
+    await scene.post('replay', {})
+    await cluster.pause(100)
+    expect((await scene.bus.fetch(`DELETE ${BILLING}/job`)).json.status.job).toMatchObject({
+      total: 3,
+      remaining: 0,
+    })
+    await scene.post('resume')
+    await cluster.pause(2_000)
+    expect(accepted).toHaveLength(4)
+  }))
+
+test('says why events wait: a sink that is gone or down, or too many retries', () =>
+  PushScene.play(
+    async scene => {
+      const { cluster, accepted } = scene
+      await scene.put({ concurrency: 1, retry: ['1h'], deadLetterTopic: null })
+      scene.respond = () => 410
+      await scene.publish('a b c d e f g h i j k l m')
+      expect(await scene.status()).toMatchObject({
+        state: 'paused',
+        reason: expect.stringContaining('410'),
+        backlog: 13,
+      })
+      scene.respond = () => 'reset'
+      await scene.post('resume')
+      await cluster.pause(500)
+      expect(await scene.status()).toMatchObject({ state: 'circuit-open', retries: 10, backlog: 3 })
+      scene.respond = () => 200
+      await cluster.pause(2_000)
+      scene.respond = () => 500
+      await scene.publish('n o', { thenMs: 2_000 })
+      expect(await scene.status()).toMatchObject({ state: 'blocked', retries: 11, backlog: 1 })
+      expect(await hitsOf(cluster.brokers.get(1)!, 'loggerhead.push.retries.max')).toBeGreaterThan(0)
+      scene.respond = body => (body === 'n' ? 500 : 200)
+      await scene.post('retry')
+      await cluster.pause(500)
+      expect(accepted.toSorted().join('')).toBe('abcdefghijklmo')
+      expect(await scene.status()).toMatchObject({
+        state: 'active',
+        retries: 0,
+        dropped: 1,
+        oldestEventAgeMs: null,
+      })
+    },
+    { settings: { 'loggerhead.push.retries.max': 11 } },
+  ))
+
+test('follows new partitions and a topic that is created again, and reports what retention has deleted', () => {
+  const { lines, logger } = loggedLines()
+  logger.limited = (_cause, fields, text) => logger.error(fields, text)
+  return PushScene.play(
+    async scene => {
+      const { cluster, accepted } = scene
+      scene.respond = body => (body === 'a' ? 500 : 200)
+      await scene.put({ ordering: 'partition', retry: ['1h'] })
+      await scene.publish('a b c d')
+      await trimPartitions(cluster.client, [{ topic: 'orders', partition: 0, offset: 3 }])
+      await growTopics(cluster.client, new Map([['orders', 3]]))
+      await scene.publish('new', { partition: 2, thenMs: 12_000 })
+      const reason = '2 records of orders-0 were deleted before the subscription billing had read them'
+      expect(lines).toContain(`error push-events-lost: ${reason}`)
+      expect(cluster.brokers.get(1)!.health()).toContainEqual({ name: 'subscriptions', ok: true, reason })
+      scene.respond = () => 200
+      await scene.post('retry')
+      await cluster.pause(100)
+
+      await deleteTopics(cluster.client, ['orders'])
+      await cluster.pause(2_000)
+      expect(await scene.status()).toMatchObject({ state: 'blocked', reason: 'the topic orders was deleted' })
+      await scene.bus.console.createTopic('orders')
+      await scene.publish('again', { thenMs: 2_500 })
+      expect(accepted).toEqual(['new', 'a', 'd', 'again'])
+      expect(await scene.status()).toMatchObject({ state: 'active', lost: 2, backlog: 0 })
+    },
+    { logger },
+  )
+})
+
+const MEMBER = ['READ GROUP push.billing', 'WRITE TOPIC dlq.billing'] as const
+const users = {
+  ann: [...MEMBER, 'READ TOPIC orders'],
+  bob: [...MEMBER, 'READ TOPIC orders'],
+  eve: [...MEMBER, 'READ TOPIC own'],
+  joe: ['READ TOPIC orders'],
+} as const
+
+test('has the rights of its user, lends them to nobody, and pauses without them', () =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster, accepted } = scene
+      await bus.console.createTopic('own')
+      scene.caller = bus.as('ann')
+      expect((await scene.put({ deadLetterTopic: 'own' })).json.message).toMatch(
+        /needs the right WRITE on the topic own/,
+      )
+      await scene.put()
+      scene.caller = bus.as('joe')
+      expect((await scene.caller.fetch(`GET ${SUBSCRIPTIONS}`)).json.subscriptions).toEqual([])
+      expect((await scene.caller.fetch(`GET ${BILLING}`)).status).toBe(403)
+      scene.caller = bus.as('eve')
+      const tries = [
+        scene.put(),
+        scene.put({ topics: ['own'] }),
+        scene.post('secret'),
+        scene.caller.fetch(`GET ${BILLING}/attempts`),
+        scene.caller.fetch(`DELETE ${BILLING}`),
+      ]
+      expect((await Promise.all(tries)).map(({ status }) => status)).toEqual([403, 403, 403, 403, 403])
+
+      scene.caller = bus.as('bob')
+      scene.respond = body => (body === 'bad' ? 400 : 500)
+      await scene.publish('bad waits')
+      expect(await scene.status()).toMatchObject({
+        state: 'blocked',
+        reason: expect.stringMatching(/^a dead letter cannot/),
+        retries: 2,
+      })
+      scene.respond = () => 200
+      await deleteAcls(cluster.client, [aclOf('ann', 'READ TOPIC orders')])
+      await scene.post('retry')
+      await cluster.pause(100)
+      expect(await scene.status()).toMatchObject({
+        state: 'paused',
+        reason: 'the user ann needs the right READ on the topic orders',
+      })
+      expect([(await scene.post('resume')).status, accepted]).toEqual([409, []])
+
+      await bus.console.createTopic('dlq.billing')
+      expect((await scene.put()).json.user).toBe('bob')
+      await scene.post('resume')
+      await scene.post('retry')
+      await cluster.pause(100)
+      expect(await scene.status()).toMatchObject({ state: 'active', delivered: 1, deadLetters: 1 })
+      await deleteUser(cluster.client, (await listUsers(cluster.client)).find(({ name }) => name === 'bob')!)
+      await scene.publish('secret', { thenMs: 2_500 })
+      scene.caller = bus
+      expect(await scene.status()).toMatchObject({
+        state: 'paused',
+        reason: 'the user bob can no longer log in',
+      })
+      expect(accepted).toEqual(['waits'])
+    },
+    { users },
+  ))
+
+test('another broker goes on within 5 s after the owner is killed, with the retries and in order', () =>
+  PushScene.play(
+    async scene => {
+      const { cluster, accepted } = scene
+      scene.respond = body => (body === 'b' ? 500 : 200)
+      await scene.put({ ordering: 'partition', retry: ['4s', '4s'] })
+      await scene.publish('a b c')
+      const { broker } = await scene.status()
+      cluster.hosts.get(broker)!.kill()
+      const killedMs = cluster.client.clock.mono()
+      scene.respond = () => 200
+      await scene.publish('x', { partition: 1 })
+      await cluster.until(() => accepted.includes('x'))
+      expect(cluster.client.clock.mono() - killedMs).toBeLessThan(5_000)
+      await cluster.until(() => accepted.includes('c'))
+      expect(accepted.filter(body => body !== 'x').join('')).toMatch(/^abb?c$/)
+      scene.caller = scene.bus.on((broker % 3) + 1)
+      expect(await scene.status()).toMatchObject({ state: 'active', backlog: 0, retries: 0 })
+    },
+    { brokers: 3 },
+  ))

@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest'
+import { BILLING, PushScene } from '../../../../test/support/push-scene.ts'
+import { buildBatch } from '../../../protocol/record.ts'
+
+test('a record of a newer version stops the workers of its partition, and says so', () =>
+  PushScene.play(async scene => {
+    const { cluster } = scene
+    await scene.put()
+    const broker = cluster.brokers.get(1)!
+    for (const partition of broker.context.cluster.partitions.ofTopic('__push_state'))
+      await partition.appendOwn(
+        buildBatch([{ key: '2/subscription/billing/definition', value: '', timestamp: 0 }]),
+      )
+    await broker.close()
+    const restarted = await cluster.start(1)
+    await scene.publish('a')
+    const { status, json } = await scene.bus.fetch(`GET ${BILLING}`)
+    expect([status, scene.bodies]).toEqual([503, []])
+    expect(json.message).toContain('needs a newer version')
+    expect(restarted.health()).toContainEqual(expect.objectContaining({ name: 'event bus', ok: true }))
+  }))
+
+test('a broker without a replica or a listener takes part, and a stop saves the position', () =>
+  PushScene.play(
+    async scene => {
+      const { cluster } = scene
+      scene.caller = scene.bus.on(4)
+      const owners = new Map<number, string>()
+      for (const name of 'abcdefgh') owners.set((await scene.put({}, name)).json.status.broker, name)
+      expect(owners.size).toBeGreaterThan(2)
+      await scene.publish('first')
+      await cluster.brokers.get([...owners.keys()].find(id => id !== 4)!)!.close()
+      await scene.publish('second', { thenMs: 12_000 })
+      expect(scene.bodies).toEqual([...Array(8).fill('first'), ...Array(8).fill('second')])
+    },
+    { brokers: 4, settings: (nodeId: number) => (nodeId === 4 ? {} : { 'loggerhead.events.listeners': '' }) },
+  ))
