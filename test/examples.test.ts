@@ -46,6 +46,11 @@ const outputs: Record<string, string | RegExp> = {
     'offset 2: sw = jambo',
     'the group has committed offset 3, and its lag is 0',
   ),
+  'registry-webhook.ts': lines(
+    'services/orders/blue has come, at http://10.0.0.1:8080',
+    'services/orders/green has come, at http://10.0.0.2:8080',
+    'services/orders/blue has gone',
+  ),
   'schema-evolution.ts': lines(
     'Confluent_Schema_Registry - the schema is incompatible with version 1 of orders-value (BACKWARD): add a default to the field `count` of `shop.Order`, because old data lacks this field (READER_FIELD_MISSING_DEFAULT_VALUE at /fields/1)',
     'plain JSON is refused with INVALID_RECORD',
