@@ -3,6 +3,23 @@ import type { Mutant } from './mutant.ts'
 
 export const busMutants: readonly Mutant[] = [
   {
+    breaks: 'a batch is written to some partitions before another one refuses it',
+    file: 'src/services/bus/http/publish.ts',
+    text: 'if (contents.length > 1) for',
+    instead: 'if (false) for',
+  },
+  {
+    breaks: 'a leader trusts the idempotency keys of its earlier term',
+    file: 'src/services/bus/http/idempotency.ts',
+    text: 'latest?.term === log.term',
+    instead: 'latest',
+  },
+  {
+    breaks: 'an idempotency key counts as unused after an append with an unknown outcome',
+    file: 'src/services/bus/http/idempotency.ts',
+    text: 'if (!isRefusal(error, this.#host)) this.#scans.delete(place)',
+  },
+  {
     breaks: 'a mirror commits its records before its checkpoint, and writes them again after a failure',
     file: 'src/services/bus/mirror/target.ts',
     text: 'await this.#producer.flush().catch',

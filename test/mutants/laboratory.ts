@@ -184,6 +184,8 @@ const testsByFolder = {
   'src/services/console/': CONSOLE,
   'src/services/bus/proxy/': ['src/services/bus/proxy'],
   'src/services/bus/mirror/': ['src/services/bus/mirror'],
+  'src/services/bus/http/idempotency.ts': ['src/services/bus/http/publish.test.ts'],
+  'src/services/bus/http/publish.ts': ['src/services/bus/http/publish.test.ts'],
   'src/services/bus/http/queue': ['src/services/bus/http/queues.test.ts'],
   'src/services/bus/http/stream': ['stream', 'stream-entries'].map(
     name => `src/services/bus/http/${name}.test.ts`,

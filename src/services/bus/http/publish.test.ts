@@ -3,6 +3,8 @@ import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
 import { basicLogin } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { storedRecords } from '../../../../test/support/stored-records.ts'
+import { alterConfigs } from '../../../client/admin/configs.ts'
+import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
 import { setPassword } from '../../../client/admin/users.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
 import { Producer } from '../../../client/producer.ts'
@@ -79,11 +81,12 @@ test('a batch gets the place of each event, and a bad batch writes nothing', () 
 test('a batch writes nothing if one of its events fails the schema check', () =>
   BusScene.play(async scene => {
     await createOrders(scene, 3, { 'confluent.key.schema.validation': 'true' })
-    const keyless = Array.from({ length: 2 }, () => eventWith({}))
-    const batch = [...keyless, ...SPREAD]
-    expect((await scene.fetch(ORDERS, batch, BATCH)).json.message).toMatch(
-      /^event \d: its key has no schema id/,
-    )
+    // The Idempotency-Key sends the valid event, which has no key, to partition 0.
+    const { json } = await scene.fetch(ORDERS, [eventWith({}), SPREAD[1]], {
+      ...BATCH,
+      'idempotency-key': '1',
+    })
+    expect(json.message).toMatch(/^event 1: its key has no schema id/)
     expect(await values(scene)).toEqual([])
   }))
 
@@ -209,6 +212,41 @@ test.each(['killed', 'cut off'])('retries write each event once when the leader 
     { brokers: 3 },
   ),
 )
+
+test('a key counts after a timeout, and after another broker has led in between', () =>
+  BusScene.play(
+    async scene => {
+      const { cluster } = scene
+      const { client, simulation } = cluster
+      const cutOff = (nodeId: number) => {
+        for (const other of cluster.nodes)
+          if (other !== nodeId) simulation.network.cut(`broker-${nodeId}`, `broker-${other}`)
+      }
+      const requireReplicas = (value: string) =>
+        alterConfigs(client, { type: 'topic', name: 'orders' }, [
+          { operation: 'set', name: 'min.insync.replicas', value },
+        ])
+      await scene.console.createTopic('orders')
+      await requireReplicas('3')
+      await once(scene, 'a', 'a')
+      // The record is stored, but its append fails for lack of the third replica.
+      cutOff(3)
+      await once(scene, 'b', 'b')
+      simulation.network.heal()
+      await cluster.pause(3_000)
+      await requireReplicas('2')
+      expect((await once(scene, 'b', 'b')).json.offset).toBe(1)
+      cutOff(1)
+      const { json } = await once(scene.on(2), 'c', 'c')
+      simulation.network.heal()
+      await cluster.pause(3_000)
+      await electLeaders(client, ElectionType.PREFERRED, null)
+      await cluster.until(() => cluster.leadersOf('orders', 1)[0] === 1)
+      expect((await once(scene, 'c', 'c')).json).toEqual(json)
+      expect(await values(scene)).toEqual(['a', 'b', 'c'])
+    },
+    { brokers: 3 },
+  ))
 
 test('a large body, a full buffer and a full table are refused with their settings', () =>
   BusScene.play(

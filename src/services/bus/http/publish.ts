@@ -54,7 +54,17 @@ const headers = {
   ),
 }
 const Headers = v.object(headers)
-const Event = v.looseObject({ specversion: v.literal('1.0'), id: text, source: text, type: text })
+const Event = v.objectWithRest(
+  {
+    specversion: v.literal('1.0'),
+    id: text,
+    source: text,
+    type: text,
+    data: v.optional(v.unknown()),
+    data_base64: v.nullish(v.string()),
+  },
+  v.nullable(v.union([v.string(), v.boolean(), v.pipe(v.number(), v.integer())])),
+)
 const Stored = v.object({ partition: natural, offset: natural })
 
 type Content = Pick<OutgoingRecord, 'key' | 'value' | 'headers'>
