@@ -11,6 +11,7 @@ import { isError } from '../base/built-ins.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
+import type { BrokerConnection } from './broker-connection.ts'
 import { ConnectionError } from './connection-error.ts'
 import { errorOf } from './error-response.ts'
 import { type FetchedRecord, readFetched } from './fetched-records.ts'
@@ -39,6 +40,12 @@ export interface ReaderOptions {
    * callback, `batches` throws the error.
    */
   onUnreadable?: (partition: TopicPartition, error: KafkaError) => void
+  /**
+   * Whether nobody else uses the client. After an error, the reader then ends its other requests by closing
+   * their connections. With a long `maxWaitMs`, they would hold up the search for the new leader, and the
+   * first request to it.
+   */
+  ownsClient?: boolean
 }
 
 export interface ReadBatch extends TopicPartition {
@@ -69,6 +76,10 @@ interface Progress extends TopicPartition {
 type FetchResponse = DecodedResponseOf<typeof Fetch>
 type PartitionResponse = FetchResponse['responses'][number]['partitions'][number]
 
+interface Pending {
+  connection?: BrokerConnection
+}
+
 interface Arrival {
   readonly asked: readonly Progress[]
   readonly answer: FetchResponse | Error
@@ -79,7 +90,8 @@ export class Reader {
   readonly #client: KafkaClient
   readonly #options: ReaderOptions
   readonly #progress = new Map<string, Progress>()
-  readonly #busy = new Set<number>()
+  /** The pending request to each broker. */
+  readonly #busy = new Map<number, Pending>()
   readonly #arrivals: Arrival[] = []
   #pauses: Pauses | undefined
   #wake = () => {}
@@ -132,8 +144,10 @@ export class Reader {
     }
     for (const [source, asked] of bySource) {
       if (this.#busy.has(source)) continue
-      this.#busy.add(source)
-      this.#fetch(source, asked).then(answer => {
+      const pending: Pending = {}
+      this.#busy.set(source, pending)
+      this.#fetch(source, asked, pending).then(answer => {
+        if (this.#busy.get(source) !== pending) return
         this.#busy.delete(source)
         this.#arrivals.push({ asked, answer })
         this.#wake()
@@ -147,13 +161,14 @@ export class Reader {
   }
 
   /** Sends a Fetch request. The promise never rejects. An error is returned in place of the response. */
-  async #fetch(source: number, asked: readonly Progress[]): Promise<FetchResponse | Error> {
+  async #fetch(source: number, asked: readonly Progress[], pending: Pending): Promise<FetchResponse | Error> {
     const { isolation = 'read-uncommitted', maxWaitMs = MAX_WAIT_MS } = this.#options
     const { partitionBytesMax = PARTITION_BYTES_MAX } = this.#options
     const { view } = this.#client
     try {
       if (source < 0) throw new KafkaError('LEADER_NOT_AVAILABLE', 'a partition has no leader')
       const connection = await this.#client.toLeader(source)
+      pending.connection = connection
       const request = {
         maxWaitMs,
         minBytes: this.#options.minBytes ?? 1,
@@ -263,11 +278,22 @@ export class Reader {
     this.#pauses ??= this.#client.pauses()
     if (!mayHeal || !(await this.#pauses.next())) throw error
     for (const one of asked) one.replica = -1
+    this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()
     else await this.#updateLeaders().catch(() => {})
   }
 
+  #endPending(): void {
+    if (!this.#options.ownsClient) return
+    for (const [source, { connection }] of this.#busy) {
+      if (!connection) continue
+      this.#busy.delete(source)
+      connection.close()
+    }
+  }
+
   async #returnToRange(progress: Progress): Promise<void> {
+    this.#endPending()
     const [start] = await requireOffsets(this.#client, [progress], Place.START)
     const [end] = await requireOffsets(this.#client, [progress], Place.END)
     if (progress.offset > end!) {

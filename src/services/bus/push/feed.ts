@@ -122,6 +122,7 @@ export class Feed {
       maxBytes,
       partitionBytesMax,
       onUnreadable,
+      ownsClient: true,
     })
     const stop = () => {
       reader.stop()

@@ -30,7 +30,7 @@ test('a broker without a replica or a listener takes part, and a stop saves the 
       expect(owners.size).toBeGreaterThan(2)
       await scene.publish('first')
       await cluster.brokers.get([...owners.keys()].find(id => id !== 4)!)!.close()
-      await scene.publish('second', { thenMs: 12_000 })
+      await scene.publish('second', { thenMs: 3_000 })
       expect(scene.bodies).toEqual([...Array(8).fill('first'), ...Array(8).fill('second')])
     },
     { brokers: 4, settings: (nodeId: number) => (nodeId === 4 ? {} : { 'loggerhead.events.listeners': '' }) },
