@@ -126,7 +126,7 @@ function siblingsOf(
   find: (port: string) => HostedService | undefined,
   asker: ServiceDefinition,
   options: ServedBrokerOptions,
-): Pick<Siblings, 'requireReach' | 'schemas'> {
+): Omit<Siblings, 'httpPorts'> {
   const requireReach: Siblings['requireReach'] = (name, { host }) => {
     const port = find(name)?.port
     const entrance = asker.port && find(asker.port.name)?.port?.endpoints
@@ -140,6 +140,10 @@ function siblingsOf(
     async schemas(principal, signal) {
       requireReach('schemas', principal)
       return (await find('schemas')!.require()).schemasFor!(principal, signal)
+    },
+    async events(principal, signal) {
+      requireReach('events', principal)
+      return (await find('events')!.require()).eventsFor!(principal, signal)
     },
   }
 }

@@ -17,7 +17,7 @@ import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
-export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas'> {
+export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
 }

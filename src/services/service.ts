@@ -33,6 +33,7 @@ import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
+import type { BusAccess } from './bus-access.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { OutageControl } from './outages.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
@@ -108,6 +109,8 @@ export interface Service extends Partial<PortHandlers> {
   findSchema?(id: number | string, subject: string): Promise<SchemaSource | undefined>
   /** Answers `ServiceHost.schemas`. */
   schemasFor?(principal: Principal, signal: AbortSignal): SchemaAccess
+  /** Answers `ServiceHost.events`. */
+  eventsFor?(principal: Principal, signal: AbortSignal): BusAccess
   /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
@@ -224,6 +227,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   requireReach(port: string, principal: Principal): void
   /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */
   schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
+  /** Returns the event bus with the rights of a principal. Rejects as `requireReach` throws. */
+  events(principal: Principal, signal: AbortSignal): Promise<BusAccess>
 }
 
 /** The client of a request. */

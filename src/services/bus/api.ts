@@ -3,7 +3,9 @@
  *
  *     find the route ─► authenticate ─► check the path, the query and a JSON body ─► serve
  */
-import type { HttpRequest, HttpResponse } from '../../base/http.ts'
+import { HttpError, type HttpRequest, type HttpResponse } from '../../base/http.ts'
+import { NO_BODY } from '../../base/http-exchange.ts'
+import type { BusAccess } from '../bus-access.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { failureOf, refusal, responseToFailure } from '../api/failure.ts'
 import { checkInput, readJson, readQuery } from '../api/input.ts'
@@ -40,6 +42,24 @@ export class Api {
       // A client that has gone makes its handler fail in many ways, and none of them is a bug.
       if (request.signal.aborted) throw error
       return route?.respondToFailure?.(failureOf(error, host), request, bus) ?? responseToFailure(error, host)
+    }
+  }
+
+  /** Returns the routes for another service, which has authenticated the principal. */
+  accessFor(principal: Principal, signal: AbortSignal): BusAccess {
+    const header = (name: string) => (name === 'content-type' ? 'application/json' : undefined)
+    return {
+      request: async (method, path, fields = {}) => {
+        const read = async (bytesMax: number) => {
+          const bytes = Buffer.from(JSON.stringify(fields))
+          if (bytes.length <= bytesMax) return bytes
+          throw refusal(413, 'REQUEST_TOO_LARGE', `the request has more than ${bytesMax} bytes`)
+        }
+        const request = { method, url: PREFIX + path, clientHost: principal.host, header, signal }
+        const response = await this.serve({ ...request, body: { ...NO_BODY, read } }, principal)
+        if (response.status >= 300) throw new HttpError(response)
+        return response.body === undefined ? undefined : JSON.parse(String(response.body))
+      },
     }
   }
 

@@ -38,6 +38,7 @@ export function open(host: Host): Service {
     serve: request => serveBroker(request, REMOTES, bus),
     openMachine: log => bus.part(Owners).open(log, WORKER_KINDS),
     needsLogin: () => host.needsLogin,
+    eventsFor: (principal, signal) => api.accessFor(principal, signal),
     health: () => bus.health(),
     reset: () => bus.reset(),
     close: () => bus.close(),
