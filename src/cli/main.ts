@@ -41,6 +41,7 @@ const verbs: Record<string, Verb> = {
   produce: { group: 'records', load: () => import('./commands/produce.ts') },
   consume: { group: 'records', load: () => import('./commands/consume.ts') },
   group: { group: 'records', load: () => import('./commands/group.ts') },
+  subscription: { group: 'records', load: () => import('./commands/subscription.ts') },
   schema: { group: 'records', load: () => import('./commands/schema.ts') },
   kv: { group: 'records', load: () => import('./commands/kv.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },

@@ -1,4 +1,4 @@
-/** Writes the paths of the registry's REST API, for the command line and the console. */
+/** Writes the paths for the APIs of the registry and of the event bus. */
 
 /** Escapes the values in a path, and removes a slash at its end: the scope '' leaves only `/config`. */
 export function path(texts: TemplateStringsArray, ...values: readonly (string | number | boolean)[]): string {

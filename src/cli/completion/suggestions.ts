@@ -1,7 +1,7 @@
 /**
- * Suggests words for the place of the cursor: commands, options, and the names of topics, groups,
- * subjects and profiles. The placeholder of an argument or option says which names fit, as in `<topics...>`
- * or `--to-group <group>`, so a new command needs no code here.
+ * Suggests words for the place of the cursor: commands, options, and the names of topics, groups, subjects,
+ * subscriptions and profiles. The placeholder of an argument or option says which names fit, as in
+ * `<topics...>` or `--to-group <group>`, so a new command needs no code here.
  *
  * Names come from the cluster that the line would connect to. A broker has a second for each response, and
  * two seconds for all of them.
@@ -115,6 +115,12 @@ async function namesOf(
         'GET',
         '/subjects',
       )
+    }
+    case 'subscription': {
+      const { connectBus } = await import('../connect/bus-client.ts')
+      const bus = await connectBus({ ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)
+      const { subscriptions } = await bus.send<{ subscriptions: { name: string }[] }>('GET', '/subscriptions')
+      return subscriptions.map(({ name }) => name)
     }
     default:
       return []

@@ -60,6 +60,7 @@ const commands: readonly Habit[] = [
   { in: TOP, typed: ['acls', 'security acl'], runs: 'acl', orElse: 'list' },
   { in: TOP, typed: ['profiles', 'context'], runs: 'profile', orElse: 'list' },
   { in: TOP, typed: ['schemas', 'registry'], runs: 'schema', orElse: 'list' },
+  { in: TOP, typed: ['subscriptions', 'webhook', 'webhooks'], runs: 'subscription', orElse: 'list' },
   { in: TOP, typed: ['configs'], runs: 'config' },
   { in: TOP, typed: ['security user'], runs: 'user' },
   { in: TOP, typed: ['ls', 'list', 'get topics', 'list topics'], runs: 'topic list' },

@@ -76,7 +76,7 @@ function shareText(done: string, total: string): string {
   return `${unit === total.split(' ')[1] ? number : done} of ${total}`
 }
 
-function durationText(ms: number): string {
+export function durationText(ms: number): string {
   const seconds = Math.ceil(ms / 1_000)
   if (seconds < 100) return `${seconds} s`
   const minutes = Math.round(seconds / 60)

@@ -1,0 +1,158 @@
+/** `loggerhead subscription …`: manages the subscriptions with which the event bus pushes events to URLs. */
+import { type Command, Option } from 'commander'
+import { path } from '../../schemas/registry-path.ts'
+import type { Attempt, SubscriptionView } from '../../services/bus/push/schemas.ts'
+import { isConfirmed } from '../confirm.ts'
+import { type BusClient, BusRefusal, connectBus, withBusOptions } from '../connect/bus-client.ts'
+import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { InputError, UsageError } from '../failure.ts'
+import { printResult } from '../output/results.ts'
+import { recordsText } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+import {
+  type RangeOptions,
+  rangeOf,
+  type SpecOptions,
+  specOf,
+  withRangeOptions,
+  withSpecOptions,
+} from './subscription/options.ts'
+import { attemptLines, isDelivered, subscriptionLines, subscriptionTable } from './subscription/views.ts'
+
+/** One run of a command on a subscription. */
+interface Run<Options = unknown> {
+  readonly name: string
+  readonly options: ClusterOptions & Options
+  readonly terminal: Terminal
+  /** Sends a request to the subscription, or to a path below it. */
+  send<Result = SubscriptionView>(method: string, below?: string, body?: object): Promise<Result>
+  print(result: unknown, ...lines: string[]): Promise<void>
+}
+
+const examples = `
+Subscriptions need the event bus: start the broker with --dev or with loggerhead.events.listeners.
+
+Examples:
+  loggerhead subscription create billing --topic orders --sink https://billing.example/hook
+  loggerhead subscription create large --topic orders --sink https://a.example --filter '{"cel":"data.total > 99"}'
+  loggerhead subscription describe billing          show its backlog, and why it waits
+  loggerhead subscription replay billing --from -2h
+  loggerhead subscription redrive billing           send the dead letters again`
+
+export function register(program: Command, terminal: Terminal): void {
+  const parent = program
+    .command('subscription')
+    .description('push the events of topics to URLs, with retries and dead letters')
+    .addHelpText('after', examples)
+  const add = <Options>(
+    verb: string,
+    description: string,
+    act: (run: Run<Options>) => Promise<void>,
+    withOptions = (command: Command) => command,
+  ) => {
+    const command = parent.command(verb).description(description).argument('<subscription>', 'its name')
+    withBusOptions(withOptions(command)).action(async (name: string, options: Run<Options>['options']) => {
+      if (name === '') throw new UsageError('the name of a subscription must not be empty')
+      const bus = await connectBus(options, terminal)
+      const send: Run['send'] = (method, below = '', body) =>
+        bus.send(method, path`/subscriptions/${name}/${below}`, body)
+      const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
+      await act({ name, options, terminal, send, print })
+    })
+  }
+  add('create', 'create a subscription, and print the secret of its signatures', create, command =>
+    withSpecOptions(command).option('--replace', 'replace its options if it exists; it keeps its position'),
+  )
+  withBusOptions(parent.command('list').description('list the subscriptions with their backlogs')).action(
+    async (options: ClusterOptions) => list(await connectBus(options, terminal), terminal, options),
+  )
+  add('describe', 'show its options and its state, and why it waits', describe)
+  add('attempts', 'show its last attempts, with the responses of the sink', showAttempts)
+  add('test', 'send a test event; exit with 1 unless the sink takes it', test)
+  add('pause', 'stop delivering; the events wait in their topics', control('pause', 'is paused'))
+  add('resume', 'deliver again', control('resume', 'is resumed'))
+  add('retry', 'make the waiting retries due now', control('retry', 'retries now'))
+  add('replay', 'send a range of events again', startJob('replay'), withJobOptions)
+  add('redrive', 'send its dead letters again', startJob('redrive'), withJobOptions)
+  add('rotate', 'print a new secret; the old one signs too for a day', rotate)
+  add('delete', 'delete it with its waiting retries; on a terminal, ask first', remove, command =>
+    command.option('--yes', 'do not ask'),
+  )
+}
+
+function withJobOptions(command: Command): Command {
+  const cancel = new Option('--cancel', 'stop the replay or redrive that runs')
+  return withRangeOptions(command).addOption(cancel.conflicts(['from', 'to', 'topic', 'partition']))
+}
+
+async function create(run: Run<SpecOptions & { replace?: boolean }>): Promise<void> {
+  const { name, options, terminal, send, print } = run
+  const spec = specOf(options)
+  if (!options.replace && (await send('GET').catch(unlessMissing)))
+    throw new InputError(`the subscription ${name} exists already: --replace replaces its options`)
+  const created = await send('PUT', '', spec)
+  if (created.secret === undefined) return print(created, `subscription ${name} is replaced`)
+  terminal.note(
+    `subscription ${name} is created. Its sink checks signatures with this secret, which is shown only once:`,
+  )
+  await print(created, created.secret)
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (!(error instanceof BusRefusal) || error.status !== 404) throw error
+}
+
+async function list(bus: BusClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+  const { subscriptions } = await bus.send<{ subscriptions: SubscriptionView[] }>('GET', '/subscriptions')
+  await printResult(terminal, options, subscriptions, () => subscriptionTable(subscriptions))
+}
+
+async function describe({ send, print }: Run): Promise<void> {
+  const subscription = await send('GET')
+  await print(subscription, ...subscriptionLines(subscription))
+}
+
+async function showAttempts({ send, print }: Run): Promise<void> {
+  const { attempts } = await send<{ attempts: Attempt[] }>('GET', 'attempts')
+  await print(attempts, ...attemptLines(attempts))
+}
+
+async function test({ terminal, send, print }: Run): Promise<void> {
+  const attempt = await send<Attempt>('POST', 'test')
+  await print(attempt, ...attemptLines([attempt], { isTest: true }))
+  if (!isDelivered(attempt)) terminal.exit(1)
+}
+
+function control(action: string, done: string) {
+  return async ({ name, send, print }: Run) =>
+    print(await send('POST', action), `subscription ${name} ${done}`)
+}
+
+function startJob(kind: 'replay' | 'redrive') {
+  return async ({ name, options, send, print }: Run<RangeOptions & { cancel?: boolean }>) => {
+    if (options.cancel)
+      return print(await send('DELETE', 'job'), `subscription ${name} has stopped its replay or redrive`)
+    // A forgotten option must not send a whole topic to the sink.
+    if (kind === 'replay' && options.from === undefined)
+      throw new UsageError('say where the replay begins with --from: a time, an offset, or earliest')
+    const started = await send('POST', kind, rangeOf(options))
+    const total = recordsText(started.status.job?.total ?? 0)
+    await print(started, `subscription ${name} has begun a ${kind} of ${total}; describe shows its progress`)
+  }
+}
+
+async function rotate({ terminal, send, print }: Run): Promise<void> {
+  const rotated = await send<{ secret: string }>('POST', 'secret')
+  terminal.note('the old secret signs too for a day. The new one is shown only once:')
+  await print(rotated, rotated.secret)
+}
+
+async function remove({ name, options, terminal, send, print }: Run<{ yes?: boolean }>): Promise<void> {
+  if (terminal.isTyped && !options.yes) {
+    const { backlog, retries } = (await send('GET')).status
+    const loss = `${name} has yet to deliver ${recordsText(backlog + retries)}, and its secret cannot be restored`
+    if (!(await isConfirmed(terminal, options, [loss], 'Delete the subscription?'))) return
+  }
+  await send('DELETE')
+  await print({ name }, `subscription ${name} is deleted`)
+}
