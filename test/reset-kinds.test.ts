@@ -68,6 +68,7 @@ async function openScene(): Promise<Scene> {
       host: '127.0.0.1',
       kvPort: 0,
       schemaRegistry: true,
+      events: true,
       users: { admin: 'secret' },
       topics: ['orders', 'payments', 'doomed', 'guestbook'],
       config: {

@@ -4,6 +4,7 @@
  */
 
 import type { NewRecord } from '../protocol/new-record.ts'
+import type { SubscriptionOptions, SubscriptionStatus } from '../services/bus-access.ts'
 import { expireLocks, expireMember, findGroup, type GroupView, viewGroups } from './groups.ts'
 import { type KeyValues, LiveKeyValues } from './kv/key-values.ts'
 import type { Nodes } from './nodes.ts'
@@ -18,6 +19,7 @@ import {
   readRecords,
   type TopicRecord,
 } from './records.ts'
+import { findSubscription, retryNow, subscribe } from './subscriptions.ts'
 import {
   createTopics,
   deleteTopic,
@@ -118,6 +120,40 @@ export interface Contents extends Waits {
    * ```
    */
   expireLocks(group: string): Promise<void>
+
+  /**
+   * Lets the broker push the events of topics to a URL, and returns the secret of its signatures. This needs
+   * no open port. If the subscription exists, it gets these options and a further secret.
+   *
+   * @example
+   * ```ts
+   * await broker.createTopic('orders')
+   * const sink = 'http://localhost:3000/hook'
+   * const { secret } = await broker.subscribe('billing', { topics: ['orders'], sink })
+   * await broker.produce('orders', { value: { total: 5 } }) // the sink gets a POST
+   * ```
+   */
+  subscribe(name: string, options: SubscriptionOptions): Promise<{ secret: string }>
+  /**
+   * Returns the state and the counters of a subscription, or undefined if it does not exist.
+   *
+   * @example
+   * ```ts
+   * const billing = await broker.subscription('billing')
+   * billing?.retries // 1, after the sink has responded with status 500
+   * ```
+   */
+  subscription(name: string): Promise<SubscriptionStatus | undefined>
+  /**
+   * Makes the retries that wait in a subscription due now, so that a test need not wait for the back-off. It
+   * does not wait for their attempts. Throws if there is no such subscription.
+   *
+   * @example
+   * ```ts
+   * await broker.retryNow('billing') // the sink gets the failed event again
+   * ```
+   */
+  retryNow(name: string): Promise<void>
 }
 
 /** The contents of the brokers that run now. */
@@ -197,5 +233,17 @@ export class LiveContents implements Contents {
 
   expireLocks(group: string): Promise<void> {
     return expireLocks(this.nodes, group)
+  }
+
+  subscribe(name: string, options: SubscriptionOptions): Promise<{ secret: string }> {
+    return subscribe(this.nodes, name, options)
+  }
+
+  subscription(name: string): Promise<SubscriptionStatus | undefined> {
+    return findSubscription(this.nodes, name)
+  }
+
+  retryNow(name: string): Promise<void> {
+    return retryNow(this.nodes, name)
   }
 }

@@ -1,12 +1,17 @@
 /** Tests the event bus of embedded brokers and clusters, and its helpers. */
-import { expect, test } from 'vitest'
+import { expect, expectTypeOf, test } from 'vitest'
+import { openLiveSink } from '../../test/support/live-sink.ts'
 import { createBroker, createCluster } from '../index.ts'
+import type { DescribedMirror } from '../services/bus/mirror/definition.ts'
+import type { Attempt, SpecInput, Status, SubscriptionView } from '../services/bus/push/schemas.ts'
+import { signatureOf } from '../services/bus/push/signature.ts'
+import type * as access from '../services/bus-access.ts'
 
-const textOf = async (url: string) => (await fetch(`${url}/events/v1/nothing`)).text()
+const statusOf = async (url: string) => (await fetch(`${url}/events/v1/subscriptions`)).status
 
 test('a broker serves the event bus at eventsUrl', async () => {
   await using broker = await createBroker({ events: true })
-  expect(await textOf(broker.eventsUrl)).toContain('there is no such route')
+  expect(await statusOf(broker.eventsUrl)).toBe(200)
   expect(broker.env.LOGGERHEAD_EVENTS_URL).toBe(broker.eventsUrl)
 })
 
@@ -16,13 +21,68 @@ test('without the option, the port is closed even in development mode', async ()
   expect(broker.env).not.toHaveProperty('LOGGERHEAD_EVENTS_URL')
 })
 
-test('a broker of a cluster keeps the port of its bus when it starts again', {
+test('the types for the helpers and the console agree with the schemas of the bus', () => {
+  expectTypeOf<access.SubscriptionStatus>().toEqualTypeOf<Status>()
+  expectTypeOf<keyof access.SubscriptionOptions>().toEqualTypeOf<keyof SpecInput>()
+  expectTypeOf<SpecInput>().toExtend<access.SubscriptionOptions>()
+  expectTypeOf<SubscriptionView>().toExtend<access.DescribedSubscription>()
+  expectTypeOf<Attempt>().toExtend<access.DescribedAttempt>()
+  expectTypeOf<DescribedMirror>().toExtend<access.ListedMirror>()
+})
+
+test('a test subscribes without a port or a login, and need not wait for a retry', async () => {
+  await using broker = await createBroker({ topics: ['orders'], users: { app: 'secret' } })
+  const sink = await openLiveSink(500)
+  const options = { topics: ['orders'], sink: sink.url, format: 'raw' as const, retry: ['1h'] }
+  const { secret } = await broker.subscribe('billing', options)
+  await broker.produce('orders', { value: 'tea' })
+  await expect.poll(() => broker.subscription('billing'), { interval: 5 }).toMatchObject({ retries: 1 })
+  sink.status = 200
+  await broker.retryNow('billing')
+  await expect.poll(() => broker.subscription('billing'), { interval: 5 }).toMatchObject({ delivered: 1 })
+  const { headers, body } = sink.requests[1]!
+  expect(body).toBe('tea')
+  expect(headers['webhook-signature']).toBe(
+    signatureOf(
+      [secret],
+      String(headers['webhook-id']),
+      Number(headers['webhook-timestamp']),
+      Buffer.from(body),
+    ),
+  )
+  expect((await broker.subscribe('billing', options)).secret).toMatch(/^whsec_/)
+
+  await broker.reset()
+  expect(await broker.subscription('billing')).toBeUndefined()
+  await broker.subscribe('billing', options)
+  await broker.produce('orders', { value: 'milk' })
+  await expect
+    .poll(() => sink.requests.map(({ body }) => body), { interval: 5 })
+    .toEqual(['tea', 'tea', 'milk'])
+})
+
+test('the helpers name what is wrong', async () => {
+  await using broker = await createBroker({ topics: ['orders'] })
+  const options = { topics: ['orders'], sink: 'http://localhost:9/hook', timeout: '1 minute' }
+  await expect(broker.subscribe('billing', options)).rejects.toThrow(/^timeout: a duration/)
+  await expect(broker.subscription('')).rejects.toThrow(TypeError)
+  await expect(broker.retryNow('billing')).rejects.toThrow('no subscription billing')
+})
+
+test('a cluster in a thread keeps its ports and its subscriptions when brokers die', {
   tags: ['system'],
 }, async () => {
-  await using cluster = await createCluster({ events: true, thread: true })
-  const first = cluster.eventsUrl
-  await cluster.kill(1)
-  expect(cluster.eventsUrl).toBe(cluster.node(2).eventsUrl)
-  await cluster.start(1)
-  expect(await textOf(first)).toContain('there is no such route')
+  await using cluster = await createCluster({ events: true, thread: true, topics: ['orders'] })
+  const sink = await openLiveSink()
+  await cluster.subscribe('billing', { topics: ['orders'], sink: sink.url })
+  const { broker } = (await cluster.subscription('billing'))!
+  const url = cluster.node(broker).eventsUrl
+  await cluster.kill(broker)
+  expect(cluster.eventsUrl).not.toBe(url)
+  await cluster.produce('orders', { value: 'tea' })
+  await expect.poll(() => sink.requests.length, { timeout: 10_000 }).toBeGreaterThan(0)
+  await cluster.start(broker)
+  expect(await statusOf(url)).toBe(200)
+  await cluster.reset()
+  expect(await cluster.subscription('billing')).toBeUndefined()
 })

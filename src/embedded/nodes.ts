@@ -93,7 +93,7 @@ export class Nodes {
   /** Calls `run` with the broker that decides changes of topics, settings and quotas. */
   onController<T>(run: (context: BrokerContext) => Promise<T>): Promise<T> {
     return this.retrying(() => {
-      const node = this.#running().find(({ context }) => context.cluster.isController)
+      const node = this.controllerNode
       if (node) return node.whileRunning(run(node.context))
       if (this.isCluster) throw new KafkaError('NOT_CONTROLLER', 'too few brokers run to elect a controller')
       return run(this.newest)
@@ -156,6 +156,10 @@ export class Nodes {
       }
       await pause(this.clock, RETRY_MS, 'embedded-retry')
     }
+  }
+
+  get controllerNode(): Node | undefined {
+    return this.#running().find(({ context }) => context.cluster.isController)
   }
 
   get newestNode(): Node {

@@ -272,6 +272,22 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       return alike(finds('subjects/orders-value/versions/1'), finds('config/orders-value'))
     },
   },
+  'push subscriptions, with their retries, and mirrors': {
+    sources: ['service bus'],
+    async create(scene) {
+      await scene.broker.createTopic('quiet')
+      await scene.broker.subscribe('billing', { topics: ['quiet'], sink: 'http://127.0.0.1:9/hook' })
+      await askBus(scene, 'PUT', 'events/v1/mirrors/services', { prefix: 'services/', topic: 'instances' })
+      const finds = (path: string) => async () => (await askBus(scene, 'GET', `events/v1/${path}`)).ok
+      return alike(finds('subscriptions/billing'), finds('mirrors/services'))
+    },
+  },
+  'consumer instances of the REST Proxy': {
+    async create(scene) {
+      await askBus(scene, 'POST', 'consumers/readers', { name: 'one' })
+      return async () => (await askBus(scene, 'GET', 'consumers/readers/instances/one/subscription')).ok
+    },
+  },
   'topics and memory of services': {
     async create({ serviceAddress, headers }) {
       await fetch(`${serviceAddress}/entries`, { method: 'POST', headers, body: 'hello' })
@@ -347,6 +363,12 @@ function askRegistry({ broker, headers }: Scene, method: string, path: string, r
     headers: { ...headers, 'content-type': 'application/json' },
     body,
   })
+}
+
+function askBus({ broker, headers }: Scene, method: string, path: string, request?: object) {
+  const type = path.startsWith('events/') ? 'application/json' : 'application/vnd.kafka.v2+json'
+  const body = request ? JSON.stringify(request) : null
+  return fetch(`${broker.eventsUrl}/${path}`, { method, headers: { ...headers, 'content-type': type }, body })
 }
 
 /** Sends a request to the JSON gateway of the key-value store, which leaves out empty lists. */

@@ -61,6 +61,9 @@ const CONTENTS: Members<Contents> = {
   group: ['async'],
   expireMember: ['async'],
   expireLocks: ['async'],
+  subscribe: ['async'],
+  subscription: ['async'],
+  retryNow: ['async'],
 }
 
 export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member>>>> = {
