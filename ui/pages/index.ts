@@ -35,6 +35,15 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     load: () => import('./groups/list.tsx'),
   },
   group: { under: 'groups', identity: ['name'], load: () => import('./groups/group.tsx') },
+  subscriptions: {
+    menu: { section: 'Data', title: 'Subscriptions', icon: 'subscriptions' },
+    load: () => import('./subscriptions/list.tsx'),
+  },
+  subscription: {
+    under: 'subscriptions',
+    identity: ['name'],
+    load: () => import('./subscriptions/subscription.tsx'),
+  },
   schemas: {
     menu: { section: 'Data', title: 'Schemas', icon: 'schemas' },
     load: () => import('./schemas/subjects.tsx'),

@@ -13,7 +13,7 @@ const routes: [string, Route][] = Object.entries(ROUTES)
 const namesWhere = (isWanted: (route: Route, name: string) => unknown) =>
   routes.filter(([name, route]) => isWanted(route, name)).map(([name]) => name)
 
-/** The name of a topic, a group, a subject, a key and a user, and a part of their contents. */
+/** The name of a topic, a group, a subject, a subscription, a key and a user, and their contents. */
 const SECRET = 'hidden'
 
 /** The routes that answer a user without any right. They show only what Kafka would show that user. */
@@ -21,6 +21,7 @@ const FOR_ALL_USERS: readonly string[] = [
   'GET /decision',
   'GET /faults',
   'GET /groups',
+  'GET /mirrors',
   'GET /overview',
   'GET /rebalances',
   'GET /record/producer',
@@ -29,6 +30,7 @@ const FOR_ALL_USERS: readonly string[] = [
   'GET /session',
   'GET /store',
   'GET /subjects',
+  'GET /subscriptions',
   'GET /topics',
   'GET /transactions',
   'POST /live',
@@ -75,7 +77,11 @@ const outages = { list: async () => [], request: () => expect.unreachable('a bro
 const supervised = { ...webConsole, load: async () => ({ open: (host: Host) => open({ ...host, outages }) }) }
 
 function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
-  const ofAllRoutes = { 'loggerhead.dev': true, 'loggerhead.schemas.listeners': 'http://broker-1:8081' }
+  const ofAllRoutes = {
+    'loggerhead.dev': true,
+    'loggerhead.schemas.listeners': 'http://broker-1:8081',
+    'loggerhead.events.listeners': 'http://broker-1:8082',
+  }
   return ConsoleScene.play(story, {
     users: { nobody: [], newcomer: [], [SECRET]: ['READ TOPIC hidden'] },
     services: SERVICES.map(one => (one === webConsole ? supervised : one)),
@@ -89,6 +95,7 @@ async function addSecrets(scene: ConsoleScene): Promise<void> {
   await scene.produce(SECRET, [SECRET])
   await commitOffsets(client, SECRET, [{ topic: SECRET, partition: 0, offset: 1 }])
   await scene.call('POST /subject/versions', { subject: SECRET, schemaType: 'AVRO', schema: '"string"' })
+  await scene.call('POST /subscriptions', { name: SECRET, topics: [SECRET], sink: 'http://93.184.216.34/' })
   await scene.call('PUT /key', { key: SECRET, value: SECRET, revision: 0 })
 }
 

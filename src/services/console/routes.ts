@@ -19,6 +19,7 @@ import { raftRoutes } from './replicas/raft.ts'
 import { storageRoutes } from './replicas/storage.ts'
 import { schemaRoutes } from './schemas.ts'
 import { sessionRoutes } from './sessions.ts'
+import { subscriptionRoutes } from './subscriptions.ts'
 import { rebalanceRoutes } from './why/rebalances.ts'
 import { recordWayRoutes } from './why/record.ts'
 
@@ -45,4 +46,5 @@ export const ROUTES = {
   ...schemaRoutes,
   ...sessionRoutes,
   ...storeRoutes,
+  ...subscriptionRoutes,
 }

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest'
+import { BusScene } from '../../../test/support/bus-scene.ts'
+import { ConsoleScene } from '../../../test/support/console-scene.ts'
+
+const billing = { name: 'billing', topics: ['orders'], sink: 'http://93.184.216.34/hook' }
+
+test('a subscription runs as its creator, who sees its secret only once and cannot replace it by mistake', () =>
+  BusScene.play(
+    async ({ console }) => {
+      await console.createTopic('orders')
+      const ann = console.as('ann')
+      expect((await ann.call('POST /subscriptions', billing)).secret).toMatch(/^whsec_/)
+      await expect(ann.call('POST /subscriptions', billing)).rejects.toThrow('exists already')
+      const { name } = billing
+      const later = [
+        await ann.call('GET /subscription', { name }),
+        await ann.call('GET /subscriptions', {}),
+        await ann.call('POST /subscription/action', { name, action: 'pause' }),
+      ]
+      expect(later).toMatchObject([{ user: 'ann' }, { total: 1 }, { status: { state: 'paused' } }])
+      expect(JSON.stringify(later)).not.toContain('whsec_')
+    },
+    { users: { ann: ['READ TOPIC orders', 'READ GROUP push.billing', 'ALL TOPIC dlq.billing'] } },
+  ))
+
+test('the console is no way into a bus that is off', () =>
+  ConsoleScene.play(async scene => {
+    await scene.createTopic('orders')
+    await expect(scene.call('POST /subscriptions', billing)).rejects.toThrow(
+      'loggerhead.events.listeners is empty',
+    )
+  }))

@@ -1,0 +1,99 @@
+/**
+ * The routes for subscriptions and mirrors. Each calls the event bus as the caller, so the bus checks all
+ * rights, fields and limits. Only the response that creates a subscription has its secret.
+ */
+import * as v from 'valibot'
+import { HttpError } from '../../base/http.ts'
+import { path } from '../../schemas/registry-path.ts'
+import { refusal } from '../api/failure.ts'
+import type { DescribedAttempt, DescribedSubscription, ListedMirror } from '../bus-access.ts'
+import { LISTING, pageOf } from './listing.ts'
+import { type Call, route } from './route.ts'
+
+const name = v.pipe(v.string(), v.nonEmpty())
+const NAMED = { input: v.strictObject({ name }), right: 'delegated' } as const
+
+export const subscriptionRoutes = {
+  'GET /subscriptions': route({
+    summary: 'Lists the subscriptions that the caller may see, with their states.',
+    input: v.strictObject(LISTING),
+    right: 'delegated',
+    async serve(listing, call) {
+      const all = await ask<{ subscriptions: DescribedSubscription[] }>(call, 'GET', '/subscriptions')
+      return pageOf(all.subscriptions, listing, one => one.name)
+    },
+  }),
+
+  'GET /mirrors': route({
+    summary: 'Lists the mirrors that the caller may see.',
+    input: v.strictObject(LISTING),
+    right: 'delegated',
+    async serve(listing, call) {
+      const { mirrors } = await ask<{ mirrors: ListedMirror[] }>(call, 'GET', '/mirrors')
+      return pageOf(mirrors, listing, one => one.name)
+    },
+  }),
+
+  'GET /subscription': route({
+    summary: 'Describes a subscription.',
+    ...NAMED,
+    serve: ({ name }, call) => ask<DescribedSubscription>(call, 'GET', path`/subscriptions/${name}`),
+  }),
+
+  'GET /subscription/attempts': route({
+    summary: 'Returns the last attempts of a subscription, the newest first.',
+    ...NAMED,
+    serve: ({ name }, call) =>
+      ask<{ attempts: DescribedAttempt[] }>(call, 'GET', path`/subscriptions/${name}/attempts`),
+  }),
+
+  'POST /subscriptions': route({
+    summary: 'Creates a subscription, and returns its secret. Unlike the bus, it replaces none.',
+    input: v.strictObject({
+      name,
+      topics: v.array(v.string()),
+      sink: v.string(),
+      filters: v.optional(v.unknown()),
+      from: v.optional(v.string()),
+      format: v.optional(v.string()),
+      ordering: v.optional(v.string()),
+    }),
+    right: 'delegated',
+    async serve({ name, ...spec }, call) {
+      const place = path`/subscriptions/${name}`
+      if (await ask<object>(call, 'GET', place).catch(unlessMissing))
+        throw refusal(409, 'SUBSCRIPTION_EXISTS', `the subscription ${name} exists already`)
+      const { secret } = await ask<DescribedSubscription>(call, 'PUT', place, spec)
+      return { secret }
+    },
+  }),
+
+  'POST /subscription/action': route({
+    summary: 'Pauses or resumes a subscription, makes its retries due, or sends its dead letters again.',
+    input: v.strictObject({ name, action: v.picklist(['pause', 'resume', 'retry', 'redrive']) }),
+    right: 'delegated',
+    serve: ({ name, action }, call) =>
+      ask<DescribedSubscription>(call, 'POST', path`/subscriptions/${name}/${action}`),
+  }),
+
+  'POST /subscription/test': route({
+    summary: 'Sends a test event to the sink, and returns the attempt.',
+    ...NAMED,
+    serve: ({ name }, call) => ask<DescribedAttempt>(call, 'POST', path`/subscriptions/${name}/test`),
+  }),
+
+  'DELETE /subscription': route({
+    summary: 'Deletes a subscription with its waiting retries. Its dead letters stay.',
+    ...NAMED,
+    serve: ({ name }, call) => ask(call, 'DELETE', path`/subscriptions/${name}`),
+  }),
+}
+
+async function ask<Result = void>(call: Call, method: string, path: string, body?: object): Promise<Result> {
+  const bus = await call.host.events(call.principal, call.signal)
+  return bus.request(method, path, body)
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (!(error instanceof HttpError) || error.response.status !== 404) throw error
+}

@@ -1,0 +1,236 @@
+/** One subscription: why it waits, its last attempts, its dead letters, and its options. */
+import { change, type Output } from '../../data/api.ts'
+import { useLive } from '../../data/hooks.ts'
+import { href, navigate, useView } from '../../data/view.ts'
+import { formatCount, formatDuration, formatTime, plural } from '../../parts/format.ts'
+import { ChangeButton, DialogButton, toast } from '../../parts/forms.tsx'
+import { Badge, Card, Empty, Facts, Loaded, Meter, Notice, Page, Stats, Tabs } from '../../parts/layout.tsx'
+import { type Column, Table } from '../../parts/table.tsx'
+import { FromBus, STATES, type Subscription } from './state.tsx'
+
+type Attempt = Output<'POST /subscription/test'>
+
+const isDelivered = ({ status }: Attempt) => status >= 200 && status < 300
+
+export default function SubscriptionPage() {
+  const { name = '' } = useView().parameters
+  const query = useLive('GET /subscription', { name }, 1_000)
+  const parent = { title: 'Subscriptions', href: href('subscriptions') }
+  return (
+    <Page title={name.slice(0, 200)} parent={parent} actions={query.data && <Actions {...query.data} />}>
+      <FromBus query={query}>
+        {subscription => (
+          <>
+            <Troubles {...subscription} />
+            <Figures {...subscription} />
+            <Tabs
+              tabs={{
+                attempts: { title: 'Attempts', show: () => <Attempts {...subscription} /> },
+                options: { title: 'Options', show: () => <Options {...subscription} /> },
+              }}
+            />
+          </>
+        )}
+      </FromBus>
+    </Page>
+  )
+}
+
+function Actions({ name, deadLetterTopic, status }: Subscription) {
+  const isPaused = status.state === 'paused'
+  const test = async () => {
+    const attempt = await change('POST /subscription/test', { name })
+    if (attempt.status === 0) throw new Error(`The sink has not responded: ${attempt.response}`)
+    toast(`The sink has responded with status ${attempt.status}.`, isDelivered(attempt) ? 'good' : 'bad')
+  }
+  return (
+    <>
+      <ChangeButton label="Send test event" icon="subscriptions" onClick={test} />
+      <ChangeButton
+        label={isPaused ? 'Resume' : 'Pause'}
+        icon={isPaused ? 'play' : 'pause'}
+        onClick={() => change('POST /subscription/action', { name, action: isPaused ? 'resume' : 'pause' })}
+      />
+      {deadLetterTopic && status.deadLetters > 0 && (
+        <DialogButton
+          label="Redrive"
+          icon="rebalances"
+          title="Send the dead letters again"
+          submit="Send again"
+          onSubmit={() => change('POST /subscription/action', { name, action: 'redrive' })}
+        >
+          <p class="muted">
+            The sink gets the letters in {deadLetterTopic} that no earlier redrive has sent. Other readers of
+            the topics do not see them again.
+          </p>
+        </DialogButton>
+      )}
+      <DialogButton
+        label="Delete"
+        name="Delete subscription"
+        icon="trash"
+        title="Delete the subscription"
+        submit="Delete"
+        confirm={name}
+        onSubmit={async () => {
+          await change('DELETE /subscription', { name })
+          toast('The subscription is deleted.')
+          navigate('subscriptions')
+        }}
+      >
+        <p class="muted">This deletes its position, its retries and its secret. Its dead letters stay.</p>
+      </DialogButton>
+    </>
+  )
+}
+
+/** Says why events wait or were not delivered, and how far a replay or a redrive has come. */
+function Troubles({ status: { state, reason, job, lost, dropped, filterErrors } }: Subscription) {
+  const done = job ? job.total - job.remaining : 0
+  return (
+    <>
+      {reason && (
+        <Notice tone={state === 'paused' ? 'accent' : 'warn'}>
+          <p class="sentence">{reason}</p>
+        </Notice>
+      )}
+      {lost > 0 && (
+        <Notice tone="bad">
+          The sink has missed {plural(lost, 'record')}, which the topic had deleted before their turn.
+        </Notice>
+      )}
+      {dropped > 0 && <Notice tone="warn">Dropped without a dead letter: {plural(dropped, 'event')}.</Notice>}
+      {filterErrors > 0 && (
+        <Notice tone="warn">Skipped because a filter has failed: {plural(filterErrors, 'event')}.</Notice>
+      )}
+      {job && job.remaining > 0 && (
+        <Notice tone="accent">
+          <span class="row">
+            A {job.kind} has passed {formatCount(done)} of {plural(job.total, 'record')}.
+            <Meter value={done} max={job.total} />
+          </span>
+        </Notice>
+      )}
+    </>
+  )
+}
+
+function Figures({ deadLetterTopic: topic, status }: Subscription) {
+  const { text, tone } = STATES[status.state]
+  const { backlog, retries, deadLetters } = status
+  return (
+    <Stats
+      items={[
+        { label: 'State', value: text, tone, note: `on broker ${status.broker}` },
+        {
+          label: 'Waiting',
+          value: formatCount(backlog + retries),
+          note: retries > 0 ? `${formatCount(retries)} for another attempt` : 'events in the backlog',
+        },
+        {
+          label: 'Oldest',
+          value: formatDuration(status.oldestEventAgeMs),
+          note: 'age of the oldest that waits',
+        },
+        {
+          label: 'Delivered',
+          value: formatCount(status.delivered),
+          note: plural(status.failedAttempts, 'failed attempt'),
+        },
+        {
+          label: 'Dead letters',
+          value: formatCount(deadLetters),
+          tone: deadLetters > 0 ? 'warn' : undefined,
+          note:
+            topic && deadLetters > 0 ? <a href={href('records', { topic })}>Read them</a> : 'events given up',
+        },
+      ]}
+    />
+  )
+}
+
+const ATTEMPT_COLUMNS: Column<Attempt>[] = [
+  { title: 'Time', cell: ({ time }) => formatTime(Date.parse(time)) },
+  {
+    title: 'Status',
+    cell: row => <Badge tone={isDelivered(row) ? 'good' : 'bad'}>{row.status || 'No response'}</Badge>,
+  },
+  {
+    title: 'Event',
+    cell: ({ topic, partition, offset }) =>
+      offset < 0 ? (
+        <span class="muted">test</span>
+      ) : (
+        <a
+          href={href('records', { topic, partition, from: offset })}
+        >{`${topic}-${partition} @ ${offset}`}</a>
+      ),
+  },
+  { title: 'Attempt', kind: 'number', isMinor: true, cell: row => row.attempt },
+  { title: 'Took', kind: 'number', isMinor: true, cell: row => formatDuration(row.durationMs) },
+  {
+    title: 'Response',
+    kind: 'wide',
+    cell: ({ response }) => <span class="mono muted">{response.slice(0, 200)}</span>,
+  },
+]
+
+function Attempts({ name, status: { state, retries } }: Subscription) {
+  const query = useLive('GET /subscription/attempts', { name })
+  const retry = () => change('POST /subscription/action', { name, action: 'retry' })
+  const empty = (
+    <Empty icon="clock" title="No recent attempts">
+      Each request to the sink appears here with its response. A test event shows whether the sink is ready.
+    </Empty>
+  )
+  return (
+    <Card
+      title="The last attempts"
+      actions={
+        state !== 'paused' && retries > 0 && <ChangeButton label="Retry now" icon="clock" onClick={retry} />
+      }
+    >
+      <Loaded query={query}>
+        {({ attempts: rows }) => (
+          <Table
+            label="Attempts"
+            {...{ rows, empty }}
+            columns={ATTEMPT_COLUMNS}
+            keyOf={row => `${row.id} ${row.attempt} ${row.time}`}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+function Options(subscription: Subscription) {
+  const { name, topics, sink, filters = [], retry = [], rate, headerNames, user } = subscription
+  const links = topics.map(name => (
+    <a key={name} href={href('topic', { name })}>
+      {name}
+    </a>
+  ))
+  return (
+    <Card>
+      <Facts
+        items={{
+          Topics: <span class="row">{links}</span>,
+          Sink: <code>{sink}</code>,
+          Filters: filters.length > 0 ? <code>{JSON.stringify(filters)}</code> : 'none',
+          Format: subscription.format,
+          Order: subscription.ordering === 'partition' ? 'that of each partition' : 'any',
+          'Retries after': retry.join(', ') || 'none',
+          Timeout: subscription.timeout,
+          Requests: `at most ${subscription.concurrency} at the same time${rate ? `, and ${rate} in a second` : ''}`,
+          Headers: headerNames.length > 0 && headerNames.join(', '),
+          'Dead letters': subscription.deadLetterTopic ?? 'dropped',
+          'Runs as': user,
+        }}
+      />
+      <p class="muted">
+        To change them, use <code>loggerhead subscription create {name} --replace</code> with all options.
+      </p>
+    </Card>
+  )
+}
