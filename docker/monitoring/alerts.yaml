@@ -127,6 +127,21 @@ groups:
           summary: The share group {{ $labels.consumergroup }} keeps {{ $value }} records whose dead letters cannot be written.
           description: The log event dead-letter-failed says why. The queue stops when such records fill its window.
 
+      - alert: SubscriptionStuck
+        expr: max by (job, subscription) (loggerhead_push_state{state!~"active|paused"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The subscription {{ $labels.subscription }} has been held up for 15 minutes.
+          description: Usually its sink is down, and loggerhead subscription describe says why. Its events wait only as long as their topic keeps them.
+
+      - alert: SubscriptionLosesRecords
+        expr: sum by (job, subscription) (increase(loggerhead_push_lost_records_total[10m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Records were deleted before the subscription {{ $labels.subscription }} had delivered them.
+          description: Repair its sink, raise its concurrency, or raise the retention of its topics.
+
       - alert: SchemasNotWritable
         expr: min by (job) (loggerhead_schemas_writable) == 0
         for: 5m
