@@ -66,9 +66,13 @@ export function bytesOf(
   if (format === 'json') return Buffer.from(printJson(json))
   const text = textOf(json, field)!
   if (format === 'string') return Buffer.from(text)
+  const bytes = Buffer.from(text, 'base64')
+  // Node skips what is not base64. Encoding again finds that far sooner than the pattern, which is only
+  // needed for a text without padding.
+  if (bytes.toString('base64') === text) return bytes
   const unpadded = text.length - (text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0)
   if (!BASE64.test(text) || unpadded % 4 === 1) throw invalid(field, 'in base64')
-  return Buffer.from(text, 'base64')
+  return bytes
 }
 
 export function invalid(field: string, expected: string) {
