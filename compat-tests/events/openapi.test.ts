@@ -25,9 +25,16 @@ test.skipIf(pythonMissing)(
     const python = await pythonWith(join(folder, 'requirements.txt'))
     const cwd = await mkdtemp(join(tmpdir(), 'loggerhead-schemathesis-'))
     onTestFinished(() => rm(cwd, { recursive: true, force: true }))
-    const bus = await startBus(1, { settings: { 'auto.create.topics.enable': 'false' } })
+    const settings = { 'auto.create.topics.enable': 'false', 'loggerhead.push.allowed.networks': '127.0.0.1' }
+    const bus = await startBus(1, { settings })
     onTestFinished(() => bus.remove())
     await createTopic(connectClient(bus.brokers[0]!.bootstrap), 'orders', 3)
+    const created = await fetch(`${bus.urls[0]}/events/v1/subscriptions/billing`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ topics: ['orders'], sink: 'http://127.0.0.1:9/' }),
+    })
+    expect(created.status).toBe(201)
     const command = [
       '-m',
       'schemathesis.cli',
