@@ -99,7 +99,7 @@ async function run({ language, program }: Guide, folder: string): Promise<string
 }
 
 /**
- * Returns the first of twelve free ports in a row, because the ports of three brokers count up. The brokers
- * reach each other on ports that are 10,000 higher.
+ * Returns the first of ten free ports in a row, because the ports of three brokers count up. Further
+ * registries add 100 to the last one. The brokers reach each other on ports that are 10,000 higher.
  */
-const freePortsOfCluster = () => freePorts([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 10_000, 10_001, 10_002])
+const freePortsOfCluster = () => freePorts([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 109, 209, 10_000, 10_001, 10_002])
