@@ -78,6 +78,7 @@ export interface DescribedSubscription extends Omit<SubscriptionOptions, 'header
 
 export interface DescribedAttempt extends Record<'partition' | 'offset' | 'attempt' | 'durationMs', number> {
   id: string
+  /** Empty for a test event. */
   topic: string
   time: string
   /** 0 if there was no response. */

@@ -35,6 +35,7 @@ test('a user creates a subscription, reads why its sink refuses, and sends the d
   sink.status = 200
   await button(page, 'Send test event').click()
   await page.getByText('The sink has responded with status 200').waitFor()
+  await page.getByRole('cell', { name: 'a test event' }).waitFor()
   await button(page, 'Pause').click()
   await expect.poll(() => broker.subscription('billing')).toMatchObject({ state: 'paused' })
   await button(page, 'Resume').click()

@@ -85,6 +85,7 @@ function columnsOf(rows: readonly Subscription[]): Column<Subscription>[] {
     },
     {
       title: 'Dead letters',
+      isMinor: true,
       kind: 'number',
       cell: ({ status }) => (
         <span class={status.deadLetters > 0 ? 'warn' : 'muted'}>{formatCount(status.deadLetters)}</span>
@@ -103,10 +104,10 @@ const MIRROR_COLUMNS: Column<Output<'GET /mirrors'>['rows'][number]>[] = [
       </Badge>
     ),
   },
-  { title: 'Prefix', cell: ({ prefix }) => <code class="clip">{prefix || 'all keys'}</code> },
-  { title: 'Topic', cell: ({ topic }) => <a href={href('records', { topic })}>{topic}</a> },
+  { title: 'Prefix', isMinor: true, cell: ({ prefix }) => <code class="clip">{prefix || 'all keys'}</code> },
+  { title: 'Topic', isMinor: true, cell: ({ topic }) => <a href={href('records', { topic })}>{topic}</a> },
   { title: 'Problem', kind: 'wide', cell: ({ status }) => <span class="muted">{status.reason ?? '–'}</span> },
-  { title: 'Revisions behind', kind: 'number', cell: ({ status }) => formatCount(status.lag) },
+  { title: 'Revisions behind', kind: 'number', isMinor: true, cell: ({ status }) => formatCount(status.lag) },
 ]
 
 function Mirrors() {

@@ -125,12 +125,12 @@ function Figures({ deadLetterTopic: topic, status }: Subscription) {
         {
           label: 'Waiting',
           value: formatCount(backlog + retries),
-          note: retries > 0 ? `${formatCount(retries)} for another attempt` : 'events in the backlog',
+          note: retries > 0 ? `${formatCount(retries)} of them for a retry` : 'events in the backlog',
         },
         {
           label: 'Oldest',
           value: formatDuration(status.oldestEventAgeMs),
-          note: 'age of the oldest that waits',
+          note: 'event that waits',
         },
         {
           label: 'Delivered',
@@ -150,7 +150,7 @@ function Figures({ deadLetterTopic: topic, status }: Subscription) {
 }
 
 const ATTEMPT_COLUMNS: Column<Attempt>[] = [
-  { title: 'Time', cell: ({ time }) => formatTime(Date.parse(time)) },
+  { title: 'Time', isMinor: true, cell: ({ time }) => formatTime(Date.parse(time)) },
   {
     title: 'Status',
     cell: row => <Badge tone={isDelivered(row) ? 'good' : 'bad'}>{row.status || 'No response'}</Badge>,
@@ -158,8 +158,8 @@ const ATTEMPT_COLUMNS: Column<Attempt>[] = [
   {
     title: 'Event',
     cell: ({ topic, partition, offset }) =>
-      offset < 0 ? (
-        <span class="muted">test</span>
+      topic === '' ? (
+        <span class="muted">a test event</span>
       ) : (
         <a
           href={href('records', { topic, partition, from: offset })}

@@ -60,7 +60,7 @@ const list: Action = async (bus, path) => {
     status.state,
     status.lag,
   ])
-  return [mirrors, tableLines(['mirror', 'prefix', 'topic', 'state', 'lag'], rows)]
+  return [mirrors, tableLines(['MIRROR', 'PREFIX', 'TOPIC', 'STATE', 'LAG'], rows)]
 }
 
 const describe: Action = async (bus, path) => {

@@ -55,7 +55,9 @@ export function attemptLines(attempts: readonly Attempt[], { isTest = false } = 
   return tableLines(
     [...ofEvent, 'STATUS', 'MS', 'RESPONSE'],
     attempts.map(one => [
-      ...(isTest ? [] : [timeText(Date.parse(one.time)), one.topic, one.partition, one.offset, one.attempt]),
+      ...(isTest
+        ? []
+        : [timeText(Date.parse(one.time)), one.topic || '(test)', one.partition, one.offset, one.attempt]),
       isDelivered(one) ? String(one.status) : { alert: String(one.status || 'none') },
       one.durationMs,
       one.response.slice(0, RESPONSE_LENGTH_MAX) || null,
