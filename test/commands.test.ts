@@ -10,9 +10,11 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../compat-tests/support/process.ts'
 import { guides } from './support/guides.ts'
 import { listFiles, root } from './support/source-files.ts'
@@ -40,11 +42,13 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
 
 /** This page changes the topic `orders`, which other pages use. So it gets its own broker. */
 const SCHEMAS = 'docs/guides/schemas.md'
+/** These pages need the event bus, and get their own broker too. */
+const EVENTS = ['docs/guides/events.md', 'docs/reference/rest-proxy.md']
 
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-commands-'))
 const project = join(folder, 'project')
 const told = listFiles()
-  .filter(path => /^(?:README|CONTRIBUTING|docs\/.*)\.md$/.test(path) && path !== SCHEMAS)
+  .filter(path => /^(?:README|CONTRIBUTING|docs\/.*)\.md$/.test(path) && ![SCHEMAS, ...EVENTS].includes(path))
   .sort((a, b) => Number(b === 'README.md') - Number(a === 'README.md'))
   .flatMap(commandsIn)
 const commands = [...new Set(told)]
@@ -146,6 +150,31 @@ test('the commands for schemas work one after another, and only those fail that 
     expect(code, `${command}\n${output}`).toBe(isRefused ? 1 : 0)
     // curl exits with 0 after an error of the registry.
     expect(output, command).not.toContain('error_code')
+  }
+  await stop(child)
+})
+
+test('the commands for the event bus work one after another', async () => {
+  const sink = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
+  onTestFinished(() => void sink.close())
+  const { child, ready } = await start(
+    'loggerhead start --dev --port 0 --set loggerhead.events.listeners=http://127.0.0.1:0',
+  )
+  const bus = /events on (http:[\d./:]+)/.exec(ready.text)![1]!
+  const script = EVENTS.flatMap(commandsIn).filter(command => !command.startsWith('loggerhead start'))
+  const variables = [`export LOGGERHEAD_EVENTS_URL=${bus}`, ...script.filter(line => /^\w+=/.test(line))]
+  await run('loggerhead topic create dlq.billing', ready)
+  let receipt = ''
+  for (const command of script.filter(line => line !== '' && !variables.includes(line))) {
+    const typed = command
+      .replace('localhost:8082', bus)
+      .replace('localhost:3000', `127.0.0.1:${(sink.address() as AddressInfo).port}`)
+      .replace('THE RECEIPT IN THE RESPONSE', receipt)
+      .replace(/^curl -N (.*)/, 'curl -N --max-time 1 $1 | grep order.paid')
+      .replace(/^curl /, 'curl --fail-with-body ')
+    const { code, output } = await run([...variables, typed].join('; '), ready)
+    expect(code, `${command}\n${output}`).toBe(0)
+    receipt = /"receipt":"(.*?)"/.exec(output)?.[1] ?? ''
   }
   await stop(child)
 })
