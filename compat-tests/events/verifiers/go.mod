@@ -1,0 +1,5 @@
+module loggerhead/verifiers
+
+go 1.26.0
+
+require github.com/standard-webhooks/standard-webhooks/libraries v1.4.2
