@@ -55,4 +55,27 @@ export const busMutants: readonly Mutant[] = [
     text: ' ${subject}`',
     instead: '`',
   },
+  {
+    breaks: 'the position of a subscription passes an event before its retry is durable',
+    file: 'src/services/bus/push/delivery.ts',
+    text: 'this.#saving++',
+    instead: 'this.#saving++; task.cursor?.open.delete(task)',
+  },
+  {
+    breaks: 'a subscription deletes a retry before its dead letter is written',
+    file: 'src/services/bus/push/delivery.ts',
+    text: 'task.verdict = { status, text }',
+    instead: 'task.verdict = { status, text }; if (!task.cursor) this.#effects.forget(task)',
+  },
+  {
+    breaks: 'a subscription drops an event whose attempts are used up',
+    file: 'src/services/bus/push/delivery.ts',
+    text: 'if (pauseMs === undefined || REFUSED.has(status)) {',
+    instead: 'if (pauseMs === undefined) this.#finish(task); else if (REFUSED.has(status)) {',
+  },
+  {
+    breaks: 'the address of a sink is checked only when the subscription is created',
+    file: 'src/services/bus/push/sender.ts',
+    text: 'resolve: sink => allowedIpsOf(sink, host.membership.addresses(), host),',
+  },
 ]

@@ -182,6 +182,7 @@ const testsByFolder = {
   'src/services/registry/': REGISTRY,
   'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,
   'src/services/console/': CONSOLE,
+  'src/services/bus/push/': ['src/services/bus/push'],
   'src/services/bus/proxy/': ['src/services/bus/proxy'],
   'src/services/bus/mirror/': ['src/services/bus/mirror'],
   'src/services/bus/http/idempotency.ts': ['src/services/bus/http/publish.test.ts'],
