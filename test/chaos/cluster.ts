@@ -21,6 +21,8 @@ export interface Recipe {
   readonly storePort?: number
   /** The port of the schema registry. Apache Kafka has none. */
   readonly registryPort?: number
+  /** The port of the event bus. Apache Kafka has none. */
+  readonly busPort?: number
   /** The port for health checks. Apache Kafka has none. */
   readonly httpPort?: number
   readonly command: string
@@ -53,6 +55,7 @@ export class ClusterNode {
   readonly port: number
   readonly storePort: number | undefined
   readonly registryPort: number | undefined
+  readonly busPort: number | undefined
   readonly httpPort: number | undefined
   readonly logFolder: string
   readonly logFile: string
@@ -67,6 +70,7 @@ export class ClusterNode {
     this.port = recipe.port
     this.storePort = recipe.storePort
     this.registryPort = recipe.registryPort
+    this.busPort = recipe.busPort
     this.httpPort = recipe.httpPort
     this.logFolder = recipe.logFolder
     this.logFile = recipe.logFile

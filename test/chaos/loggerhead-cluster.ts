@@ -50,7 +50,7 @@ export async function createLoggerhead({
   const nodes: ClusterNode[] = []
   for (const id of ids) {
     const [port, storePort, httpPort] = [await freePort(), await freePort(), await freePort()]
-    const registryPort = await freePort()
+    const [registryPort, busPort] = [await freePort(), await freePort()]
     const own = join(folder, `node-${id}`)
     await mkdir(own)
     const disk = hasDisk ? await SmallDisk.create('ext4', diskMegabytes) : undefined
@@ -76,6 +76,8 @@ export async function createLoggerhead({
       'loggerhead.kv.listeners': `http://${host}:${storePort}`,
       'loggerhead.kv.log.bytes': storeLogBytes,
       'loggerhead.schemas.listeners': `http://${host}:${registryPort}`,
+      'loggerhead.events.listeners': `http://${host}:${busPort}`,
+      'loggerhead.push.allowed.networks': '127.0.0.1,::1',
       'log.dirs': logFolder,
     }
     const flags = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
@@ -86,6 +88,7 @@ export async function createLoggerhead({
       port,
       storePort,
       registryPort,
+      busPort,
       httpPort,
       command: brokerNode(),
       args,

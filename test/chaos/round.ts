@@ -12,6 +12,9 @@ import { SHARE_STATE_TOPIC } from '../../src/coordinator/share-coordinator.ts'
 import { KV_TOPIC } from '../../src/kv/region/region-log.ts'
 import type { Draw } from '../crash/draw.ts'
 import type { Report } from '../crash/report.ts'
+import { checkEvents, eventPromises } from '../workloads/events/checker.ts'
+import { countsOf as countEvents } from '../workloads/events/history.ts'
+import { EventWorkload } from '../workloads/events/workload.ts'
 import { checkSchemas, schemaPromises } from '../workloads/schemas/checker.ts'
 import { countsOf as countSchemas } from '../workloads/schemas/history.ts'
 import { SCHEMAS_TOPIC, SchemaWorkload } from '../workloads/schemas/workload.ts'
@@ -25,7 +28,7 @@ import { type Cluster, type ClusterNode, host } from './cluster.ts'
 import { faults, type Scene, seconds } from './faults.ts'
 import { askEach, listRulesOf, listTopicsOf, readLogs, readReplica, waitForReplicas } from './read-back.ts'
 import { RotatingClient } from './rotating-client.ts'
-import { stageOf, withRegistry } from './stage.ts'
+import { stageOf, withBus, withRegistry } from './stage.ts'
 import { findDisagreements } from './store/second-opinion.ts'
 import { checkStore, storePromises } from './store/store-checker.ts'
 import type { StoreHistory } from './store/store-history.ts'
@@ -74,6 +77,8 @@ export class Round {
   readonly #workers: WorkerWorkload | undefined
   /** Undefined for Apache Kafka, which has no schema registry. */
   readonly #schemas: SchemaWorkload | undefined
+  /** Undefined for Apache Kafka, which has no event bus. */
+  readonly #events: EventWorkload | undefined
   readonly #played: PlayedFault[] = []
 
   constructor(cluster: Cluster, number: number, { draw, report, hasRegions }: RoundOptions) {
@@ -92,6 +97,7 @@ export class Round {
     const stage = stageOf(this.#addresses)
     this.#workers = new WorkerWorkload(stage, `jobs-${number}`)
     this.#schemas = new SchemaWorkload(withRegistry(stage, cluster.nodes), `checked-${number}`)
+    this.#events = new EventWorkload(withBus(stage, cluster.nodes), `orders-${number}`)
   }
 
   /** The faults with their times, which have the form of the times in the logs of the nodes. */
@@ -111,6 +117,7 @@ export class Round {
       this.#store?.start(recoveryMs),
       this.#startWorkers(),
       this.#startSchemas(),
+      this.#events?.start(),
     ])
     for (const name of plan) if (!(await this.#playFault(name))) break
     const reason =
@@ -123,13 +130,16 @@ export class Round {
     const areKeysRight = !this.#store || (await this.#judgeKeys(this.#store.history))
     const areJobsRight = !this.#workers || this.#judge(workerPromises, checkWorkers(this.#workers.history))
     const areSchemasRight = !this.#schemas || this.#judge(schemaPromises, checkSchemas(this.#schemas.history))
+    const areEventsRight =
+      !this.#events || this.#judge(eventPromises, checkEvents(this.#events.history, { mayCopyAgain: true }))
     this.#printCounts()
-    const isGood = isWhole && isRight && areKeysRight && areJobsRight && areSchemasRight
+    const isGood = isWhole && isRight && areKeysRight && areJobsRight && areSchemasRight && areEventsRight
     const seen = {
       ...history,
       store: this.#store?.history,
       workers: this.#workers?.history,
       schemas: this.#schemas?.history,
+      events: this.#events?.history,
     }
     if (!isGood) await writeFile(join(folder, 'history.json'), JSON.stringify(seen))
     return isGood
@@ -163,6 +173,17 @@ export class Round {
     await workers.stop()
     await workers.readLogs()
     if (unsettled) throw new Error(unsettled)
+  }
+
+  /** The checker names what has not arrived in time. */
+  async #stopEvents(): Promise<void> {
+    const events = this.#events
+    if (!events) return
+    await events.settle()
+    const isSettled = async () => !(await events.findUnsettled())
+    await until('the events', isSettled, recoveryMs).catch(() => {})
+    await events.stop()
+    await events.readLogs()
   }
 
   async #judgeKeys(history: StoreHistory): Promise<boolean> {
@@ -225,6 +246,7 @@ export class Round {
         GROUP_TOPIC,
         ...(this.#workers ? [this.#workers.topic, SHARE_STATE_TOPIC] : []),
         ...(this.#schemas ? [SCHEMAS_TOPIC] : []),
+        ...(this.#events ? [this.#events.topic] : []),
       ],
       findLeader: async () => {
         const rotating = new RotatingClient(this.#addresses)
@@ -248,6 +270,7 @@ export class Round {
     const store = attempt(this.#store?.stop(recoveryMs))
     const workers = attempt(this.#stopWorkers())
     const schemas = attempt(this.#schemas?.stop().then(() => this.#schemas!.audit()))
+    const events = attempt(this.#stopEvents())
     await attempt(this.#workload.groupProgress(recoveryMs))
     await this.#workload.stopProducers()
     await attempt(waitForReplicas(this.#addresses, topic, recoveryMs))
@@ -258,7 +281,7 @@ export class Round {
     await attempt(this.#workload.stopConsumers(ends, recoveryMs))
     this.#topics.close()
     this.#rules.close()
-    await Promise.all([store, workers, schemas])
+    await Promise.all([store, workers, schemas, events])
     await attempt(askEach(nodes, listTopicsOf, settleMs).then(lists => history.topicLists.push(...lists)))
     await attempt(askEach(nodes, listRulesOf, settleMs).then(lists => history.ruleLists.push(...lists)))
     problems.push(...(await this.#cluster.stop()))
@@ -278,6 +301,7 @@ export class Round {
     console.log(`        records by partition: ${stored}`)
     if (this.#workers) printCounts('workers', countsOf(this.#workers.history))
     if (this.#schemas) printCounts('schemas', countSchemas(this.#schemas.history))
+    if (this.#events) printCounts('events', countEvents(this.#events.history))
     if (!this.#store) return
     const { operations, oldReads, watches, leases, audits } = this.#store.history
     const unanswered = operations.filter(({ revision }) => revision === undefined).length

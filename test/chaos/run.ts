@@ -5,8 +5,8 @@
  *         [--only WORDS] [--nodes N] [--regions] [--keep] [--command PATH]
  *
  * Three real processes serve idempotent producers, consumers, consumer groups, the workers of a share group,
- * and clients of the key-value store and the schema registry. Meanwhile nodes are killed, paused and cut off,
- * and their power fails.
+ * and clients of the key-value store, the schema registry and the event bus. Meanwhile nodes are killed,
+ * paused and cut off, and their power fails.
  * They lose their folders or get old ones, bits flip, partitions move, and they restart one after the other,
  * also with empty folders. At the end, all records are read back and compared with everything that the
  * clients have sent, read and committed. What the clients of the key-value store have seen must be

@@ -1,7 +1,7 @@
 /** Lets a workload of `test/workloads` run against real processes. */
 import type { Address } from '../../src/base/network.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
-import type { RegistryStage, Stage } from '../workloads/stage.ts'
+import type { EventStage, RegistryStage, Stage } from '../workloads/stage.ts'
 import { type ClusterNode, host } from './cluster.ts'
 import { RotatingClient } from './rotating-client.ts'
 
@@ -36,4 +36,12 @@ export function withRegistry(stage: Stage, nodes: readonly ClusterNode[]): Regis
       return { status: response.status, body: await response.text() }
     },
   }
+}
+
+export function withBus(stage: Stage, nodes: readonly ClusterNode[]): EventStage {
+  const ports = nodes.map(node => ({
+    events: { host, port: node.busPort! },
+    kv: { host, port: node.storePort! },
+  }))
+  return { ...stage, network: nodeWorld().network, host, ports: () => ports }
 }

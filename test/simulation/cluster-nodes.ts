@@ -30,6 +30,7 @@ const CLIENT_PORT = 9092
 const PEER_PORT = 9093
 const STORE_PORT = 2379
 const REGISTRY_PORT = 8081
+const BUS_PORT = 8082
 const RESTART_MS = 300
 const RACKS = 4
 /** Maximum additional delay of a message on a slow way, and of an operation on a slow disk. */
@@ -48,6 +49,7 @@ export const nameOf = (nodeId: number) => `node-${nodeId}`
 export const addressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: CLIENT_PORT })
 export const storeAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: STORE_PORT })
 export const registryAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: REGISTRY_PORT })
+export const busAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: BUS_PORT })
 
 export type Settings = Readonly<Record<string, string | number>>
 
@@ -372,6 +374,7 @@ function settingsOf(nodeId: number, peerPort = PEER_PORT): Settings {
     'loggerhead.http.port': -1,
     'loggerhead.kv.listeners': `http://${nameOf(nodeId)}:${STORE_PORT}`,
     'loggerhead.schemas.listeners': `http://${nameOf(nodeId)}:${REGISTRY_PORT}`,
+    'loggerhead.events.listeners': `http://${nameOf(nodeId)}:${BUS_PORT}`,
     'default.replication.factor': 3,
     'min.insync.replicas': 2,
     'offsets.topic.replication.factor': 3,

@@ -10,6 +10,9 @@ import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { SHARE_STATE_TOPIC } from '../../src/coordinator/share-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
+import { SINK_IP } from '../support/memory-sink.ts'
+import { checkEvents } from '../workloads/events/checker.ts'
+import { EVENT_PARTITIONS, EventWorkload } from '../workloads/events/workload.ts'
 import { checkSchemas } from '../workloads/schemas/checker.ts'
 import { SCHEMA_SETTINGS, SCHEMAS_TOPIC, SchemaWorkload } from '../workloads/schemas/workload.ts'
 import type { Stage } from '../workloads/stage.ts'
@@ -17,7 +20,7 @@ import { checkWorkers } from '../workloads/workers/checker.ts'
 import { WORKER_SETTINGS, WorkerWorkload } from '../workloads/workers/workload.ts'
 import { BackupOperator } from './backup-operator.ts'
 import { ClusterClients, PARTITIONS, TOPICS } from './cluster-clients.ts'
-import { ClusterNodes } from './cluster-nodes.ts'
+import { busAddressOf, ClusterNodes, storeAddressOf } from './cluster-nodes.ts'
 import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange, planFaults } from './fault-plan.ts'
 import { settingsForFlips } from './flipped-bits.ts'
 import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from './gossip-faults.ts'
@@ -46,6 +49,8 @@ const REMAINS_MS = 10_000
 const MEMBERS_MS = 60_000
 /** Time in which the workers must have finished all jobs. */
 const DRAIN_MS = 15_000
+/** Time in which all events must have arrived. A circuit breaker may wait for a minute. */
+const EVENTS_MS = 90_000
 const WATCH_MS = 25
 const RUN_MS_MAX = 300_000
 
@@ -75,7 +80,7 @@ export class ViolationError extends Error {
 }
 
 /** The workloads that can run alone. */
-export const WORKLOADS = ['workers', 'schemas'] as const
+export const WORKLOADS = ['workers', 'schemas', 'events'] as const
 
 export interface RunOptions {
   /** Number of machines. The default is three. */
@@ -106,6 +111,8 @@ export class ClusterRun {
   readonly workers: WorkerWorkload | undefined
   /** In some runs, there are clients of the schema registry. */
   readonly schemas: SchemaWorkload | undefined
+  /** In some runs, there are clients and sinks of the event bus. */
+  readonly events: EventWorkload | undefined
   /** Changes the settings of topics. */
   readonly settings: SettingsClient
   /** In some runs, somebody makes a backup. */
@@ -156,6 +163,8 @@ export class ClusterRun {
     if (only ? only === 'workers' : forWorkers.below(3) === 0) this.workers = this.#createWorkers(forWorkers)
     const forSchemas = random.fork('schemas')
     if (only ? only === 'schemas' : forSchemas.below(3) === 0) this.schemas = this.#createSchemas(forSchemas)
+    const forEvents = random.fork('events')
+    if (only ? only === 'events' : forEvents.below(5) === 0) this.events = this.#createEvents(forEvents)
     this.settings = new SettingsClient(this.#clients, random.fork('settings'), TOPICS.keys())
     const forBackup = random.fork('backup')
     // A backup has the flipped bits of its node, and lacks the partitions that have moved away.
@@ -201,6 +210,16 @@ export class ClusterRun {
     return schemas
   }
 
+  #createEvents(random: Random): EventWorkload {
+    const network = this.simulation.network.host(SINK_IP)
+    const ports = () =>
+      this.#nodes.all.map(({ id }) => ({ events: busAddressOf(id), kv: storeAddressOf(id) }))
+    const events = new EventWorkload({ ...this.#stageOf(random), network, host: SINK_IP, ports }, 'orders')
+    if (!this.#hasAllClients) this.#clients.moved.clear()
+    this.#clients.moved.set(events.topic, EVENT_PARTITIONS).set('__push_state', 1)
+    return events
+  }
+
   #stageOf(random: Random): Stage {
     const clients = this.#clients
     return {
@@ -226,6 +245,7 @@ export class ClusterRun {
     if (this.transactions) await this.#clients.createTopics(TRANSACTION_TOPICS)
     await this.workers?.start()
     await this.schemas?.start()
+    await this.events?.start()
     const clients = this.#hasAllClients ? this.#clients.run() : this.#clients.move()
     const store = this.store?.run()
     const transactions = this.transactions?.run()
@@ -244,6 +264,7 @@ export class ClusterRun {
     this.transactions?.stop()
     this.settings.stop()
     const schemas = this.schemas?.stop()
+    late.push(this.events?.settle())
     this.workers?.settle()
     this.group?.settle()
     await this.#until(SETTLE_MS, () => this.group?.findUnsettled())
@@ -252,6 +273,8 @@ export class ClusterRun {
     await Promise.all([clients, store, transactions, settings, group, schemas, this.workers?.stop(), ...late])
     const took = this.#nodes.clock.mono() - quiet
     if (took > EQUAL_MS) this.#fail(`the clients got their last answer only after ${Math.round(took)} ms`)
+    await this.#until(EVENTS_MS, () => this.events?.findUnsettled())
+    await this.events?.stop()
     await backup
     await this.#check()
     if (this.#backups) {
@@ -331,9 +354,11 @@ export class ClusterRun {
     await this.transactions?.check()
     await this.workers?.readLogs()
     await this.schemas?.audit()
+    await this.events?.readLogs()
     const verdicts = [
       this.workers && checkWorkers(this.workers.history),
       this.schemas && checkSchemas(this.schemas.history),
+      this.events && checkEvents(this.events.history),
     ]
     const violations = verdicts.flatMap(verdict => Object.values(verdict ?? {}).flat())
     if (violations.length > 0) this.#fail(violations.join('\n'))
@@ -349,8 +374,10 @@ export class ClusterRun {
   /** Returns what a broker still has although all clients have gone, or undefined if there is nothing. */
   async #findRemains(): Promise<string | undefined> {
     const names = this.#nodes.all.map(({ host }) => host.name)
+    // The bus of each broker keeps its producer for the next event.
+    const producers = this.events ? names.length : 0
     for (const node of this.#nodes.all) {
-      const excess = findExcess(await remainsOf(node, this.simulation.network), names)
+      const excess = findExcess(await remainsOf(node, this.simulation.network), names, producers)
       if (excess) return `node ${node.id} still has ${excess}`
       const { queues, sessions } = node.broker!.context.sharing
       if (queues.size + sessions.size > 0)

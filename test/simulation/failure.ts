@@ -32,7 +32,8 @@ export async function findFailure(
   let kept = faults ?? all.map((_, index) => index)
   let { run, error } = await play(seed, all, kept, options)
   const { count: events, traceHash: trace } = run.simulation.schedule
-  const checked = Object.keys(run.schemas?.history.stored ?? {}).length
+  const checked =
+    Object.keys(run.schemas?.history.stored ?? {}).length + (run.events?.history.log.length ?? 0)
   const acknowledged = run.history.acknowledged + (run.workers?.history.jobs.length ?? 0) + checked
   if (!error) return { events, trace, acknowledged, report: undefined }
   for (const index of shrinks ? kept : []) {

@@ -27,7 +27,6 @@ const FILE_USES_MAX = 2
 
 /** These metrics are 0 when a broker has no clients. */
 const UNUSED = [
-  'loggerhead_connections',
   'loggerhead_kv_connections',
   'loggerhead_request_bytes_held',
   'loggerhead_response_bytes_held',
@@ -46,8 +45,15 @@ export async function remainsOf({ host, broker }: ClusterNode, network: MemoryNe
   }
 }
 
-/** Returns the first thing of which a broker has too much, or undefined if there is none. */
-export function findExcess(remains: Remains, nodes: readonly string[]): string | undefined {
+/**
+ * Returns the first thing of which a broker has too much, or undefined if there is none. `keptConnections`
+ * may stay, because they belong to the brokers themselves.
+ */
+export function findExcess(
+  remains: Remains,
+  nodes: readonly string[],
+  keptConnections = 0,
+): string | undefined {
   const { remotes, files, deletedFiles, timers, metrics } = remains
   const client = remotes.find(remote => !nodes.includes(remote))
   if (client) return `a connection with ${client}`
@@ -57,6 +63,8 @@ export function findExcess(remains: Remains, nodes: readonly string[]): string |
   const reopened = findFrequent(files, FILE_USES_MAX)
   if (reopened) return `${reopened} more than ${FILE_USES_MAX} times`
   if (timers > TIMERS_MAX) return `${timers} timers`
+  const connections = metrics.get('loggerhead_connections') ?? Infinity
+  if (connections > keptConnections) return `loggerhead_connections at ${connections}`
   const used = UNUSED.find(name => metrics.get(name) !== 0)
   if (used) return `${used} at ${metrics.get(used)}`
   for (const [name, value] of metrics)

@@ -10,6 +10,7 @@
  *     npm run simulate -- --brokers 12            with brokers that join, observe, die and are removed
  *     npm run simulate -- --only workers          with a share group in every run, and no other clients
  *     npm run simulate -- --only schemas          the same with the clients of the schema registry
+ *     npm run simulate -- --only events           the same with the event bus: streams, webhooks, a mirror
  *     npm run simulate -- --no-shrink             does not look for fewer faults with which a run fails
  */
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
 /** The place where a workload runs: the simulation, or a cluster of real processes. */
+import type { Address } from '../../src/base/network.ts'
 import type { World } from '../../src/base/world.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 
@@ -16,4 +17,12 @@ export interface RegistryStage extends Stage {
   brokers(): readonly number[]
   /** Sends a request such as `GET /subjects`, with a body of JSON. Rejects if there is no answer in time. */
   fetch(broker: number, line: string, body?: string): Promise<{ status: number; body: string }>
+}
+
+/** A stage whose brokers also serve the event bus and the key-value store. */
+export interface EventStage extends Stage, Pick<World, 'network'> {
+  /** The address of `network` at which the brokers may reach a sink. */
+  readonly host: string
+  /** Returns the ports of each broker, running or not. */
+  ports(): readonly { readonly events: Address; readonly kv: Address }[]
 }
