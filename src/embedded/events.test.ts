@@ -1,4 +1,5 @@
 /** Tests the event bus of embedded brokers and clusters, and its helpers. */
+import { setTimeout } from 'node:timers/promises'
 import { expect, expectTypeOf, test } from 'vitest'
 import { openLiveSink } from '../../test/support/live-sink.ts'
 import { createBroker, createCluster } from '../index.ts'
@@ -85,4 +86,15 @@ test('a cluster in a thread keeps its ports and its subscriptions when brokers d
   expect(await statusOf(url)).toBe(200)
   await cluster.reset()
   expect(await cluster.subscription('billing')).toBeUndefined()
+})
+
+test('a subscription that a reset has just ended does not bring its group back', async () => {
+  await using broker = await createBroker({ topics: ['orders'] })
+  const options = { topics: ['orders'], sink: 'http://localhost:9/hook' }
+  await broker.subscribe('old', options)
+  await broker.reset()
+  await broker.subscribe('new', options)
+  await expect.poll(() => broker.group('push.new'), { interval: 5 }).toBeDefined()
+  await setTimeout(150) // the first back-off of a client
+  expect(await broker.group('push.old')).toBeUndefined()
 })

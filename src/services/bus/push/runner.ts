@@ -10,6 +10,7 @@
  */
 import type { Timer } from '../../../base/clock.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { Operation } from '../../../security/acl.ts'
 import { failureOf } from '../../api/failure.ts'
 import { lackOf, onTopic, type RequiredRight } from '../../api/rights.ts'
@@ -51,6 +52,7 @@ export class Runner {
   /** The positions as the group has them. */
   #committed = ''
   #committing: Promise<void> | undefined
+  #committer: KafkaClient | undefined
   #isStopped = false
 
   constructor(bus: Bus, store: Store, definition: Definition) {
@@ -182,6 +184,8 @@ export class Runner {
     for (const timer of Object.values(this.#timers)) timer?.cancel()
     this.intake.suspend()
     this.courier.close()
+    // A commit that still retries would bring back the group of a deleted subscription.
+    void this.#committer?.close()
     await this.progress.close()
   }
 
@@ -282,9 +286,10 @@ export class Runner {
     const text = offsets.map(({ offset }) => offset).join()
     if (this.#committing || text === this.#committed) return
     this.#committed = text
-    this.#committing = withClient(this.#host, this.definition.principal, client =>
-      commitOffsets(client, groupOf(this.name), offsets),
-    )
+    this.#committing = withClient(this.#host, this.definition.principal, async client => {
+      this.#committer = client
+      if (!this.#isStopped) await commitOffsets(client, groupOf(this.name), offsets)
+    })
       .catch(() => {
         this.#committed = ''
       })
