@@ -115,6 +115,33 @@ test('an idle instance expires, makes room, and does not commit the records of i
     { settings: { 'loggerhead.events.consumers.max': 1 } },
   ))
 
+test('auto-commit undoes neither a commit nor a seek of the client', () =>
+  BusScene.play(async scene => {
+    await fill(scene, '1', '2', '3')
+    await subscribe(scene, 'one')
+    await poll(scene)
+    await call(scene, `POST ${ONE}/offsets`)
+    await scene.cluster.pause(301_000)
+    expect(await committed(scene)).toEqual([3])
+
+    await subscribe(scene, 'one')
+    await poll(scene)
+    await call(scene, `POST ${ONE}/positions`, { offsets: [{ topic: 'orders', partition: 0, offset: 1 }] })
+    await scene.cluster.pause(301_000)
+    expect(await committed(scene)).toEqual([1])
+  }))
+
+test('the waits of polls that overlap do not add up', () =>
+  BusScene.play(async scene => {
+    await fill(scene)
+    await subscribe(scene, 'one')
+    await poll(scene)
+    const { clock } = scene.cluster.client
+    const beganMs = clock.mono()
+    await Promise.all([1, 2, 3, 4].map(() => poll(scene)))
+    expect(clock.mono() - beganMs).toBeLessThan(1_500)
+  }))
+
 test('a member gives up a partition between polls, and a pattern follows new and recreated topics', () =>
   BusScene.play(async scene => {
     const { console, cluster } = scene

@@ -116,13 +116,16 @@ export class Consumer {
 
   /** Returns the next records. If there is a receipt, the caller must `settle` it. */
   poll(timeoutMs: number, bytesMax: number, render: Render): Promise<{ payload: Buffer; receipt?: number }> {
+    const { clock } = this.#host
+    const arrivedMs = clock.mono()
     return this.#inTurn(async () => {
-      const { clock } = this.#host
+      // The wait for earlier polls counts, or those that a client has given up would pile up.
+      const leftMs = timeoutMs - (clock.mono() - arrivedMs)
       for (const cursor of this.#cursors.values()) cursor.processed = cursor.position
       if (clock.mono() - this.#committedMs >= AUTO_COMMIT_MS) await this.#autoCommit('processed')
       // The time for joining the group does not count, so the first poll has records.
       let readAhead = await this.#startReading()
-      const deadlineMs = clock.mono() + timeoutMs
+      const deadlineMs = clock.mono() + leftMs
       for (;;) {
         const records = await readAhead.peek(bytesMax, Math.max(0, deadlineMs - clock.mono()))
         if (records.length > 0) {
@@ -145,7 +148,14 @@ export class Consumer {
 
   /** Commits offsets. The default is the positions. */
   commit(offsets?: readonly PartitionOffset[]): Promise<void> {
-    return this.#inTurn(async () => this.#commit(offsets ?? (await this.#offsetsAt('position'))))
+    return this.#inTurn(async () => {
+      const chosen = offsets ?? (await this.#offsetsAt('position'))
+      await this.#commit(chosen)
+      for (const one of chosen) {
+        const cursor = this.#cursors.get(keyOf(one))
+        if (cursor) cursor.processed = one.offset
+      }
+    })
   }
 
   committed(): Promise<PartitionOffset[]> {
@@ -165,7 +175,9 @@ export class Consumer {
       this.#stopReading()
       for (const [index, target] of targets.entries()) {
         const [offset] = await offsetsAt(this.#client, [bounds[index]!], target.place)
-        this.#cursors.get(keyOf(target))!.position = offset
+        const cursor = this.#cursors.get(keyOf(target))!
+        cursor.position = offset
+        cursor.processed = offset
       }
     })
   }

@@ -17,7 +17,7 @@ export interface Cursor extends TopicPartition {
   readonly topicId: string
   /** The offset of the next record for the client. */
   position: number | undefined
-  /** The position when the client last polled. It has dealt with all that came before. */
+  /** The position at the client's last poll, seek or commit. It has dealt with all that came before. */
   processed?: number | undefined
 }
 
