@@ -40,6 +40,15 @@ export class CircuitBreaker {
     this.#probeMs = Math.min(2 * this.#probeMs, PROBE_MS.max)
   }
 
+  /**
+   * Ends the wait, and closes the circuit until the next failure. So the next request is no probe, and uses
+   * up an attempt. Only an operator can tell an outage from an event on which the sink crashes.
+   */
+  hurry(): void {
+    this.nextAt = 0
+    this.#failures = Math.min(this.#failures, FAILURES_MAX - 1)
+  }
+
   holdUntil(time: number): void {
     this.nextAt = Math.max(this.nextAt, time)
   }

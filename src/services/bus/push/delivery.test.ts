@@ -133,6 +133,19 @@ test('a run of bad events neither stops the good ones after it, nor waits foreve
   expect(unfinished()).toBe(0)
 })
 
+test('an event that looks like an outage reaches the dead letters if the operator asks for retries', () => {
+  const machine = machineOf({ isOrdered: true, scheduleMs: Array(11).fill(1_000) })
+  machine.add(2)
+  for (let rounds = 0; rounds < 100; rounds++) machine.round(502)
+  expect(machine.burying).toEqual([])
+  for (let calls = 0; calls < 12 && machine.burying.length === 0; calls++) {
+    machine.delivery.hurry(machine.now)
+    machine.round(502)
+    expect(machine.delivery.breaker.isOpen).toBe(true)
+  }
+  expect(machine.burying).toMatchObject([{ offset: 0, verdict: { status: 502 } }])
+})
+
 test('retries that hang leave half of the requests to new events', () => {
   const { delivery, add, round, sent } = machineOf()
   add(8)

@@ -232,7 +232,7 @@ export class Delivery {
 
   /** Makes all retries due, also those that are still being saved, and ends the wait for the sink. */
   hurry(now: number): void {
-    this.breaker.nextAt = 0
+    this.breaker.hurry()
     // A bound on all due times keeps the order of the heap.
     for (const tasks of [this.retries, ...Array.from(this.cursors.values(), ({ open }) => open)])
       for (const task of tasks.values()) task.dueAt = Math.min(task.dueAt, now)
