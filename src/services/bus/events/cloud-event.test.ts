@@ -104,6 +104,11 @@ describe('the headers of HTTP', () => {
     expect(read('"a \\"b\\" 100%"').attributes.get('subject')).toBe('a "b" 100%')
     expect(() => read('%C0%A0')).toThrow('ce-subject must be percent-encoded UTF-8')
   })
+
+  test('that are not encoded may be UTF-8, as from Go, or Latin-1, as from JavaScript', () => {
+    const subjects = ['Zo\xc3\xab', 'Zo\xeb'].map(text => read(text).attributes.get('subject'))
+    expect(subjects).toEqual(['Zoë', 'Zoë'])
+  })
 })
 
 describe('a record that is no event', () => {

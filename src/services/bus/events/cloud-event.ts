@@ -156,11 +156,14 @@ export function parseBinary(headers: Iterable<readonly [string, string]>, body: 
   return { attributes: requireComplete(attributes), data: body.length > 0 ? body : null }
 }
 
-/** Some SDKs encode nothing, so a percent sign without two hexadecimal digits stands for itself. */
+/**
+ * Some SDKs encode nothing. So a percent sign without two hexadecimal digits stands for itself, and a value
+ * without escapes may be Latin-1, which the HTTP clients of JavaScript and Python send.
+ */
 function decodeHeader(header: string, value: string): string {
   const unquoted = /^".*"$/.test(value) ? value.slice(1, -1).replace(/\\(.)/g, '$1') : value
   const bytes = unquoted.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)))
-  const text = textOf(Buffer.from(bytes, 'latin1'))
+  const text = textOf(Buffer.from(bytes, 'latin1')) ?? (bytes === unquoted ? bytes : undefined)
   if (text === undefined) throw new InvalidEvent(`${header} must be percent-encoded UTF-8`)
   return text
 }
