@@ -38,6 +38,12 @@ export const busMutants: readonly Mutant[] = [
     instead: "void this.delete(key, 'position')",
   },
   {
+    breaks: 'a user who may not read the topics of a subscription takes it over with a PUT',
+    file: 'src/services/bus/push/subscription.ts',
+    text: 'this.runner && this.#requireFor(principal).definition',
+    instead: 'this.runner?.definition',
+  },
+  {
     breaks: 'a pull queue accepts the receipt of another user',
     file: 'src/services/bus/http/queues.ts',
     text: 'one.user === user && ',

@@ -27,15 +27,17 @@ export function onGroup(name: string, operation: number = Operation.DESCRIBE): R
 }
 
 /** Returns the failure for a user who lacks a right, and records the refusal. */
-export function lackOf(
-  { operation, resource }: RequiredRight,
-  { host, principal }: Asker,
-): Failure | undefined {
-  if (host.authorize(principal, operation, resource)) return undefined
+export function lackOf(right: RequiredRight, { host, principal }: Asker): Failure | undefined {
+  if (host.authorize(principal, right.operation, right.resource)) return undefined
+  const error = `${nameOf(ResourceType, right.resource.type)}_AUTHORIZATION_FAILED`
+  return { error, message: lackTextOf(right, principal) }
+}
+
+/** Returns the sentence that says which right a user lacks. */
+export function lackTextOf({ operation, resource }: RequiredRight, { user }: Principal): string {
   const type = nameOf(ResourceType, resource.type)
   const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
-  const message = `the user ${principal.user} needs the right ${nameOf(Operation, operation)} on ${what}`
-  return { error: `${type}_AUTHORIZATION_FAILED`, message }
+  return `the user ${user} needs the right ${nameOf(Operation, operation)} on ${what}`
 }
 
 /** Throws a refusal with status 403 that names the first right which a user lacks. */

@@ -16,7 +16,7 @@ import type { Host } from '../core/context.ts'
 import type { Cursor, PlacedRecord } from './cursor.ts'
 
 /** A long wait makes an idle subscription cheap. */
-const WAIT_MS = 10_000
+const WAIT_MS = 30_000
 /** The number of records between two looks at the window and at the turn of the event loop. */
 const SLICE_RECORDS = 256
 

@@ -5,15 +5,16 @@
  *                                   └─► Progress ─► __push_state
  *
  * Invariants:
- * - No request has an event that the subscription's user may not read at that moment.
+ * - No request and no dead letter has an event that the subscription's user may not read at that moment.
  * - After `stop`, nothing is sent, and a late response changes nothing.
  */
 import type { Timer } from '../../../base/clock.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
 import { Operation } from '../../../security/acl.ts'
 import { failureOf } from '../../api/failure.ts'
-import { lackOf, onTopic, type RequiredRight } from '../../api/rights.ts'
+import { lackTextOf, onTopic } from '../../api/rights.ts'
 import type { Bus, Host } from '../core/context.ts'
 import type { Store } from '../state/store.ts'
 import { Courier } from './courier.ts'
@@ -116,14 +117,15 @@ export class Runner {
     this.proceed()
   }
 
-  /** Returns why the subscription's user lacks one of some rights, or undefined. */
-  findLack(
-    rights: readonly RequiredRight[] = rightsToDeliver(this.name, this.definition.spec),
-  ): string | undefined {
-    const [host, { principal }] = [this.#host, this.definition]
-    const lacking = rights.find(({ operation, resource }) => !host.allows(principal, operation, resource))
-    if (lacking) return lackOf(lacking, { host: { authorize: () => false }, principal })!.message
-    return host.canLogIn(principal) ? undefined : `the user ${principal.user} can no longer log in`
+  /** Returns why the subscription's user can no longer deliver it, or undefined. */
+  findLack(): string | undefined {
+    const { principal, spec } = this.definition
+    const rights = rightsToDeliver(this.name, spec)
+    const lacking = rights.find(
+      ({ operation, resource }) => !this.#host.allows(principal, operation, resource),
+    )
+    if (lacking) return lackTextOf(lacking, principal)
+    return this.#host.canLogIn(principal) ? undefined : `the user ${principal.user} can no longer log in`
   }
 
   /** Checks the rights and the topics, now and then again and again. */
@@ -216,16 +218,18 @@ export class Runner {
     }
     this.#dueAt = dueAt
     this.#timers.due?.cancel()
-    this.#timers.due = this.#host.clock.after(Math.min(dueAt - now, SURVEY_MS), wake, 'push-due')
+    this.#timers.due = this.#host.clock.after(dueAt - now, wake, 'push-due')
   }
 
   async #send(task: Task): Promise<void> {
     const { delivery, ledger } = this
     try {
       task.record ??= await this.progress.readRecord(task)
-      const response = await this.#sendIfAllowed(task)
       if (this.#isStopped) return
-      if (response?.status === GONE) this.pause(`the sink has responded with ${GONE} Gone`)
+      const event = { place: task.place, record: task.record }
+      const response = await (this.#mayRead(task) && this.courier.send(event, task.attempts + 1))
+      if (this.#isStopped) return
+      if (response && response.status === GONE) this.pause(`the sink has responded with ${GONE} Gone`)
       if (!response || response.status === GONE) delivery.unsent(task, this.#now())
       else {
         const isAccepted = response.status >= 200 && response.status < 300
@@ -241,19 +245,22 @@ export class Runner {
     this.proceed()
   }
 
-  async #sendIfAllowed({ place, record, attempts }: Task) {
+  /** Returns whether the subscription's user may read an event, and pauses otherwise. */
+  #mayRead({ place }: Task): boolean {
     const right = onTopic(place.topic, Operation.READ)
-    if (this.#host.allows(this.definition.principal, right.operation, right.resource))
-      return this.#isStopped ? undefined : this.courier.send({ place, record: record! }, attempts + 1)
-    await Promise.resolve() // an effect must not call the state machine at once
-    this.pause(this.findLack([right]) ?? 'a right was missing')
-    return undefined
+    const { principal } = this.definition
+    if (this.#host.allows(principal, right.operation, right.resource)) return true
+    this.pause(lackTextOf(right, principal))
+    return false
   }
 
   async #bury(task: Task): Promise<void> {
     const topic = this.definition.spec.deadLetterTopic
     const write = async () => {
       if (topic === null) return
+      // The event may be from a topic that the subscription had under an earlier user.
+      if (!this.#mayRead(task))
+        throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `the user may not read ${task.place.topic}`)
       task.record ??= await this.progress.readRecord(task)
       await this.courier.bury(task, topic)
     }

@@ -97,7 +97,8 @@ test('refuses a bad subscription with the name of the field, and one too many', 
       expect(await refusalOf({ topics: ['__push_state'] })).toMatch(/^400 topics: .* internal/)
       expect(await refusalOf({ topics: ['failed'], deadLetterTopic: 'orders' }, 'back')).toMatch(/^400 dead/)
       expect(await refusalOf({}, 'second')).toMatch(/^409 loggerhead.push.subscriptions.max is 1/)
-      expect(await hitsOf(cluster.brokers.get(1)!, 'loggerhead.push.subscriptions.max')).toBe(1)
+      const broker = cluster.brokers.get(1)!
+      expect(await hitsOf(broker, 'loggerhead.push.subscriptions.max')).toBe(1)
     },
     { settings: { 'loggerhead.push.subscriptions.max': 1 } },
   ))
@@ -178,7 +179,8 @@ test('says why events wait: a sink that is gone or down, or too many retries', (
       scene.respond = () => 500
       await scene.publish('n o', { thenMs: 2_000 })
       expect(await scene.status()).toMatchObject({ state: 'blocked', retries: 11, backlog: 1 })
-      expect(await hitsOf(cluster.brokers.get(1)!, 'loggerhead.push.retries.max')).toBeGreaterThan(0)
+      const broker = cluster.brokers.get(1)!
+      expect(await hitsOf(broker, 'loggerhead.push.retries.max')).toBeGreaterThan(0)
       scene.respond = body => (body === 'n' ? 500 : 200)
       await scene.post('retry')
       await cluster.pause(500)
@@ -287,6 +289,30 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
         reason: 'the user bob can no longer log in',
       })
       expect(accepted).toEqual(['waits'])
+    },
+    { users },
+  ))
+
+test('the next user of a subscription gets no waiting event of a topic that it may not read', () =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster } = scene
+      await bus.console.createTopic('own')
+      scene.caller = bus.as('ann')
+      scene.respond = () => 400
+      await scene.put()
+      await scene.publish('secret')
+      scene.caller = bus
+      await scene.put({ topics: ['own'] })
+      await scene.post('pause')
+      await bus.console.createTopic('dlq.billing')
+      scene.caller = bus.as('eve')
+      await scene.put({ topics: ['own'] })
+      await scene.post('resume')
+      await scene.post('retry')
+      await cluster.pause(100)
+      expect(await scene.status()).toMatchObject({ state: 'paused', retries: 1 })
+      expect(await storedRecords(cluster.client, 'dlq.billing')).toEqual([])
     },
     { users },
   ))

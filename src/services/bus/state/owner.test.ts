@@ -20,18 +20,25 @@ test('a record of a newer version stops the workers of its partition, and says s
     expect(restarted.health()).toContainEqual(expect.objectContaining({ name: 'event bus', ok: true }))
   }))
 
-test('a broker without a replica or a listener takes part, and a stop saves the position', () =>
-  PushScene.play(
-    async scene => {
-      const { cluster } = scene
-      scene.caller = scene.bus.on(4)
-      const owners = new Map<number, string>()
-      for (const name of 'abcdefgh') owners.set((await scene.put({}, name)).json.status.broker, name)
-      expect(owners.size).toBeGreaterThan(2)
-      await scene.publish('first')
-      await cluster.brokers.get([...owners.keys()].find(id => id !== 4)!)!.close()
-      await scene.publish('second', { thenMs: 3_000 })
-      expect(scene.bodies).toEqual([...Array(8).fill('first'), ...Array(8).fill('second')])
-    },
-    { brokers: 4, settings: (nodeId: number) => (nodeId === 4 ? {} : { 'loggerhead.events.listeners': '' }) },
-  ))
+test(
+  'a broker without a replica or a listener takes part, and a stop saves the position',
+  { tags: 'system' },
+  () =>
+    PushScene.play(
+      async scene => {
+        const { cluster } = scene
+        scene.caller = scene.bus.on(4)
+        const owners = new Map<number, string>()
+        for (const name of 'abcdefgh') owners.set((await scene.put({}, name)).json.status.broker, name)
+        expect(owners.size).toBeGreaterThan(2)
+        await scene.publish('first')
+        await cluster.brokers.get([...owners.keys()].find(id => id !== 4)!)!.close()
+        await scene.publish('second', { thenMs: 3_000 })
+        expect(scene.bodies).toEqual([...Array(8).fill('first'), ...Array(8).fill('second')])
+      },
+      {
+        brokers: 4,
+        settings: (nodeId: number) => (nodeId === 4 ? {} : { 'loggerhead.events.listeners': '' }),
+      },
+    ),
+)
