@@ -32,6 +32,7 @@ const RETRIES_MAX = 'loggerhead.push.retries.max'
 const CHECKPOINT_MS = 500
 /** The interval of the look at rights and topics, which needs no request. */
 const WATCH_MS = 2_000
+const WATCH_GRID_MS = 250
 const SURVEY_MS = 10_000
 const GONE = 410
 
@@ -132,7 +133,9 @@ export class Runner {
   watch(): void {
     if (this.#isStopped) return
     this.#timers.watch?.cancel()
-    this.#timers.watch = this.#host.clock.after(WATCH_MS, () => this.watch(), 'push-watch')
+    // To wake the process costs more than the look, so subscriptions share a few moments.
+    const delayMs = WATCH_MS - (this.#now() % WATCH_GRID_MS)
+    this.#timers.watch = this.#host.clock.after(delayMs, () => this.watch(), 'push-watch')
     const lack = this.findLack()
     if (lack) {
       this.pause(lack)
