@@ -23,6 +23,8 @@ export interface OutgoingRequest {
   /** All but `host` and `content-length`. */
   readonly headers: readonly (readonly [name: string, value: string])[]
   readonly body: Uint8Array
+  /** Called when the request goes to a connection. If it fails before that, no server has seen it. */
+  readonly onWrite?: () => void
 }
 
 export interface HttpClientOptions {
@@ -59,6 +61,7 @@ export function serverOf({ protocol, hostname, port }: URL): Address {
 interface Exchange {
   readonly url: URL
   readonly parts: readonly Uint8Array[]
+  readonly onWrite: OutgoingRequest['onWrite']
   readonly deadlineMs: number
   readonly timer: Timer
   readonly parser: ResponseParser
@@ -102,6 +105,7 @@ export class HttpClient {
     const exchange: Exchange = {
       url: request.url,
       parts: [headOf(request), request.body],
+      onWrite: request.onWrite,
       deadlineMs: clock.mono() + timeoutMs,
       timer: clock.after(timeoutMs, expire, 'http-client'),
       parser: new ResponseParser(bodyBytesMax),
@@ -166,6 +170,7 @@ export class HttpClient {
     pooled.exchange = exchange
     pooled.mayBeStale = pooled.idleSinceMs !== undefined
     exchange.abort = () => this.#discard(pooled)
+    exchange.onWrite?.()
     pooled.connection.send(exchange.parts)
   }
 

@@ -65,13 +65,13 @@ export class Courier {
     const target = { sink: this.#sink, format: spec.format, headers: spec.headers, secrets }
     const id = webhookIdOf(this.#name, topicId, partition, offset)
     const request = sinkRequestOf(target, id, eventOf(place, record), timeMs)
-    const { status, text, retryAfterMs } = await this.#sender.send(request, timeoutMs)
+    const { status, text, ...rest } = await this.#sender.send(request, timeoutMs)
     // A slice of a string would keep the whole string.
     const response = text && Buffer.from(text).toString('utf8', 0, RESPONSE_BYTES_MAX)
     const durationMs = Math.round(clock.mono() - beganMs)
     const noted = { id, topic, partition, offset, attempt, timeMs, durationMs, status, response }
     if (this.#attempts.push(noted) > ATTEMPTS_MAX) this.#attempts.shift()
-    return { status, text: response, retryAfterMs }
+    return { status, text: response, ...rest }
   }
 
   /** Sends an event of the type `loggerhead.test`, which is in no topic. */

@@ -167,7 +167,7 @@ export class Delivery {
   }
 
   /** Takes in the response to `send`. */
-  responded(task: Task, { status, text, retryAfterMs = 0 }: SinkResponse, now: number): void {
+  responded(task: Task, { status, text, retryAfterMs = 0, isUnreachable }: SinkResponse, now: number): void {
     this.#requests--
     const isAccepted = status >= 200 && status < 300
     const isUnavailable = UNAVAILABLE.has(status)
@@ -177,8 +177,9 @@ export class Delivery {
     const askedMs = status === 429 || status === 503 ? Math.min(retryAfterMs, RETRY_AFTER_MS_MAX) : 0
     this.breaker.holdUntil(now + askedMs)
     if (isAccepted) this.#finish(task)
-    // Other failed probes count, or a topic with nothing but bad events would never reach the dead letters.
-    else if (task.isProbe && isUnavailable) this.#putBack(task, now)
+    // Without a connection, even a single event goes on until the circuit opens. Other failures count, or a
+    // topic with nothing but bad events would never reach the dead letters.
+    else if (isUnreachable || (task.isProbe && isUnavailable)) this.#putBack(task, now)
     else {
       const pauseMs = this.policy.scheduleMs[task.attempts++]
       if (pauseMs === undefined || REFUSED.has(status)) {

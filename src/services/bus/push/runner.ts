@@ -238,7 +238,9 @@ export class Runner {
         const isAccepted = response.status >= 200 && response.status < 300
         ledger.counts[isAccepted ? 'delivered' : 'failedAttempts']++
         if (!isAccepted) this.#problems.sink = failureTextOf(response.status, response.text)
+        const wasOpen = delivery.breaker.isOpen
         delivery.responded(task, response, this.#now())
+        if (delivery.breaker.isOpen && !wasOpen) this.#logOutage()
       }
     } catch (error) {
       if (this.#isStopped) return
@@ -246,6 +248,12 @@ export class Runner {
       delivery.postpone(task, this.#now())
     }
     this.proceed()
+  }
+
+  #logOutage(): void {
+    // The sink's own words stay out of the log, because they may repeat an event.
+    const fields = { event: 'push-circuit-open', subscription: this.name }
+    this.#host.logger.warn(fields, `the sink of the subscription ${this.name} fails, so its events wait`)
   }
 
   /** Returns whether the subscription's user may read an event, and pauses otherwise. */

@@ -30,6 +30,8 @@ export interface SinkResponse {
   readonly text: string
   /** The wait that `Retry-After` asks for. It has no upper bound. */
   readonly retryAfterMs: number | undefined
+  /** Whether there was no connection, so that the event cannot be the cause. */
+  readonly isUnreachable?: boolean
 }
 
 class RefusedSink extends Error {}
@@ -50,13 +52,19 @@ export class Sender {
 
   /** Never rejects. */
   async send({ url, headers: given, body: sent }: SinkRequest, timeoutMs: number): Promise<SinkResponse> {
+    let isWritten = false
+    const onWrite = () => {
+      isWritten = true
+    }
     try {
       // A server may ignore the last of many headers, so the mark comes first.
       const request = { method: 'POST', url, headers: [[WEBHOOK_HEADER, '1'] as const, ...given], body: sent }
-      const { status, headers, body } = await this.#client.send(request, timeoutMs)
+      const { status, headers, body } = await this.#client.send({ ...request, onWrite }, timeoutMs)
       return { status, text: String(body), retryAfterMs: this.#waitOf(headers.get('retry-after')) }
     } catch (error) {
-      return { status: 0, text: (error as Error).message, retryAfterMs: undefined }
+      const { message: text, code } = error as NodeJS.ErrnoException
+      // With EINVAL, the request itself cannot be sent.
+      return { status: 0, text, retryAfterMs: undefined, isUnreachable: !isWritten && code !== 'EINVAL' }
     }
   }
 

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { aclOf } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { loggedLines } from '../../../../test/support/logged-lines.ts'
+import { MemorySink, SINK_IP } from '../../../../test/support/memory-sink.ts'
 import { BILLING, PushScene, SUBSCRIPTIONS } from '../../../../test/support/push-scene.ts'
 import { storedRecords } from '../../../../test/support/stored-records.ts'
 import { deleteAcls } from '../../../client/admin/acls.ts'
@@ -338,3 +339,26 @@ test('another broker goes on within 5 s after the owner is killed, with the retr
     },
     { brokers: 3 },
   ))
+
+test('a single event outlasts an outage of its sink, which uses up none of its attempts', () => {
+  const { lines, logger } = loggedLines()
+  return PushScene.play(
+    async scene => {
+      const { cluster } = scene
+      const address = { host: SINK_IP, port: 3000 }
+      await scene.put({ sink: `http://${SINK_IP}:3000`, retry: ['1s'] })
+      await scene.publish('a', { thenMs: 10_000 })
+      expect(await scene.status()).toMatchObject({ state: 'circuit-open', backlog: 1, deadLetters: 0 })
+      const sink = await MemorySink.listen(
+        cluster.simulation.network,
+        cluster.client.clock,
+        () => 200,
+        address,
+      )
+      await cluster.pause(10_000)
+      expect(sink.requests.map(({ body }) => String(body))).toEqual(['a'])
+      expect(lines.filter(line => line.startsWith('warn push-circuit-open'))).toHaveLength(1)
+    },
+    { logger },
+  )
+})
