@@ -52,6 +52,8 @@ export interface Task extends Retry {
   /** `retrying` lasts from the due time until the event waits again. */
   phase: 'new' | 'sending' | 'waiting' | 'retrying'
   isProbe: boolean
+  /** Whether a retry was asked for since its last request began. The next one then follows at once. */
+  isHurried?: boolean
 }
 
 export function cursorOf(source: Source, place: RecordPlace, next: number, end: number): Cursor {

@@ -146,6 +146,17 @@ test('an event that looks like an outage reaches the dead letters if the operato
   expect(machine.burying).toMatchObject([{ offset: 0, verdict: { status: 502 } }])
 })
 
+test('a retry on request also covers the attempt in flight, but no later one', () => {
+  const machine = machineOf()
+  const { delivery, sent } = machine
+  machine.add(1)
+  delivery.poll(0)
+  delivery.hurry(0)
+  machine.round(500)
+  expect([machine.round(500), machine.now]).toEqual([[0], 0])
+  expect([delivery.poll(0) >= 60_000, sent]).toEqual([true, []])
+})
+
 test('retries that hang leave half of the requests to new events', () => {
   const { delivery, add, round, sent } = machineOf()
   add(8)

@@ -187,7 +187,8 @@ export class Delivery {
         this.#effects.bury(task)
       } else {
         // Up to a fifth is added, so that events which have failed together do not come back together.
-        task.dueAt = now + Math.max(askedMs, pauseMs + this.#random.below(pauseMs / 5))
+        const waitMs = task.isHurried ? 0 : pauseMs + this.#random.below(pauseMs / 5)
+        task.dueAt = now + Math.max(askedMs, waitMs)
         this.#save(task)
       }
     }
@@ -231,12 +232,15 @@ export class Delivery {
     }
   }
 
-  /** Makes all retries due, also those that are still being saved, and ends the wait for the sink. */
+  /** Makes all retries due, also those of the requests in flight, and ends the wait for the sink. */
   hurry(now: number): void {
     this.breaker.hurry()
     // A bound on all due times keeps the order of the heap.
     for (const tasks of [this.retries, ...Array.from(this.cursors.values(), ({ open }) => open)])
-      for (const task of tasks.values()) task.dueAt = Math.min(task.dueAt, now)
+      for (const task of tasks.values()) {
+        task.dueAt = Math.min(task.dueAt, now)
+        task.isHurried = true
+      }
   }
 
   #takeRetry(): Task {
@@ -261,6 +265,7 @@ export class Delivery {
     else {
       if (this.policy.rate !== null) this.#rate.record(1, this.policy.rate, now)
       task.isProbe = this.breaker.isOpen
+      task.isHurried = false
       this.#requests++
       this.#effects.send(task)
     }
