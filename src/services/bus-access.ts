@@ -13,6 +13,19 @@ export interface BusAccess {
   request<Result = void>(method: string, path: string, body?: object): Promise<Result>
 }
 
+/** A condition for the events of a subscription. It has exactly one of these fields. */
+export interface FilterCondition {
+  /** Attributes with their values, such as `{ type: 'order.paid' }`. A record's key is `partitionkey`. */
+  exact?: Record<string, string> | undefined
+  prefix?: Record<string, string> | undefined
+  suffix?: Record<string, string> | undefined
+  all?: FilterCondition[] | undefined
+  any?: FilterCondition[] | undefined
+  not?: FilterCondition | undefined
+  /** An expression in CEL, such as `data.total > 99`. */
+  cel?: string | undefined
+}
+
 /** The options of `subscribe`. A duration is a text such as `100ms`, `5s`, `30m`, `2h` or `1d`. */
 export interface SubscriptionOptions {
   /** The topics to deliver. They must exist. */
@@ -20,7 +33,7 @@ export interface SubscriptionOptions {
   /** The URL that gets each event with a POST. */
   sink: string
   /** Conditions that an event must all meet, such as `{ prefix: { type: 'order.' } }`. */
-  filters?: object[] | undefined
+  filters?: FilterCondition[] | undefined
   /** The first event: `earliest`, `latest` (the default), or a time such as `2026-03-01T12:00:00Z`. */
   from?: string | undefined
   /** The form of a request. The default is a structured CloudEvent, and `raw` is only the value. */

@@ -22,11 +22,11 @@ async function openBus(options: BrokerOptions = {}) {
 
 test('create sends every option, shows the secret once, and replaces only on demand', async () => {
   const { broker, cli, run, create } = await openBus()
-  const options = `--filter {"prefix":{"type":"order."}} --from -1h --format raw --ordering partition --retry 1s,2m --sink-timeout 3s --concurrency 4 --rate 0.5 -H x-token:hidden --no-dead-letter-topic`
+  const options = `--filter {"prefix":{"type":"order."}} --filter [{"cel":"true"}] --from -1h --format raw --ordering partition --retry 1s,2m --sink-timeout 3s --concurrency 4 --rate 0.5 -H x-token:hidden --no-dead-letter-topic`
   expect(await run(`${create} ${options}`)).toEqual([expect.stringMatching(/^whsec_\S+$/)])
   const [json] = await run('describe billing --json')
   expect(JSON.parse(json!)).toMatchObject({
-    filters: [{ prefix: { type: 'order.' } }],
+    filters: [{ prefix: { type: 'order.' } }, { cel: 'true' }],
     format: 'raw',
     ordering: 'partition',
     retry: ['1s', '2m'],

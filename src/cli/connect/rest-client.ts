@@ -165,6 +165,8 @@ function unreachable(server: RestServer, { origin }: URL, error: NodeJS.ErrnoExc
   if (error instanceof TlsError)
     return failure(error.message, 'check the URL, --tls-ca, --tls-cert and --tls-key')
   if (error.code === 'ETIMEDOUT') return failure('it does not answer', 'wait longer with --timeout')
+  if (error.code === 'ECONNRESET' && origin.startsWith('http:'))
+    return failure(error.message, `${other}, with https:// if the port has TLS`)
   if (error.code !== 'ECONNREFUSED') return failure(error.message, other)
   return failure('connection refused', server.hint ? `${server.hint}. Otherwise, ${other}` : other)
 }

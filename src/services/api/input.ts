@@ -54,7 +54,9 @@ export function checkInput<Schema extends v.GenericSchema>(
   const [issue] = result.issues
   const field = v.getDotPath(issue) ?? 'the input'
   // The library's messages repeat the value, which may be a password.
-  const problem = issue.message.replace(/:? (?:but r|R)eceived [\s\S]*/, '')
+  const problem = issue.message
+    .replace('Invalid length: Expected !0', 'this must not be empty')
+    .replace(/:? (?:but r|R)eceived [\s\S]*/, '')
   const ofKey = issue.expected === 'never' ? 'there is no such field' : 'this field is missing'
   throw refusal(400, 'INVALID_REQUEST', `${field}: ${problem.startsWith('Invalid key') ? ofKey : problem}`)
 }

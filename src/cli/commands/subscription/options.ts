@@ -66,7 +66,7 @@ export function specOf(options: SpecOptions): SpecInput {
     sink,
     format,
     ordering,
-    filters: options.filter.map(parseFilter),
+    filters: options.filter.flatMap(parseFilter),
     headers: Object.fromEntries(options.header.map(parseHeader)),
     from: from === undefined || from === 'earliest' || from === 'latest' ? from : timeOf(from, '--from'),
     retry: retry === 'none' ? [] : retry?.split(',').map(pause => pause.trim()),
@@ -99,6 +99,7 @@ function timeOf(text: string, option: string): string {
   return new Date(Math.max(0, ms)).toISOString()
 }
 
+/** Returns a condition, or a list of them. */
 function parseFilter(text: string): object {
   try {
     return JSON.parse(text)

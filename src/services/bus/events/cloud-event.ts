@@ -252,7 +252,7 @@ function add(attributes: Map<string, string>, name: string, value: string): void
 
 function requireComplete(attributes: Map<string, string>): Map<string, string> {
   const missing = REQUIRED.find(name => !attributes.has(name))
-  if (missing) throw new InvalidEvent(`${missing} is missing`)
+  if (missing) throw new InvalidEvent(`${missing} is missing: a CloudEvent needs ${REQUIRED.join(', ')}`)
   return attributes
 }
 

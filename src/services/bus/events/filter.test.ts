@@ -56,6 +56,8 @@ test.each([
   ['[{"exact":{"type":"a","constructor":"b"}}]', 'cannot name constructor'],
   [`[${'{"not":'.repeat(5_000)}1${'}'.repeat(5_000)}]`, 'at most 128 values'],
   [`[{"cel":"${'1'.repeat(5_000)}"}]`, 'at most 4096 characters'],
+  ['[{"type":"a"}]', 'exactly one of exact, prefix'],
+  ['{"exact":{"type":"a"}}', 'use a list of conditions'],
 ])('the schema refuses a malformed filter (%#)', (json, message) => {
   expect(() => v.parse(filtersSchema, JSON.parse(json))).toThrow(message)
 })

@@ -10,19 +10,9 @@
 import * as v from 'valibot'
 import type { Thread } from '../../../base/threads/thread.ts'
 import { matchTask } from '../../../client/records/tasks.ts'
+import type { FilterCondition } from '../../bus-access.ts'
 
-type Texts = Record<string, string>
-
-/** A condition has exactly one of these fields. */
-export interface Condition {
-  exact?: Texts | undefined
-  prefix?: Texts | undefined
-  suffix?: Texts | undefined
-  all?: Condition[] | undefined
-  any?: Condition[] | undefined
-  not?: Condition | undefined
-  cel?: string | undefined
-}
+export type Condition = FilterCondition
 
 /** The parts of an event that a filter sees. */
 export interface Filterable {
@@ -50,19 +40,22 @@ const ONE_FIELD = 'a condition has exactly one of exact, prefix, suffix, all, an
 const nested: v.GenericSchema<Condition> = v.lazy(() => condition)
 const several = v.pipe(v.array(nested), v.minLength(1))
 const condition = v.pipe(
-  v.strictObject({
-    exact: v.optional(texts),
-    prefix: v.optional(texts),
-    suffix: v.optional(texts),
-    all: v.optional(several),
-    any: v.optional(several),
-    not: v.optional(nested),
-    cel: v.optional(v.string()),
-  }),
+  v.strictObject(
+    {
+      exact: v.optional(texts),
+      prefix: v.optional(texts),
+      suffix: v.optional(texts),
+      all: v.optional(several),
+      any: v.optional(several),
+      not: v.optional(nested),
+      cel: v.optional(v.string()),
+    },
+    ONE_FIELD,
+  ),
   v.minEntries(1, ONE_FIELD),
   v.maxEntries(1, ONE_FIELD),
 )
-const conditions = v.array(nested)
+const conditions = v.array(nested, 'use a list of conditions, such as [{"prefix":{"type":"order."}}]')
 
 /** The conditions that an event must all meet. `Filter.findFault` checks the expressions in them. */
 export const filtersSchema: v.GenericSchema<Condition[]> = v.lazy(input => {

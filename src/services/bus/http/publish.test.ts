@@ -50,7 +50,9 @@ test('a plain body and an event in binary mode become records of a new topic', (
       { key: 'ä', value: 'x', headers: { ce_specversion: '1.0', ce_id: '1', ce_partitionkey: 'ä' } },
       { key: null, value: '{"specversion":"1.0","id":"1","source":"/s","type":"t"}' },
     ])
-    expect((await scene.fetch(ORDERS, 'x', { 'ce-id': '1' })).json.message).toBe('specversion is missing')
+    expect((await scene.fetch(ORDERS, 'x', { 'ce-id': '1' })).json.message).toMatch(
+      /^specversion is missing: .*source/,
+    )
     expect((await scene.fetch(ORDERS, 'x', { 'content-encoding': 'gzip' })).status).toBe(415)
   }))
 

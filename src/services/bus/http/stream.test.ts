@@ -175,7 +175,7 @@ describe('a stream', () => {
         expect(await refusalOf('t/stream?from=yesterday')).toMatch('400 from:')
         expect(await refusalOf('t/stream?filter=x')).toMatch('400 filter:')
         expect(await refusalOf(filtered([{ cel: '>' }]))).toMatch('400 filter:')
-        expect(await refusalOf('missing/stream')).toMatch('404')
+        expect(await refusalOf('missing/stream')).toMatch('404 there is no topic missing')
         const stream = await follow(scene)
         expect(await refusalOf('t/stream')).toMatch('503 loggerhead.events.streams.max=1')
         const browser = await follow(scene)

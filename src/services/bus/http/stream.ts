@@ -72,7 +72,13 @@ export class Stream {
     const client = await host.client(principal)
     try {
       const [found] = await client.refresh([topic])
-      const error = topicErrorOf(topic, found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      const isMissing = code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      const error = topicErrorOf(
+        topic,
+        code,
+        isMissing ? `there is no topic ${topic}: create it first` : null,
+      )
       if (error) throw error
       const { topicId } = found!
       const partitions = found!.partitions.map(({ partition }) => ({ topic, partition }))
