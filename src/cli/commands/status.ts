@@ -64,7 +64,7 @@ async function printPid(disk: NodeDisk, folder: string, terminal: Terminal): Pro
 }
 
 function* linesOf(
-  { state, data, program, pid, host, since, brokers, http, schemas, log, nodes }: StatusReport,
+  { state, data, program, pid, host, since, brokers, http, schemas, events, log, nodes }: StatusReport,
   firstId: number,
 ): Generator<string> {
   if (state === 'stopped') return yield `no broker runs on ${data}`
@@ -74,6 +74,7 @@ function* linesOf(
     process: pid === null ? '' : `${pid} on ${host}, since ${since}`,
     brokers: brokers.join(','),
     schemas: schemas.join(','),
+    events: events.join(','),
     health: http.join(','),
     log: log ?? '',
   })

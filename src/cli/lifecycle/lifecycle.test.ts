@@ -40,7 +40,7 @@ const logOf = (data: string) => readFileSync(join(data, 'loggerhead.log'), 'utf8
 
 test('a detached broker serves clients at once, and stops gracefully', async () => {
   const data = await temporaryFolder()
-  const started = await detach(data, '--dev')
+  const started = await detach(data, '--dev', '--set', 'loggerhead.events.listeners=http://127.0.0.1:0')
   expect(started).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/^ready on .*\nprocess \d+ logs to /),
@@ -48,6 +48,7 @@ test('a detached broker serves clients at once, and stops gracefully', async () 
   expect(started.stderr).toContain('loggerhead: DEVELOPMENT MODE')
   const running = await status(data)
   expect(running).toMatchObject({ code: 0, state: 'ready', log: join(data, 'loggerhead.log') })
+  expect(started.stdout).toContain(`events on http://${running.events[0]}`)
   expect(await runCommand(['topic', 'create', 'orders', '-b', running.brokers[0]!])).toMatchObject({
     code: 0,
   })

@@ -19,6 +19,8 @@ export interface StatusReport {
   readonly http: readonly string[]
   /** The addresses of the schema registry. */
   readonly schemas: readonly string[]
+  /** The addresses of the event bus. */
+  readonly events: readonly string[]
   readonly log: string | null
   /** The nodes of `loggerhead start --nodes` or `--workers`, in the order of their ids. */
   readonly nodes: readonly StatusReport[]
@@ -34,7 +36,10 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
   )
   const state = user ? (record?.state ?? 'in use') : 'stopped'
   // A node that was started again may have other ports.
-  const addresses = (kind: 'brokers' | 'http' | 'schemas', own: ProcessRecord['listeners'] = []) => {
+  const addresses = (
+    kind: 'brokers' | 'http' | 'schemas' | 'events',
+    own: ProcessRecord['listeners'] = [],
+  ) => {
     const ofNodes = nodes.flatMap(node => node[kind][0] ?? [])
     return ofNodes.length > 0 ? ofNodes : own.map(formatAddress)
   }
@@ -48,6 +53,7 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
     brokers: addresses('brokers', record?.listeners),
     http: addresses('http', record?.http),
     schemas: addresses('schemas', record?.ports?.schemas),
+    events: addresses('events', record?.ports?.events),
     log: record?.log ?? null,
     nodes,
   }
