@@ -98,6 +98,7 @@ test('hosts count for the warnings, and not brokers', () => {
     ).join()
   expect(warn('__consumer_offsets', [1], 'aaaa')).toBe('')
   expect(warn('__share_group_state', [1], 'abc')).toContain('a lost disk takes some states of share groups')
+  expect(warn('__push_state', [1], 'abc')).toContain('a lost disk takes some subscriptions')
   expect(warn('__consumer_offsets', [1], 'aabb')).toMatch(/has one replica/)
   expect(warn('orders', [1, 2, 3], 'aabb')).toBe('')
   expect(warn('orders', [1, 3, 4], 'aabc')).toBe('')

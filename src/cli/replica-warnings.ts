@@ -21,6 +21,7 @@ const STORED = new Map([
   ['__consumer_offsets', 'consumer groups'],
   ['__transaction_state', 'transactional ids'],
   ['__share_group_state', 'states of share groups'],
+  ['__push_state', 'subscriptions and mirrors'],
 ])
 
 /** Returns a warning for each such topic. `hosts` has the host of each broker, and is empty if unknown. */
