@@ -13,7 +13,7 @@ import type { Change, Store } from '../state/store.ts'
 import { type Cursor, cursorOf, positionOf, type Retry, retryIdOf, type Source, type Task } from './cursor.ts'
 import type { Delivery } from './delivery.ts'
 
-const RETRY = 'retry/'
+export const RETRY = 'retry/'
 /** The size after which a write takes no further retry. */
 const WRITE_BYTES = 1 << 20
 

@@ -31,6 +31,7 @@ import {
   withClient,
 } from './definition.ts'
 import { isWhole, type JobKind, planJob } from './job.ts'
+import { RETRY } from './progress.ts'
 import { Runner } from './runner.ts'
 import type { Attempt, Range, SubscriptionView } from './schemas.ts'
 import { newSecret } from './signature.ts'
@@ -104,6 +105,8 @@ export class Subscription {
   async delete(principal: Principal): Promise<void> {
     await this.#requireFor(principal).stop()
     try {
+      // The definition goes last, so that a new subscription of this name inherits no retries.
+      await this.#store.clear(RETRY)
       await this.#store.clear()
     } finally {
       this.#run()

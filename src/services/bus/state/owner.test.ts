@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { BILLING, PushScene } from '../../../../test/support/push-scene.ts'
 import { buildBatch } from '../../../protocol/record.ts'
+import { Store } from './store.ts'
 
 test('a record of a newer version stops the workers of its partition, and says so', () =>
   PushScene.play(async scene => {
@@ -42,3 +43,19 @@ test(
       },
     ),
 )
+
+test('a store deletes many items in several writes, and only those with the prefix', () =>
+  PushScene.play(async scene => {
+    await scene.put()
+    const { cluster, internalTopics } = scene.cluster.brokers.get(1)!.context
+    const log = internalTopics.logOf(cluster.partitions.ofTopic('__push_state')[0]!)
+    const store = new Store('subscription', 'other', log, log.term)
+    const items = ['definition', ...Array.from({ length: 1_001 }, (_, index) => `retry/${index}`)]
+    await store.write(items.map(item => ({ item, fields: {} })))
+    const append = vi.spyOn(log, 'append')
+    await store.clear('retry/')
+    expect([store.items(), append.mock.calls.map(([{ length }]) => length)]).toEqual([
+      ['definition'],
+      [1_000, 1],
+    ])
+  }))

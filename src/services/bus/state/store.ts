@@ -14,6 +14,8 @@ import { isEnd, type KeyedRecord } from '../../../protocol/logged-entry.ts'
 
 const KEY = /^1\/([^/]+)\/([^/]+)\/(.+)$/
 const LENGTH_BYTES = 4
+/** More would make one write a long turn of the event loop. */
+const CLEAR_ITEMS = 1_000
 
 export interface Change {
   readonly item: string
@@ -79,9 +81,14 @@ export class Store {
     for (const [index, { item }] of changes.entries()) this.apply(item, records[index]!.value, first + index)
   }
 
-  /** Deletes all items at once. The worker must have no write under way. */
-  clear(): Promise<void> {
-    return this.write(this.items().map(item => ({ item, fields: null })))
+  /**
+   * Deletes the items that begin with a prefix. Only up to `CLEAR_ITEMS` are deleted atomically. The worker
+   * must have no write under way.
+   */
+  async clear(prefix = ''): Promise<void> {
+    const items = this.items().filter(item => item.startsWith(prefix))
+    for (let at = 0; at < items.length; at += CLEAR_ITEMS)
+      await this.write(items.slice(at, at + CLEAR_ITEMS).map(item => ({ item, fields: null })))
   }
 
   /** Takes in a committed record. */
