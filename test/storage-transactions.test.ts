@@ -290,10 +290,11 @@ class Run {
     for (let offset = from; ; ) {
       const slice = await readCommitted(partition, offset, 1 + this.random.below(2_000), true)
       if (slice.bytes === 0) break
-      const found = readFetched(Buffer.concat(slice.parts), offset, slice.aborted)
-      lines.push(...found.records)
+      for await (const found of readFetched(Buffer.concat(slice.parts), offset, slice.aborted)) {
+        lines.push(...found.records)
+        offset = found.nextOffset
+      }
       for (const ref of slice.refs) ref.release()
-      offset = found.nextOffset
     }
     return lines.map(({ offset, key, value }) => `${offset} ${key}=${value}`)
   }

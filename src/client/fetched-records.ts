@@ -4,14 +4,25 @@
  * Control batches are skipped. If the reader wants only committed records, aborted transactions are skipped
  * too (KIP-98). An aborted transaction extends from its first offset to its abort marker.
  */
+import { Compression, INFLATE_LIMITS } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
-import { type BatchRecord, iterateRecords } from '../protocol/record.ts'
+import {
+  type BatchRecord,
+  currentRecord,
+  iterateRecords,
+  type OpenBatch,
+  openRecords,
+  openRecordsAside,
+} from '../protocol/record.ts'
 import * as batch from '../protocol/record-batch.ts'
 import { findDamage } from '../protocol/record-batch-check.ts'
 import { ControlType, controlTypeOf } from '../protocol/record-control.ts'
 
-export interface FetchedRecord extends BatchRecord {
+export interface FetchedRecord extends BatchRecord, Origin {}
+
+/** The fields that a record has from its batch. */
+interface Origin {
   readonly leaderEpoch: number
   readonly producerId: number
   readonly producerEpoch: number
@@ -25,43 +36,106 @@ export interface AbortedTransaction {
 
 export interface FetchedRecords {
   readonly records: FetchedRecord[]
-  /**
-   * The offset from which to continue reading. This is the offset after the last complete batch, even if all
-   * records of the batch were skipped.
-   */
+  /** The offset from which to continue reading. It also passes batches whose records were all skipped. */
   readonly nextOffset: number
 }
 
+/** A part ends when it has this many records and headers, or this many bytes after decompression. */
+const PART_ITEMS = 4_096
+const PART_BYTES = 1 << 20
+
 /**
- * Returns the records before the first unreadable batch. If the first batch is unreadable, throws its error
+ * Yields the records before the first unreadable batch. If the first batch is unreadable, throws its error
  * instead. A caller that continues at `nextOffset` therefore gets all readable records first, and then the
  * error.
+ *
+ * A small response can hold gigabytes. So each part is decoded only when the caller asks for it.
  */
-export function readFetched(
+export async function* readFetched(
   bytes: Buffer,
   fromOffset: number,
   aborted: readonly AbortedTransaction[] = [],
-): FetchedRecords {
+  headersMax?: number,
+): AsyncGenerator<FetchedRecords, void> {
   const open = new OpenAborts(aborted)
-  const records: FetchedRecord[] = []
-  let nextOffset = fromOffset
+  const part = new Part(fromOffset, headersMax)
   let failure: unknown
   for (const at of batch.batchPositions(bytes)) {
+    const before = part.nextOffset
     try {
       requireWhole(bytes, at)
-      // A batch may have more records than a call takes arguments.
-      if (open.admits(bytes, at)) for (const record of readBatch(bytes, at, fromOffset)) records.push(record)
+      if (open.admits(bytes, at)) {
+        const opened =
+          batch.codecOf(bytes, at) === Compression.none
+            ? openRecords(bytes, at)
+            : await openRecordsAside(bytes.subarray(at, at + batch.batchBytesOf(bytes, at)), INFLATE_LIMITS)
+        const origin = originOf(bytes, at)
+        for (let index = 0; index < opened.count; index++) {
+          if (part.isFull) yield part.take()
+          part.add(opened, origin)
+        }
+        if (!opened.cursor.isAtEnd)
+          throw new KafkaError('INVALID_RECORD', `batch holds more than ${opened.count} records`)
+      }
     } catch (error) {
+      part.dropFrom(before)
       failure = unreadable(bytes, at, error)
       break
     }
-    nextOffset = Math.max(nextOffset, batch.lastOffsetOf(bytes, at) + 1)
+    part.nextOffset = Math.max(part.nextOffset, batch.lastOffsetOf(bytes, at) + 1)
+    if (part.isFull) yield part.take()
   }
-  if (nextOffset === fromOffset) {
+  if (part.nextOffset > part.firstOffset) yield part.take()
+  else if (part.nextOffset === fromOffset) {
     refuseOtherFormat(bytes, fromOffset)
     if (failure) throw failure
   }
-  return { records, nextOffset }
+}
+
+/** Collects the records for the next `FetchedRecords`. */
+class Part {
+  firstOffset: number
+  nextOffset: number
+  readonly #headersMax: number | undefined
+  #records: FetchedRecord[] = []
+  #items = 0
+  #bytes = 0
+
+  constructor(fromOffset: number, headersMax: number | undefined) {
+    this.firstOffset = fromOffset
+    this.nextOffset = fromOffset
+    this.#headersMax = headersMax
+  }
+
+  get isFull(): boolean {
+    return this.#items >= PART_ITEMS || this.#bytes >= PART_BYTES
+  }
+
+  /** Takes in the next record of a batch. */
+  add(opened: OpenBatch, origin: Origin): void {
+    const { cursor } = opened
+    const start = cursor.position
+    cursor.next()
+    // Brokers send whole batches, so the first batch can begin before the requested offset.
+    if (opened.baseOffset + cursor.offsetDelta < this.firstOffset) return
+    const record = Object.assign(currentRecord(opened, this.#headersMax), origin)
+    this.#records.push(record)
+    this.#items += 1 + cursor.headerCount
+    this.#bytes += cursor.position - start
+    this.nextOffset = record.offset + 1
+  }
+
+  dropFrom(offset: number): void {
+    this.#records = this.#records.filter(record => record.offset < offset)
+    this.nextOffset = Math.max(offset, this.firstOffset)
+  }
+
+  take(): FetchedRecords {
+    this.firstOffset = this.nextOffset
+    this.#items = 0
+    this.#bytes = 0
+    return { records: this.#records.splice(0), nextOffset: this.nextOffset }
+  }
 }
 
 /**
@@ -87,19 +161,13 @@ function unreadable(bytes: Buffer, at: number, error: unknown): unknown {
   return new KafkaError('CORRUPT_MESSAGE', reason)
 }
 
-function readBatch(bytes: Buffer, at: number, fromOffset: number): FetchedRecord[] {
-  const records: FetchedRecord[] = []
-  const common = {
+function originOf(bytes: Buffer, at: number): Origin {
+  return {
     leaderEpoch: batch.leaderEpochOf(bytes, at),
     producerId: batch.producerIdOf(bytes, at),
     producerEpoch: batch.producerEpochOf(bytes, at),
     attributes: batch.attributesOf(bytes, at),
   }
-  for (const record of iterateRecords(bytes, at)) {
-    // Brokers send whole batches, so the first batch can begin before the requested offset.
-    if (record.offset >= fromOffset) records.push({ ...record, ...common })
-  }
-  return records
 }
 
 /** Tracks which producers are within an aborted transaction. */

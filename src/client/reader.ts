@@ -33,6 +33,8 @@ export interface ReaderOptions {
   minBytes?: number
   maxBytes?: number
   partitionBytesMax?: number
+  /** The number of a record's headers that are decoded, counted from its last one. */
+  headersMax?: number
   /** The client's rack. If it is set, the leader can name a closer replica to read from (KIP-392). */
   rackId?: string
   /**
@@ -203,8 +205,7 @@ export class Reader {
         if (!progress || this.#isStopped) continue
         if (part.preferredReadReplica >= 0) progress.replica = part.preferredReadReplica
         if (part.errorCode === ErrorCode.NONE) {
-          const read = this.#advanceOrDrop(progress, part)
-          if (read) yield read
+          if (part.records?.length) yield* this.#advance(progress, part)
         } else {
           isWell = false
           await this.#recoverPartition(progress, part)
@@ -212,15 +213,6 @@ export class Reader {
       }
     }
     if (isWell) this.#pauses = undefined
-  }
-
-  #advanceOrDrop(progress: Progress, part: PartitionResponse): ReadBatch | undefined {
-    try {
-      return this.#advance(progress, part)
-    } catch (error) {
-      this.#drop(progress, error)
-      return undefined
-    }
   }
 
   /** Stops reading a partition, and calls `onUnreadable`. Throws the error if there is no such callback. */
@@ -231,26 +223,25 @@ export class Reader {
     onUnreadable(progress, error)
   }
 
-  #advance(progress: Progress, part: PartitionResponse): ReadBatch | undefined {
+  async *#advance(progress: Progress, part: PartitionResponse): AsyncGenerator<ReadBatch, void> {
     const { topic, partition, endOffset } = progress
-    const before = progress.offset
-    const found = readFetched(part.records ?? Buffer.alloc(0), before, part.abortedTransactions ?? [])
-    const records = found.records.filter(({ offset }) => offset < endOffset)
-    progress.offset = found.nextOffset
-    if (progress.offset === before && before < endOffset) return undefined
-    // A broker fills a response in the order of the request. So a busy partition must go last, or others
-    // starve.
-    this.#progress.delete(keyOf(progress))
-    if (progress.offset < endOffset) this.#progress.set(keyOf(progress), progress)
-    if (progress.offset === before) return undefined
-    return {
-      topic,
-      partition,
-      records,
-      logStartOffset: part.logStartOffset,
-      lastStableOffset: part.lastStableOffset,
-      highWatermark: part.highWatermark,
-      nextOffset: Math.min(progress.offset, endOffset),
+    const { records: bytes, abortedTransactions, logStartOffset, lastStableOffset, highWatermark } = part
+    const parts = readFetched(bytes!, progress.offset, abortedTransactions ?? [], this.#options.headersMax)
+    try {
+      for await (const found of parts) {
+        if (this.#isStopped) return
+        progress.offset = found.nextOffset
+        // A broker fills a response in the order of the request. So a busy partition must go last, or others
+        // starve.
+        this.#progress.delete(keyOf(progress))
+        if (progress.offset < endOffset) this.#progress.set(keyOf(progress), progress)
+        const records = found.records.filter(({ offset }) => offset < endOffset)
+        const nextOffset = Math.min(progress.offset, endOffset)
+        yield { topic, partition, records, logStartOffset, lastStableOffset, highWatermark, nextOffset }
+        if (nextOffset === endOffset || this.#isStopped) return
+      }
+    } catch (error) {
+      this.#drop(progress, error)
     }
   }
 

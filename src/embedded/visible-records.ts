@@ -37,9 +37,11 @@ export async function* visibleRecords(
     const bytes = Buffer.concat(slice.parts) // a copy, because the log reuses its buffers
     for (const ref of slice.refs) ref.release()
     if (slice.nextOffset <= offset) return
-    const part = readFetched(bytes, offset, slice.aborted)
-    yield part
-    next = bytes.length > 0 ? part.nextOffset : slice.nextOffset
+    if (bytes.length === 0) next = slice.nextOffset
+    for await (const part of readFetched(bytes, offset, slice.aborted)) {
+      yield part
+      next = part.nextOffset
+    }
   }
 }
 

@@ -176,9 +176,15 @@ export class RecordCursor {
   }
 
   get headers(): Header[] {
+    return this.lastHeaders(this.headerCount)
+  }
+
+  /** Returns the last headers. It allocates nothing for the others. */
+  lastHeaders(most: number): Header[] {
     const headers: Header[] = []
-    this.#after = this.#headersAt
-    for (let i = 0; i < this.headerCount; i++) {
+    const skipped = Math.max(0, this.headerCount - most)
+    this.#after = skipped > 0 ? this.#skipHeaders(skipped, this.#headersAt, this.#position) : this.#headersAt
+    for (let i = skipped; i < this.headerCount; i++) {
       const key = this.#slice(this.#varint(this.#after))!
       headers.push({ key, value: this.#slice(this.#varint(this.#after)) })
     }

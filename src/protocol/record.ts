@@ -154,16 +154,25 @@ export function readRecords(buffer: Buffer, at = 0, limits: InflateLimits = INFL
   return [...iterateRecords(buffer, at, limits)]
 }
 
-/** Returns the record to which the cursor has moved. */
-export function currentRecord(batch: OpenBatch): BatchRecord {
+/** Returns the record to which the cursor has moved, with at most `headersMax` of its last headers. */
+export function currentRecord(batch: OpenBatch, headersMax = Number.POSITIVE_INFINITY): BatchRecord {
   const { cursor } = batch
-  return {
+  const record = {
     offset: batch.baseOffset + cursor.offsetDelta,
     timestamp: currentTimestamp(batch),
     key: cursor.key,
     value: cursor.value,
-    headers: cursor.headers,
+    headers: cursor.lastHeaders(headersMax),
   }
+  // Otherwise a record that seems small would keep the memory of the other headers.
+  return cursor.headerCount > headersMax ? copyOfRecord(record) : record
+}
+
+/** Returns a record that does not keep the memory of its batch. */
+export function copyOfRecord({ offset, timestamp, key, value, headers }: BatchRecord): BatchRecord {
+  const copy = (bytes: Buffer | null) => bytes && Buffer.from(bytes)
+  const copies = headers.map(header => ({ key: copy(header.key)!, value: copy(header.value) }))
+  return { offset, timestamp, key: copy(key), value: copy(value), headers: copies }
 }
 
 /** Returns the record at the cursor in a form that can be written again. Its headers stay encoded. */

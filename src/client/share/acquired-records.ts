@@ -36,7 +36,12 @@ interface Place {
 
 /** Reads the responses of one partition. */
 export class AcquiredReader {
+  readonly #headersMax: number | undefined
   #place: Place | undefined
+
+  constructor(headersMax?: number) {
+    this.#headersMax = headersMax
+  }
 
   read(bytes: Buffer, ranges: readonly AcquiredRange[], visitor: AcquiredVisitor): void {
     const positions = [...batchPositions(bytes)]
@@ -83,7 +88,8 @@ export class AcquiredReader {
       batch.cursor.next()
       place.left--
       place.offset = batch.baseOffset + batch.cursor.offsetDelta
-      if (place.offset >= firstOffset && place.offset <= lastOffset) records.push(currentRecord(batch))
+      if (place.offset >= firstOffset && place.offset <= lastOffset)
+        records.push(currentRecord(batch, this.#headersMax))
     }
     this.#place = place.left > 0 ? place : undefined
     return records

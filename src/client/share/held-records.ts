@@ -67,7 +67,7 @@ export class HeldRecords {
   readonly source: SharePartition
   readonly #events: DeliveryEvents
   readonly #wake: () => void
-  readonly #reader = new AcquiredReader()
+  readonly #reader: AcquiredReader
   readonly #locks = new Map<number, Lock>()
   #unsent: Acknowledgement[] = []
   #sent: Acknowledgement[] = []
@@ -76,7 +76,8 @@ export class HeldRecords {
   #hasRenewals = false
 
   /** `wake` is called when there is an acknowledgement to send. */
-  constructor(source: SharePartition, events: DeliveryEvents, wake: () => void) {
+  constructor(source: SharePartition, events: DeliveryEvents, wake: () => void, headersMax?: number) {
+    this.#reader = new AcquiredReader(headersMax)
     this.source = source
     this.#events = events
     this.#wake = wake

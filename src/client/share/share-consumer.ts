@@ -18,10 +18,10 @@ import type { KafkaClient } from '../kafka-client.ts'
 import type { Delivery, DeliveryEvents, SharePartition } from './held-records.ts'
 import { isRetriable, Setbacks } from './setbacks.ts'
 import { type Assignment, ShareMember } from './share-member.ts'
-import { ShareSession } from './share-session.ts'
+import { type FetchLimits, ShareSession } from './share-session.ts'
 
 /** The callbacks must not throw. */
-export interface ShareConsumerOptions extends DeliveryEvents {
+export interface ShareConsumerOptions extends DeliveryEvents, FetchLimits {
   readonly group: string
   readonly topics: readonly string[]
   /** Whether the consumer renews locks by itself, which is the default. Otherwise they expire. */

@@ -21,7 +21,14 @@ import { errorOf, requireSuccess, topicErrorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { type Delivery, type DeliveryEvents, HeldRecords, type SharePartition } from './held-records.ts'
 
-export interface SessionOptions extends DeliveryEvents {
+/** Bounds for the memory of one response. */
+export interface FetchLimits {
+  readonly fetchBytes?: number
+  /** The number of a record's headers that are decoded, counted from its last one. */
+  readonly headersMax?: number
+}
+
+export interface SessionOptions extends DeliveryEvents, FetchLimits {
   readonly group: string
   readonly memberId: string
   readonly renewsLocks?: boolean
@@ -157,7 +164,7 @@ export class ShareSession {
 
   #newSlot(source: SharePartition): Slot {
     return {
-      held: new HeldRecords(source, this.#options, this.#options.wake),
+      held: new HeldRecords(source, this.#options, this.#options.wake, this.#options.headersMax),
       isWanted: true,
       isListed: false,
     }
@@ -200,7 +207,7 @@ export class ShareSession {
       ...this.#head(this.#epoch),
       maxWaitMs,
       minBytes: 1,
-      maxBytes: FETCH_BYTES,
+      maxBytes: this.#options.fetchBytes ?? FETCH_BYTES,
       maxRecords,
       batchSize: maxRecords,
       shareAcquireMode: RECORD_LIMIT,

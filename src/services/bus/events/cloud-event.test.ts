@@ -157,3 +157,9 @@ describe('a record that is no event', () => {
     expect(shown({ timestamp: 2 ** 53 - 1 }).time).toBeUndefined()
   })
 })
+
+test('data whose escapes could fill the memory is sent in base64', () => {
+  const attributes = new Map(Object.entries(CORE))
+  const json = structuredOf({ attributes, data: Buffer.alloc((8 << 20) + 1, 1) })
+  expect(json.slice(0, 100)).toContain('"data_base64":"AQEB')
+})

@@ -7,11 +7,17 @@
  *
  * Invariants:
  * - Every record is a valid event. What it lacks, or has in an invalid form, follows from its place.
- * - Data stays bytes. `JSON.parse` only checks it, so 2⁶³−1 and 0.10 keep their digits.
+ * - Data stays bytes, so 2⁶³−1 and 0.10 keep their digits.
  */
 import { isUtf8 } from 'node:buffer'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { HeaderInput } from '../../../protocol/record-writer.ts'
+import { isJson } from './is-json.ts'
+
+/** The bus reads only the last headers of a record. A small compressed batch can have millions. */
+export const HEADERS_MAX = 1_000
+/** Larger data is sent in base64, because escapes can make a text six times as large. */
+const TEXT_BYTES_MAX = 8 << 20
 
 export interface CloudEvent {
   /** Always has `specversion`, `id`, `source` and `type`. Numbers and booleans are in their text form. */
@@ -114,11 +120,12 @@ export function structuredOf({ attributes, data }: CloudEvent): string {
 }
 
 function dataMembersOf(data: Buffer, type: string | undefined): string {
-  const text = type === undefined || JSON_TYPE.test(type) || TEXT_TYPE.test(type) ? textOf(data) : undefined
+  const isMeantAsJson = type === undefined || JSON_TYPE.test(type)
+  const text =
+    data.length <= TEXT_BYTES_MAX && (isMeantAsJson || TEXT_TYPE.test(type)) ? textOf(data) : undefined
   if (text !== undefined) {
-    const isMeantAsJson = type === undefined || JSON_TYPE.test(type)
     // In valid JSON, a line break can only be white space.
-    if (isMeantAsJson && isJson(text)) return `"data":${text.replace(/[\r\n]+/g, '')}`
+    if (isMeantAsJson && isJson(data)) return `"data":${text.replace(/[\r\n]+/g, '')}`
     if (type === undefined) return `"datacontenttype":"text/plain","data":${JSON.stringify(text)}`
     if (!isMeantAsJson) return `"data":${JSON.stringify(text)}`
   }
@@ -140,9 +147,8 @@ export function contentTypeOf({ attributes, data }: CloudEvent): string | undefi
   const type = attributes.get('datacontenttype')
   if (type !== undefined) return isEnvelope(type) ? 'application/octet-stream' : type
   if (data === null) return undefined
-  const text = textOf(data)
-  if (text === undefined) return 'application/octet-stream'
-  return isJson(text) ? 'application/json' : 'text/plain; charset=utf-8'
+  if (!isUtf8(data)) return 'application/octet-stream'
+  return isJson(data) ? 'application/json' : 'text/plain; charset=utf-8'
 }
 
 /** Reads an HTTP message in binary mode. Values are bytes as Latin-1. Throws `InvalidEvent`. */
@@ -171,7 +177,7 @@ function decodeHeader(header: string, value: string): string {
 /** Reads an event in the JSON format. Throws `InvalidEvent`. */
 export function parseStructured(bytes: Buffer): { attributes: Map<string, string>; data: Buffer | null } {
   const text = textOf(bytes)
-  if (text === undefined || !text.trimStart().startsWith('{') || !isJson(text))
+  if (text === undefined || !text.trimStart().startsWith('{') || !isJson(bytes))
     throw new InvalidEvent('an event must be a JSON object in UTF-8')
   const attributes = new Map<string, string>()
   const payloads = new Map<string, string>()
@@ -275,17 +281,6 @@ function isTime(text: string): boolean {
 /** Returns whether a content type announces events, and not the data of one. */
 export function isEnvelope(type: string | undefined): boolean {
   return type !== undefined && ENVELOPE_TYPE.test(type)
-}
-
-function isJson(text: string): boolean {
-  // An exception is expensive, and most other texts show themselves at once.
-  if (!/^\s*[[{"\dtfn-]/.test(text)) return false
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
 }
 
 function textOf(bytes: Buffer): string | undefined {

@@ -48,6 +48,8 @@ const WINDOW_MS = 150_000
 const GENERATION_MS = 30_000
 const RETRY_MS = 10_000
 const SCANS_MAX = 10_000
+/** A published event has fewer headers. So a record that is cut to this number equals no event. */
+const SCANNED_HEADERS_MAX = 128
 /** The errors with status 503 after which nothing is stored, and which another attempt would only repeat. */
 const OVERLOAD = ['THROTTLING_QUOTA_EXCEEDED', 'NOT_ENOUGH_REPLICAS']
 
@@ -218,7 +220,7 @@ export class IdempotencyTable {
         if (index % 256 === 255) await this.#host.turnBudget.pause()
         batch.cursor.next()
         if (!mark && !batch.cursor.findHeader(HEADER)) continue
-        const record = currentRecord(batch)
+        const record = currentRecord(batch, SCANNED_HEADERS_MAX)
         const next = markOf(record)
         if (next) [mark, records] = [next, []]
         if (!mark || records.push(record) < mark.count) continue

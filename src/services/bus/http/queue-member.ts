@@ -17,11 +17,14 @@ import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
 import { ShareConsumer } from '../../../client/share/share-consumer.ts'
 import { prepareShareGroup, type ShareStart } from '../../../client/share/share-start.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { HEADERS_MAX } from '../events/cloud-event.ts'
 
 /**
  * The wait of a fetch. Nothing can cancel one, so it may lock records this long after a receiver has gone.
  */
 const FETCH_WAIT_MS = 100
+/** All records of a response are decompressed at once, and may then be 1,000 times as large. */
+const FETCH_BYTES = 128 << 10
 /** The longest time for which a receiver waits for its last fetches, in case a leader hangs. */
 const DRAIN_MS = 1_000
 /** The time for which a spare record waits for the next receiver. */
@@ -72,6 +75,8 @@ export class QueueMember {
       topics: start.topics,
       renewsLocks: false,
       waitMs: FETCH_WAIT_MS,
+      fetchBytes: FETCH_BYTES,
+      headersMax: HEADERS_MAX,
       deliver: delivery => this.#lock(delivery),
       renewed: delivery => this.#renewed(delivery),
       confirmed: delivery => this.#unlock(delivery, 'done'),

@@ -9,8 +9,9 @@
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { Reader } from '../../../client/reader.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
 import { refusal } from '../../api/failure.ts'
-import { type CloudEvent, eventOf, structuredOf } from '../events/cloud-event.ts'
+import { type CloudEvent, eventOf, HEADERS_MAX, structuredOf } from '../events/cloud-event.ts'
 import { ID_LENGTH_MAX, idOf, type Position } from '../events/position.ts'
 
 export interface Entry {
@@ -25,7 +26,7 @@ export interface Entry {
 export interface Run {
   readonly entries: readonly Entry[]
   readonly after: Position
-  /** The length of their JSON. */
+  /** The length of their JSON, or of their headers if that is more. An event keeps those in memory too. */
   readonly bytes: number
 }
 
@@ -33,8 +34,12 @@ export interface Run {
 export const RUN_BYTES = 128 << 10
 /** With more partitions, an id would be larger than most events. */
 const PARTITIONS_WITH_ALL_IDS = 32
-/** The event loop decodes a whole response at once. */
-const FETCH = { isolation: 'read-committed', maxBytes: 128 << 10, maxWaitMs: 1_000 } as const
+const FETCH = {
+  isolation: 'read-committed',
+  maxBytes: 128 << 10,
+  maxWaitMs: 1_000,
+  headersMax: HEADERS_MAX,
+} as const
 
 /** Reads a topic from a position on, and with `until` only up to another one. */
 export class RunReader {
@@ -75,7 +80,7 @@ export class RunReader {
           const event = eventOf({ topic, topicId, partition }, records[index]!)
           const json = structuredOf(event)
           entries.push({ partition, offset: records[index]!.offset, event, json })
-          bytes += json.length
+          bytes += Math.max(json.length, headerBytesOf(records[index]!))
         }
         offsets = offsets.with(partition, records[index]?.offset ?? nextOffset)
         yield { entries, bytes, after: { topicId, offsets } }
@@ -89,6 +94,10 @@ export class RunReader {
     this.isStopped = true
     this.#reader.stop()
   }
+}
+
+function headerBytesOf({ headers }: BatchRecord): number {
+  return headers.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
 /** Returns the frames for entries that lead from one position to another. */

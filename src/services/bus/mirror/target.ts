@@ -123,7 +123,11 @@ export class Target {
     // The last stable offset may be before committed records, if another producer has an open transaction.
     const ends = await requireOffsets(this.#client, all, Place.END)
     const positions = all.map((one, index) => ({ ...one, offset: starts[index]!, endOffset: ends[index]! }))
-    return new Reader(this.#client, positions, { isolation: 'read-committed', maxBytes: BATCH_BYTES })
+    return new Reader(this.#client, positions, {
+      isolation: 'read-committed',
+      maxBytes: BATCH_BYTES,
+      headersMax: 0,
+    })
   }
 
   #write(key: Buffer, value: Buffer | null, own: { type: string; revision: number }, partition: number) {

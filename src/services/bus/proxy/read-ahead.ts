@@ -52,7 +52,8 @@ export class ReadAhead {
     this.#client = client
     this.#cursors = cursors
     const positions = Array.from(cursors.values(), cursor => ({ ...cursor, offset: cursor.position! }))
-    const options = { isolation, maxBytes: BUFFER_BYTES, partitionBytesMax: PARTITION_BYTES }
+    // A poll returns no headers.
+    const options = { isolation, maxBytes: BUFFER_BYTES, partitionBytesMax: PARTITION_BYTES, headersMax: 0 }
     this.#reader = new Reader(client, positions, options)
     this.#fill().catch(error => {
       this.failure = error

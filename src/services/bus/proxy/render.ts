@@ -6,6 +6,7 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { Decoding } from '../../../client/records/record-codec.ts'
+import { isJson } from '../events/is-json.ts'
 import { type Call, type Format, proxyError } from './call.ts'
 import type { BufferedRecord } from './read-ahead.ts'
 import { decodeRecords } from './schemas.ts'
@@ -50,12 +51,7 @@ function base64Of(bytes: Buffer): Decoding {
 
 function jsonOf(bytes: Buffer): Decoding {
   if (bytes.length === 0) return NULL
-  const json = String(bytes)
-  try {
-    // Only the verdict is used. Without it, a producer could forge further records in the response.
-    JSON.parse(json)
-    return isUtf8(bytes) ? { json } : { fault: 'is not UTF-8' }
-  } catch {
-    return { fault: 'is not JSON' }
-  }
+  // Without this check, a producer could forge further records in the response.
+  if (isJson(bytes)) return { json: String(bytes) }
+  return { fault: isUtf8(bytes) ? 'is not JSON' : 'is not UTF-8' }
 }

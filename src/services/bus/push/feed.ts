@@ -13,6 +13,7 @@ import type { BatchRecord } from '../../../protocol/record.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { failureOf } from '../../api/failure.ts'
 import type { Host } from '../core/context.ts'
+import { HEADERS_MAX } from '../events/cloud-event.ts'
 import type { Cursor, PlacedRecord } from './cursor.ts'
 
 /** A long wait makes an idle subscription cheap. */
@@ -120,6 +121,7 @@ export class Feed {
       isolation: 'read-committed',
       maxWaitMs: WAIT_MS,
       maxBytes,
+      headersMax: HEADERS_MAX,
       partitionBytesMax,
       onUnreadable,
       ownsClient: true,

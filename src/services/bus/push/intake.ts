@@ -6,7 +6,7 @@
  * it is counted as lost.
  */
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { BatchRecord } from '../../../protocol/record.ts'
+import { type BatchRecord, copyOfRecord } from '../../../protocol/record.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { Bus } from '../core/context.ts'
 import { eventOf } from '../events/cloud-event.ts'
@@ -109,7 +109,7 @@ export class Intake implements FeedTarget {
     const { filters, topics } = definition.spec
     if (cursor.source === 'redrive')
       return records.map(letter => {
-        const original = originalOf(copyOf(letter), groupOf(name))
+        const original = originalOf(copyOfRecord(letter), groupOf(name))
         return original && topics.includes(original.place.topic) ? original : undefined
       })
     if (filters.length === 0) return records.map(record => ({ place: cursor, record }))
@@ -117,7 +117,10 @@ export class Intake implements FeedTarget {
       records.map(one => eventOf(cursor, one)),
     )
     ledger.counts.filterErrors += verdicts.filter(verdict => verdict === undefined).length
-    return records.map((record, at) => (verdicts[at] ? { place: cursor, record: copyOf(record) } : undefined))
+    // One chosen record would otherwise keep the memory of its whole fetch.
+    return records.map((record, at) =>
+      verdicts[at] ? { place: cursor, record: copyOfRecord(record) } : undefined,
+    )
   }
 
   take(
@@ -178,11 +181,4 @@ export class Intake implements FeedTarget {
     this.#bus.host.logger.limited(`push-lost ${name}`, fields, text, 'error')
     this.#resources.noteLoss(text)
   }
-}
-
-/** Returns a copy, because one chosen record would otherwise keep the memory of its whole fetch. */
-function copyOf({ offset, timestamp, key, value, headers }: BatchRecord): BatchRecord {
-  const copy = (bytes: Buffer | null) => bytes && Buffer.from(bytes)
-  const copies = headers.map(header => ({ key: copy(header.key)!, value: copy(header.value) }))
-  return { offset, timestamp, key: copy(key), value: copy(value), headers: copies }
 }

@@ -8,6 +8,7 @@ import type { Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { onGroup, requireRights } from '../../api/rights.ts'
 import { json } from '../../router.ts'
+import type { Host } from '../core/context.ts'
 import type { Remote } from '../core/remote.ts'
 import { type Call, type Route, route } from '../core/route.ts'
 import { Filter } from '../events/filter.ts'
@@ -29,6 +30,8 @@ import { headersProblemOf } from './sink-request.ts'
 import { type Subscription, subscriptions } from './subscription.ts'
 
 const SUBSCRIPTIONS_MAX = 'loggerhead.push.subscriptions.max'
+/** The average number of partitions that a subscription may read. Each takes about 3 kB of memory. */
+const PARTITIONS_EACH = 100
 const named = v.strictObject({ name: subscriptionName })
 const VIEW = { description: 'The subscription with its status.', schema: subscriptionSchema }
 
@@ -208,12 +211,28 @@ async function checkSpec(name: string, spec: FullSpec, call: Call): Promise<void
       'deadLetterTopic',
       'the subscription would read its own dead letters, directly or through another one',
     )
+  requireRoom(host, [spec, ...others], all)
+}
+
+/** Refuses a change that leads beyond the limit, unless it needs no more room than before. */
+function requireRoom(
+  host: Host,
+  after: readonly Pick<FullSpec, 'topics'>[],
+  before: readonly Pick<FullSpec, 'topics'>[],
+): void {
   const most = host.settings.value(SUBSCRIPTIONS_MAX)
-  if (others.length < most || others.length < all.length) return
+  const partitionsOf = (all: readonly Pick<FullSpec, 'topics'>[]) =>
+    all
+      .flatMap(({ topics }) => topics)
+      .reduce((sum, topic) => sum + (host.findTopic(topic)?.partitions.length ?? 0), 0)
+  const partitionsMax = most * PARTITIONS_EACH
+  const isTooWide = partitionsOf(after) > Math.max(partitionsMax, partitionsOf(before))
+  if (!isTooWide && after.length <= Math.max(most, before.length)) return
   host.noteLimit(SUBSCRIPTIONS_MAX)
+  const width = isTooWide ? `, so all subscriptions together may read ${partitionsMax} partitions` : ''
   throw refusal(
     409,
     'TOO_MANY_SUBSCRIPTIONS',
-    `${SUBSCRIPTIONS_MAX} is ${most}: delete a subscription, or raise it`,
+    `${SUBSCRIPTIONS_MAX} is ${most}${width}: delete a subscription, or raise it`,
   )
 }

@@ -8,6 +8,7 @@ import { storedRecords } from '../../../../test/support/stored-records.ts'
 import { deleteAcls } from '../../../client/admin/acls.ts'
 import { deleteUser, listUsers } from '../../../client/admin/users.ts'
 import { fetchCommitted } from '../../../client/group-offsets.ts'
+import { Producer } from '../../../client/producer.ts'
 import { TransactionalProducer } from '../../../client/records/transactional-producer.ts'
 import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { signatureOf } from './signature.ts'
@@ -100,6 +101,8 @@ test('refuses a bad subscription with the name of the field, and one too many', 
       expect(await refusalOf({}, 'second')).toMatch(/^409 loggerhead.push.subscriptions.max is 1/)
       const broker = cluster.brokers.get(1)!
       expect(await hitsOf(broker, 'loggerhead.push.subscriptions.max')).toBe(1)
+      await bus.console.createTopic('wide', 99)
+      expect(await refusalOf({ topics: ['orders', 'wide'] })).toMatch(/^409 .* may read 100 partitions/)
     },
     { settings: { 'loggerhead.push.subscriptions.max': 1 } },
   ))
@@ -362,3 +365,21 @@ test('a single event outlasts an outage of its sink, which uses up none of its a
     { logger },
   )
 })
+
+test('subscriptions and queues read only the last 1,000 headers of a record', () =>
+  PushScene.play(async scene => {
+    const { bus, cluster } = scene
+    await scene.put({ format: 'structured' })
+    const headers = ['ce_early', 'ce_late', ...Array(999).fill('')].map(key => ({ key, value: 'x' }))
+    await cluster.client.requireTopic('orders')
+    const producer = new Producer(cluster.client)
+    await producer.send('orders', { key: null, value: Buffer.from('1'), headers, timestamp: 0, partition: 0 })
+    await producer.flush()
+    const { json } = await bus.fetch('POST /events/v1/queues/q/receive', {
+      topics: ['orders'],
+      from: 'earliest',
+    })
+    await cluster.pause(100)
+    for (const { early, late } of [JSON.parse(scene.bodies[0]!), json.deliveries[0].event])
+      expect([early, late]).toEqual([undefined, 'x'])
+  }))
