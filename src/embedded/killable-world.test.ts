@@ -105,3 +105,12 @@ test('a frozen process notices its timers and its bytes only when it resumes', a
   await expect.poll(() => seen.toSorted()).toEqual(['tea', 'timer'])
   await world.kill()
 })
+
+test('a connection that asks for TLS gets it', async () => {
+  const { network } = new KillableWorld(nodeWorld())
+  const plain = await network.listen(LOOPBACK, connection => ({ ...silent, data: () => connection.end() }))
+  const versions = { oldest: 'TLSv1.2', newest: 'TLSv1.3' } as const
+  const tls = { context: () => ({ versions, authorities: '' }), checksName: true }
+  const connecting = network.connect(plain.address, () => silent, undefined, tls)
+  await expect(connecting.finally(() => plain.close())).rejects.toMatchObject({ problem: 'no-tls' })
+})

@@ -10,6 +10,7 @@ import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { SHARE_STATE_TOPIC } from '../../src/coordinator/share-coordinator.ts'
 import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
+import { stateTopic } from '../../src/services/bus/topics.ts'
 import { SINK_IP } from '../support/memory-sink.ts'
 import { checkEvents } from '../workloads/events/checker.ts'
 import { EVENT_PARTITIONS, EventWorkload } from '../workloads/events/workload.ts'
@@ -51,6 +52,7 @@ const MEMBERS_MS = 60_000
 const DRAIN_MS = 15_000
 /** Time in which all events must have arrived. A circuit breaker may wait for a minute. */
 const EVENTS_MS = 90_000
+const PUSH_STATE_PARTITIONS = 6
 const WATCH_MS = 25
 const RUN_MS_MAX = 300_000
 
@@ -216,7 +218,7 @@ export class ClusterRun {
       this.#nodes.all.map(({ id }) => ({ events: busAddressOf(id), kv: storeAddressOf(id) }))
     const events = new EventWorkload({ ...this.#stageOf(random), network, host: SINK_IP, ports }, 'orders')
     if (!this.#hasAllClients) this.#clients.moved.clear()
-    this.#clients.moved.set(events.topic, EVENT_PARTITIONS).set('__push_state', 1)
+    this.#clients.moved.set(events.topic, EVENT_PARTITIONS).set(stateTopic.name, PUSH_STATE_PARTITIONS)
     return events
   }
 

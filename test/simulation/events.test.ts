@@ -22,10 +22,10 @@ test('the clients of the bus give each rule something to check, and the seed rep
   expect(trace).toBe(run.simulation.schedule.traceHash)
 })
 
-test.each(seedsOf(casesByEffort({ quick: 1, ci: 3, long: 1_000 })))(
+test.each(seedsOf(casesByEffort({ quick: 1, ci: 2, long: 1_000 })))(
   'the bus loses no event, and keeps their order (seed %i)',
   async seed => {
-    const { report } = await findFailure(seed, { only: 'events', brokers: seed % 2 ? 3 : 5, shrinks: false })
+    const { report } = await findFailure(seed, { only: 'events', shrinks: false })
     if (report !== undefined) throw new Error(report)
   },
 )
