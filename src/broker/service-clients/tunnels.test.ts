@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import type { Connection } from '../../base/network.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -92,4 +92,12 @@ test('a tunnel closes if a chunk gets no receipt', async () => {
   const end = tunnels.open(2, ALICE, () => false)
   await send(end, Buffer.from('hello'))
   expect([end.isClosed, tunnels.count]).toEqual([true, 0])
+})
+
+test('the other end learns of a close although the first message about it is refused', async () => {
+  const { peers, tunnels, open } = openTunnels()
+  const end = await open()
+  vi.spyOn(peers, 'call').mockRejectedValueOnce(new Error('too late'))
+  end.destroy()
+  await vi.waitFor(() => expect(tunnels.count).toBe(0))
 })

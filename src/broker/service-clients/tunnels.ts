@@ -118,8 +118,10 @@ export class Tunnels {
       },
       onClosed: isKnown => {
         this.#ends.delete(keyOf(tunnel))
-        // If this fails too, the other end closes with the link, with its next chunk, or when it is idle.
-        if (!isKnown) this.#send(tunnel, Kind.CLOSE, NO_BYTES).catch(() => {})
+        const tell = () => this.#send(tunnel, Kind.CLOSE, NO_BYTES)
+        // A link that has stalled refuses the first message as too late. If the second fails too, the other
+        // end closes with the link, with its next chunk, or when it is idle.
+        if (!isKnown) void tell().catch(() => tell().catch(() => {}))
       },
     })
     this.#ends.set(keyOf(tunnel), { end, nodeId })
