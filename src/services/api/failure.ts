@@ -1,5 +1,6 @@
 /** Gives all errors of the services' own JSON APIs one form, `Failure`. */
 import { isError } from '../../base/built-ins.ts'
+import { CorruptionError } from '../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../base/http.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KvError, Status } from '../../kv/errors.ts'
@@ -56,6 +57,9 @@ export function failureOf(
     const name = error.code === 'ETIMEDOUT' ? 'REQUEST_TIMED_OUT' : 'BROKER_NOT_AVAILABLE'
     return { status: 503, error: name, message: error.message }
   }
+  // The broker restores the damaged batches from other replicas, and has logged where they are.
+  if (error instanceof CorruptionError)
+    return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log of the broker is damaged' }
   const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
   logger.limited(`service ${service}`, fields, `the service ${service} has a bug: ${String(error)}`, 'error')
   return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `the ${service} has a bug: see the log` }
