@@ -107,6 +107,8 @@ test('decodes many or large records in parts, each with the offset at which the 
 
 test('decodes only the last headers of a record that has too many', async () => {
   const headers = [...'abc'].map(key => ({ key, value: key === 'a' ? null : key }))
-  const { records } = await read(buildBatch([{ value: 'v', timestamp: 1, headers }]), 0, [], 2)
+  const { records } = await read(buildBatch([{ value: 'v', timestamp: 1, headers }]), 0, [], {
+    headersMax: 2,
+  })
   expect(records[0]!.headers.map(({ key, value }) => `${key}=${value}`)).toEqual(['b=b', 'c=c'])
 })

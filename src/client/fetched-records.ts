@@ -4,7 +4,7 @@
  * Control batches are skipped. If the reader wants only committed records, aborted transactions are skipped
  * too (KIP-98). An aborted transaction extends from its first offset to its abort marker.
  */
-import { Compression, INFLATE_LIMITS } from '../protocol/compression.ts'
+import { Compression, INFLATE_LIMITS, type InflateLimits } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
 import {
@@ -40,6 +40,12 @@ export interface FetchedRecords {
   readonly nextOffset: number
 }
 
+export interface DecodeLimits {
+  /** The number of a record's headers that are decoded, counted from its last one. */
+  readonly headersMax?: number | undefined
+  readonly inflate?: InflateLimits | undefined
+}
+
 /** A part ends when it has this many records and headers, or this many bytes after decompression. */
 const PART_ITEMS = 4_096
 const PART_BYTES = 1 << 20
@@ -55,7 +61,7 @@ export async function* readFetched(
   bytes: Buffer,
   fromOffset: number,
   aborted: readonly AbortedTransaction[] = [],
-  headersMax?: number,
+  { headersMax, inflate = INFLATE_LIMITS }: DecodeLimits = {},
 ): AsyncGenerator<FetchedRecords, void> {
   const open = new OpenAborts(aborted)
   const part = new Part(fromOffset, headersMax)
@@ -68,7 +74,7 @@ export async function* readFetched(
         const opened =
           batch.codecOf(bytes, at) === Compression.none
             ? openRecords(bytes, at)
-            : await openRecordsAside(bytes.subarray(at, at + batch.batchBytesOf(bytes, at)), INFLATE_LIMITS)
+            : await openRecordsAside(bytes.subarray(at, at + batch.batchBytesOf(bytes, at)), inflate)
         const origin = originOf(bytes, at)
         for (let index = 0; index < opened.count; index++) {
           if (part.isFull) yield part.take()

@@ -13,6 +13,7 @@ import type { Network } from '../../base/network.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { INFLATE_LIMITS } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts'
 import { Reader } from '../../protocol/reader.ts'
@@ -51,7 +52,7 @@ export class ServiceClients {
   }
 
   create({ user, host }: Principal, options: ServiceClientOptions): KafkaClient {
-    const { cluster, clock, random } = this.#context
+    const { cluster, clock, config, random } = this.#context
     const { metadata } = cluster
     if (cluster.quorum) metadata.requireLevel(PeerMethod.SERVE_CLIENT.level)
     // Users of certificates and of `sasl.jaas.config` have no stored password, so nobody can delete them.
@@ -72,6 +73,14 @@ export class ServiceClients {
     return new KafkaClient({
       ...options,
       world: { clock, random, network: { connect } },
+      // A service reads all that this broker accepts, and what it has accepted before a limit was lowered.
+      inflateLimits: {
+        outputBytesMax: Math.max(
+          INFLATE_LIMITS.outputBytesMax,
+          config.value('loggerhead.decompressed.batch.bytes'),
+        ),
+        ratioMax: Math.max(INFLATE_LIMITS.ratioMax, config.value('loggerhead.decompressed.batch.ratio')),
+      },
       bootstrap: [addressOf(cluster.nodeId)],
       route: (nodeId = cluster.nodeId) => {
         if (this.#isClosed) throw new ConnectionError(addressOf(cluster.nodeId), 'the broker has stopped')

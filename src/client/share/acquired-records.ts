@@ -11,6 +11,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { type BatchRecord, currentRecord, type OpenBatch, openRecords } from '../../protocol/record.ts'
 import { baseOffsetOf, batchPositions, crcOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
+import type { DecodeLimits } from '../fetched-records.ts'
 
 export interface AcquiredRange {
   readonly firstOffset: number
@@ -36,11 +37,11 @@ interface Place {
 
 /** Reads the responses of one partition. */
 export class AcquiredReader {
-  readonly #headersMax: number | undefined
+  readonly #limits: DecodeLimits
   #place: Place | undefined
 
-  constructor(headersMax?: number) {
-    this.#headersMax = headersMax
+  constructor(limits: DecodeLimits = {}) {
+    this.#limits = limits
   }
 
   read(bytes: Buffer, ranges: readonly AcquiredRange[], visitor: AcquiredVisitor): void {
@@ -89,7 +90,7 @@ export class AcquiredReader {
       place.left--
       place.offset = batch.baseOffset + batch.cursor.offsetDelta
       if (place.offset >= firstOffset && place.offset <= lastOffset)
-        records.push(currentRecord(batch, this.#headersMax))
+        records.push(currentRecord(batch, this.#limits.headersMax))
     }
     this.#place = place.left > 0 ? place : undefined
     return records
@@ -101,7 +102,7 @@ export class AcquiredReader {
       return known
     const damage = findDamage(bytes, at, bytes.length)
     if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
-    const batch = openRecords(bytes, at)
+    const batch = openRecords(bytes, at, this.#limits.inflate)
     return { batch, crc, left: isControl(bytes, at) ? 0 : batch.count, offset: -1 }
   }
 }

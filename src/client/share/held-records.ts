@@ -8,8 +8,10 @@
  * - A lost delivery is never acknowledged. The member may have acquired its offset again, and the
  *   acknowledgement would then count for the new delivery.
  */
+
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
+import type { DecodeLimits } from '../fetched-records.ts'
 import { type AcquiredRange, AcquiredReader } from './acquired-records.ts'
 
 /** The types of acknowledgements, with their numbers in the protocol. */
@@ -76,8 +78,8 @@ export class HeldRecords {
   #hasRenewals = false
 
   /** `wake` is called when there is an acknowledgement to send. */
-  constructor(source: SharePartition, events: DeliveryEvents, wake: () => void, headersMax?: number) {
-    this.#reader = new AcquiredReader(headersMax)
+  constructor(source: SharePartition, events: DeliveryEvents, wake: () => void, limits?: DecodeLimits) {
+    this.#reader = new AcquiredReader(limits)
     this.source = source
     this.#events = events
     this.#wake = wake

@@ -18,6 +18,7 @@ import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import type { BrokerConnection } from '../broker-connection.ts'
 import type { BrokerNode } from '../cluster-view.ts'
 import { errorOf, requireSuccess, topicErrorOf } from '../error-response.ts'
+import type { DecodeLimits } from '../fetched-records.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { type Delivery, type DeliveryEvents, HeldRecords, type SharePartition } from './held-records.ts'
 
@@ -71,6 +72,7 @@ export class ShareSession {
   fetchedMs = Number.NEGATIVE_INFINITY
   readonly #clock: Clock
   readonly #timeoutMs: number
+  readonly #limits: DecodeLimits
   readonly #options: SessionOptions
   readonly #slots = new Map<string, Slot>()
   #connection: BrokerConnection | undefined
@@ -83,6 +85,7 @@ export class ShareSession {
   constructor(client: KafkaClient, leader: BrokerNode, options: SessionOptions) {
     this.#clock = client.clock
     this.#timeoutMs = client.timeoutMs
+    this.#limits = { headersMax: options.headersMax, inflate: client.inflateLimits }
     this.#options = options
     void this.#turn(async () => {
       this.#connection = await client.openConnection(leader)
@@ -164,7 +167,7 @@ export class ShareSession {
 
   #newSlot(source: SharePartition): Slot {
     return {
-      held: new HeldRecords(source, this.#options, this.#options.wake, this.#options.headersMax),
+      held: new HeldRecords(source, this.#options, this.#options.wake, this.#limits),
       isWanted: true,
       isListed: false,
     }

@@ -209,11 +209,19 @@ export class IdempotencyTable {
   }
 
   async #scan(batches: AsyncIterable<Buffer>, sinceMs: number, place: string): Promise<void> {
+    const { settings } = this.#host
+    const limits = {
+      outputBytesMax: Math.max(
+        INFLATE_LIMITS.outputBytesMax,
+        settings.value('loggerhead.decompressed.batch.bytes'),
+      ),
+      ratioMax: Number.POSITIVE_INFINITY,
+    }
     for await (const bytes of batches) {
       await this.#host.turnBudget.pause()
       // Most batches have a producer id, and those of `appendAsLeader` have none.
       if (producerIdOf(bytes, 0) !== NO_PRODUCER_ID || maxTimestampOf(bytes, 0) < sinceMs) continue
-      const batch = await openRecordsAside(bytes, INFLATE_LIMITS)
+      const batch = await openRecordsAside(bytes, limits)
       let records: BatchRecord[] = []
       let mark: ReturnType<typeof markOf>
       for (let index = 0; index < batch.count; index++) {

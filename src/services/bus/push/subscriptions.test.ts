@@ -383,3 +383,27 @@ test('subscriptions and queues read only the last 1,000 headers of a record', ()
     for (const { early, late } of [JSON.parse(scene.bodies[0]!), json.deliveries[0].event])
       expect([early, late]).toEqual([undefined, 'x'])
   }))
+
+test('a batch that only a raised limit of decompression admits reaches a sink and a queue', () =>
+  PushScene.play(
+    async scene => {
+      await scene.put()
+      const { client } = scene.cluster
+      await client.requireTopic('orders')
+      const producer = new Producer(client, { compression: 'zstd' })
+      await producer.send('orders', {
+        key: null,
+        value: Buffer.alloc(2 << 20, 'a'),
+        headers: [],
+        timestamp: 0,
+      })
+      await producer.flush()
+      await scene.cluster.pause(1_000)
+      expect(scene.bodies.map(body => body.length)).toEqual([2 << 20])
+      const receive = { topics: ['orders'], from: 'earliest' }
+      expect(
+        (await scene.bus.fetch('POST /events/v1/queues/q/receive', receive)).json.deliveries,
+      ).toHaveLength(1)
+    },
+    { settings: { 'loggerhead.decompressed.batch.ratio': 1_000_000 } },
+  ))
