@@ -5,10 +5,10 @@
  */
 import { HttpError, type HttpRequest, type HttpResponse } from '../../base/http.ts'
 import { NO_BODY } from '../../base/http-exchange.ts'
-import type { BusAccess } from '../bus-access.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { failureOf, refusal, responseToFailure } from '../api/failure.ts'
 import { checkInput, readJson, readQuery } from '../api/input.ts'
+import type { BusAccess } from '../bus-access.ts'
 import { type Routes, routeFinder } from '../router.ts'
 import type { Bus } from './core/context.ts'
 import type { Route } from './core/route.ts'
