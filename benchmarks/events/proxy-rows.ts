@@ -64,7 +64,7 @@ export const publishSmall: Row = async bench => {
   const shape = { connections: 50, seconds: bench.options.seconds }
   const [own, ...reports] = await bench.warmInTurn(
     [{ ...sides[0]!, request, mediaType: 'text/plain' }, ...sides],
-    4,
+    8,
     side => publish(bench, side, shape),
   )
   return [

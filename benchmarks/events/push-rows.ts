@@ -69,7 +69,7 @@ export const push: Row = async bench => {
   await bus.broker.createTopic(topic)
   await subscribe(bus, topic, sink)
   const sides = [bus, relay]
-  const rates = await bench.warmInTurn(sides, 1, ({ broker }) =>
+  const rates = await bench.warmInTurn(sides, 4, ({ broker }) =>
     deliver(broker, topic, sink, bench.scaled(20_000)),
   )
   const count = Math.ceil(500 * bench.options.seconds)
