@@ -393,13 +393,13 @@ export class LogDirectory {
   }
 
   /**
-   * Describes a replica that is not in the catalogue. If its folder already exists, the start offset comes
-   * from Kafka's checkpoint file.
+   * Describes a replica that is not in the catalogue. If its folder already has segments, the start offset
+   * comes from Kafka's checkpoint file. That file has only names, so it may also mean an earlier topic.
    */
   async #findReplica(identity: LogIdentity, topic: string): Promise<ReplicaCheckpoint> {
     const replica = newReplica(identity, topic)
     const folder = folderName(topic, identity.partition)
-    if (!(await this.#options.disk.exists(`${this.root}/${folder}`))) return replica
+    if (!(await this.#folders.hasSegments(folder))) return replica
     this.#logStarts ??= readLogStarts(this.#options.disk, this.root)
     return { ...replica, startOffset: (await this.#logStarts).get(folder) ?? 0 }
   }

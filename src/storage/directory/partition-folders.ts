@@ -131,11 +131,7 @@ export class PartitionFolders {
     if (!(await this.#disk.exists(path))) return
     const owner = await readPartitionMetadata(this.#disk, path).catch(() => undefined)
     if (owner?.equals(identity.topicId) && !options.mustGo) return
-    if (!owner) {
-      if (options.mayAdopt) return
-      const names = await this.#disk.list(path)
-      if (!names.some(name => parseSegmentName(name)?.suffix === '.log')) return
-    }
+    if (!owner && (options.mayAdopt || !(await this.hasSegments(folder)))) return
     const leftover = owner && options.findLeftover(owner)
     if (leftover) return this.setAside(folder, leftover)
     const { topic } = parseFolderName(folder)!
@@ -145,6 +141,13 @@ export class PartitionFolders {
       { topic, partition: identity.partition, topicId: owner ?? identity.topicId },
       reason,
     )
+  }
+
+  /** Returns whether a folder exists and has a segment. A crash can leave a new folder without one. */
+  async hasSegments(folder: string): Promise<boolean> {
+    const path = `${this.#root}/${folder}`
+    const names = (await this.#disk.exists(path)) ? await this.#disk.list(path) : []
+    return names.some(name => parseSegmentName(name)?.suffix === '.log')
   }
 
   /** Renames and keeps the folder of a topic that is missing in the metadata, but was not deleted. */
