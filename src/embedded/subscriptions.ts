@@ -4,7 +4,7 @@
  */
 import { refuse } from '../base/arguments.ts'
 import { HttpError } from '../base/http.ts'
-import { path } from '../schemas/registry-path.ts'
+import { path } from '../base/http-client/url-path.ts'
 import type {
   DescribedSubscription,
   SubscriptionOptions,

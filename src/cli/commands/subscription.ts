@@ -1,6 +1,6 @@
 /** `loggerhead subscription …`: manages the subscriptions with which the event bus pushes events to URLs. */
 import { type Command, Option } from 'commander'
-import { path } from '../../schemas/registry-path.ts'
+import { path } from '../../base/http-client/url-path.ts'
 import type { Attempt, SubscriptionView } from '../../services/bus/push/schemas.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type BusClient, BusRefusal, connectBus, withBusOptions } from '../connect/bus-client.ts'

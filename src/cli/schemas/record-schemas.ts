@@ -5,9 +5,9 @@
  * cannot be decoded is printed as it is, and nothing fails.
  */
 
+import { path } from '../../base/http-client/url-path.ts'
 import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
 import { budgetFor, type Decoded, parseStored, RecordDecoder } from '../../schemas/record-decoder.ts'
-import { path } from '../../schemas/registry-path.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
 import { Code } from '../../services/registry/state/errors.ts'
 import { REGISTRY_URL } from '../connect/client-settings.ts'

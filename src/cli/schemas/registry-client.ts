@@ -1,7 +1,7 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
 
+import { path } from '../../base/http-client/url-path.ts'
 import type { Dependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
-import { path } from '../../schemas/registry-path.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
 import type { ClientSettings } from '../connect/client-settings.ts'
 import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'

@@ -5,11 +5,11 @@
 
 import { dirname, extname, join, resolve } from 'node:path'
 import { readWhole } from '../../base/disk.ts'
+import { path } from '../../base/http-client/url-path.ts'
 import { isJsonObject, JsonError, JsonParser } from '../../base/json/json-parser.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { Budget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'
 import { loadFormat } from '../../schemas/formats.ts'
-import { path } from '../../schemas/registry-path.ts'
 import { type Config, demandOf } from '../../services/registry/state/config.ts'
 import { Code } from '../../services/registry/state/errors.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'

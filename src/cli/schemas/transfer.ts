@@ -8,9 +8,9 @@
  * - It writes nothing if the registry has another schema under one of its ids or versions.
  */
 
+import { path } from '../../base/http-client/url-path.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import { path } from '../../schemas/registry-path.ts'
 import { contextOf, GLOBAL_SCOPE, joinSubject, qualify } from '../../services/registry/state/subjects.ts'
 import type { ClusterOptions } from '../connect/cluster-options.ts'
 import { InputError } from '../failure.ts'

@@ -4,8 +4,8 @@
  */
 import * as v from 'valibot'
 import { HttpError } from '../../base/http.ts'
+import { path } from '../../base/http-client/url-path.ts'
 import { SCHEMA_TYPES } from '../../schemas/formats.ts'
-import { path } from '../../schemas/registry-path.ts'
 import type { SchemaAccess } from '../schema-access.ts'
 import { LISTING, natural, pageOf } from './listing.ts'
 import { type Call, route } from './route.ts'

@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import { HttpError } from '../../base/http.ts'
-import { path } from '../../schemas/registry-path.ts'
+import { path } from '../../base/http-client/url-path.ts'
 import { refusal } from '../api/failure.ts'
 import type { DescribedAttempt, DescribedSubscription, ListedMirror } from '../bus-access.ts'
 import { LISTING, pageOf } from './listing.ts'
