@@ -1,3 +1,4 @@
+/** @module-tag system */
 import { expect, test } from 'vitest'
 import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
 import { aclOf } from '../../../../test/support/console-users.ts'

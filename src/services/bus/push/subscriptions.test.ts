@@ -1,3 +1,4 @@
+/** @module-tag system */
 import { expect, test } from 'vitest'
 import { aclOf } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
