@@ -13,6 +13,7 @@ import { raftMutants } from './raft-mutants.ts'
 import { regionMutants } from './region-mutants.ts'
 import { registryMutants } from './registry-mutants.ts'
 import { repairMutants } from './repair-mutants.ts'
+import { tierMutants } from './tier-mutants.ts'
 import { transactionMutants } from './transaction-mutants.ts'
 import { walMutants } from './wal-mutants.ts'
 
@@ -24,6 +25,7 @@ export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...clusterMutants,
   ...repairMutants,
+  ...tierMutants,
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,
