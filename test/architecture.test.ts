@@ -81,7 +81,7 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/broker': [
       ['settings'],
       ['requests', 'internal-topics'],
-      ['quotas'],
+      ['quotas', 'tiering'],
       ['logins'],
       ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],
       ['sharing'],

@@ -215,6 +215,15 @@ export function describeDisk(name: string, open: () => Promise<Subject>): void {
       await expect(disk.list(inside('list'))).rejects.toMatchObject({ code: 'ENOENT' })
     })
 
+    test('removes a folder as empty only if it is', async () => {
+      const folder = fresh()
+      await disk.makeDirectory(`${folder}/inner`)
+      await expect(disk.removeEmptyDirectory(folder)).rejects.toMatchObject({ code: 'ENOTEMPTY' })
+      await disk.removeEmptyDirectory(`${folder}/inner`)
+      expect(await disk.list(folder)).toEqual([])
+      await expect(disk.removeEmptyDirectory(`${folder}/inner`)).rejects.toMatchObject({ code: 'ENOENT' })
+    })
+
     test('distinguishes files and folders', async () => {
       const path = fresh()
       await replaceFile(disk, path, bytes('x'))

@@ -84,6 +84,8 @@ export interface Disk {
   remove(path: string): Promise<void>
   /** Removes a folder with its contents, if it exists. */
   removeDirectory(path: string): Promise<void>
+  /** Removes a folder if it is empty, in one atomic step. Rejects with code ENOTEMPTY or ENOENT otherwise. */
+  removeEmptyDirectory(path: string): Promise<void>
   /**
    * Returns the sorted names of all files and folders in a folder. Rejects with code ENOENT if the folder
    * does not exist.

@@ -231,6 +231,13 @@ export class MemoryDisk implements Disk {
     if (place?.node) this.#removeTree(place.folder, place.name, place.node)
   }
 
+  async removeEmptyDirectory(path: string): Promise<void> {
+    await this.#enterOrFail('removeDirectory', path)
+    if (this.#requireFolder(path, 'rmdir').visible.size > 0) throw systemError('ENOTEMPTY', 'rmdir', path)
+    const { folder, name } = this.#find(path)!
+    folder.change({ type: 'unlink', sequence: ++this.#sequence, name })
+  }
+
   async list(path: string): Promise<string[]> {
     await this.#enterOrFail('list', path)
     return [...this.#requireFolder(path, 'scandir').visible.keys()].sort()

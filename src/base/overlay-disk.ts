@@ -63,6 +63,10 @@ export class OverlayDisk implements Disk {
     for (const name of await this.list(path)) this.#upper.set(`${path}/${name}`, null)
   }
 
+  async removeEmptyDirectory(path: string): Promise<void> {
+    if ((await this.list(path)).length > 0) throw systemError('ENOTEMPTY', 'rmdir', path)
+  }
+
   async list(path: string): Promise<string[]> {
     const isLower = !this.#newFolders.has(path) || (await this.#lower.exists(path))
     const names = new Set(isLower ? await this.#lower.list(path) : [])

@@ -5,6 +5,8 @@ import type { ReadDocument } from './documents.ts'
 import type { HostProcess } from './host-process.ts'
 import type { HttpServer } from './http.ts'
 import type { Network } from './network.ts'
+import type { BucketOptions } from './objects/bucket.ts'
+import type { ObjectStore } from './objects/object-store.ts'
 import type { Random } from './random.ts'
 import type { Thread } from './threads/thread.ts'
 
@@ -20,4 +22,6 @@ export interface World {
   host: HostProcess
   /** Returns a new thread for long computations. Without this, they run on the event loop. */
   openThread?: (() => Thread) | undefined
+  /** Returns a client for a bucket of S3. Without this, only a folder can be an object store. */
+  openBucket?: ((options: BucketOptions) => ObjectStore) | undefined
 }

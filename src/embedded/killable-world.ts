@@ -6,6 +6,8 @@
  * - After that, the broker's code waits forever: no timer runs, and no operation of the disk or the network
  *   ends. So the broker can neither do anything nor report an error, and the garbage collector frees it.
  * - Between `freeze` and `resume`, the broker notices nothing, as after SIGSTOP. Its connections stay open.
+ *
+ * This file is long because it wraps every interface of the world.
  */
 import type { Clock, Timer } from '../base/clock.ts'
 import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../base/disk.ts'
@@ -13,6 +15,7 @@ import type { ReadDocument } from '../base/documents.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import type { HttpHandler, HttpServer } from '../base/http.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
+import type { ObjectStore } from '../base/objects/object-store.ts'
 import type { Random } from '../base/random.ts'
 import type { Thread } from '../base/threads/thread.ts'
 import type { TlsClient, TlsServer } from '../base/tls.ts'
@@ -118,10 +121,13 @@ export class KillableWorld implements World {
   readonly readDocument: ReadDocument
   readonly host: HostProcess
   readonly openThread: World['openThread']
+  readonly openBucket: World['openBucket']
   readonly readAsset: World['readAsset']
   readonly #life = new Life()
 
-  constructor({ clock, random, disk, network, http, readDocument, readAsset, host, openThread }: World) {
+  constructor(world: World) {
+    const { clock, random, disk, network, http, readDocument, readAsset, host, openThread, openBucket } =
+      world
     this.clock = new LifeClock(this.#life, clock)
     this.random = random
     this.disk = new LifeDisk(this.#life, disk)
@@ -138,6 +144,7 @@ export class KillableWorld implements World {
     this.host = host
     this.readAsset = readAsset
     this.openThread = openThread && (() => threadOf(this.#life, openThread()))
+    this.openBucket = openBucket && (options => storeOf(this.#life, openBucket(options)))
   }
 
   get isKilled(): boolean {
@@ -284,6 +291,21 @@ function threadOf(life: Life, thread: Thread): Thread {
   return { run: (task, input) => life.wait(() => thread.run(task, input)), close: () => thread.close() }
 }
 
+function storeOf(life: Life, store: ObjectStore): ObjectStore {
+  const forget = life.hold(() => store.close())
+  return {
+    url: store.url,
+    put: (name, parts) => life.wait(() => store.put(name, parts)),
+    get: (name, range) => life.wait(() => store.get(name, range)),
+    list: (prefix, limit, after) => life.wait(() => store.list(prefix, limit, after)),
+    delete: name => life.wait(() => store.delete(name)),
+    close() {
+      forget()
+      store.close()
+    },
+  }
+}
+
 class LifeDisk implements Disk {
   readonly #life: Life
   readonly #disk: Disk
@@ -319,6 +341,10 @@ class LifeDisk implements Disk {
 
   removeDirectory(path: string): Promise<void> {
     return this.#life.wait(() => this.#disk.removeDirectory(path))
+  }
+
+  removeEmptyDirectory(path: string): Promise<void> {
+    return this.#life.wait(() => this.#disk.removeEmptyDirectory(path))
   }
 
   list(path: string): Promise<string[]> {

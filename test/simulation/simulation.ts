@@ -25,6 +25,7 @@ import '../../src/broker/service-clients/service-clients.ts'
 import '../../src/storage/lsm/lsm.ts'
 import 'prom-client/lib/registry.js'
 import { MemoryHttpServer } from '../support/memory-http-server.ts'
+import { MemoryObjectStore } from '../support/memory-object-store.ts'
 import { LinkStalls } from './link-stalls.ts'
 import { Schedule } from './schedule.ts'
 import { VirtualClock, type VirtualClockOptions } from './virtual-clock.ts'
@@ -52,6 +53,8 @@ export class Simulation {
   readonly schedule = new Schedule()
   readonly random: Random
   readonly network: MemoryNetwork
+  /** The bucket that every `s3://` URL names. Its calls name the host as their `caller`. */
+  readonly bucket = new MemoryObjectStore(new VirtualClock(this.schedule, 'bucket'))
   /** Number of files that all disks have had. */
   files = 0
   /** Maximum additional delay in milliseconds of everything that a host sends or receives, by its name. */
@@ -109,14 +112,16 @@ export class SimulatedHost {
   boot(options?: VirtualClockOptions): World {
     this.clock = new VirtualClock(this.#simulation.schedule, this.name, options)
     const network = this.#simulation.network.host(this.name, this.clock)
+    const { clock } = this
     return {
-      clock: this.clock,
+      clock,
       random: this.#random.fork(`start ${++this.#starts}`),
       disk: this.disk,
       network,
       http: new MemoryHttpServer(network, this.clock),
       readDocument: () => Promise.reject(new Error('a simulated host has no web')),
       host: idleProcessOn(this.name),
+      openBucket: ({ prefix }) => this.#simulation.bucket.open({ clock, prefix, caller: this.name }),
     }
   }
 

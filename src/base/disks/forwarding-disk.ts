@@ -39,6 +39,10 @@ export class ForwardingDisk implements Disk {
     return this.#disk.removeDirectory(path)
   }
 
+  removeEmptyDirectory(path: string): Promise<void> {
+    return this.#disk.removeEmptyDirectory(path)
+  }
+
   list(path: string): Promise<string[]> {
     return this.#disk.list(path)
   }

@@ -48,6 +48,10 @@ export class GuardedDisk extends ForwardingDisk {
     return change(this.#guard, () => super.removeDirectory(path))
   }
 
+  override removeEmptyDirectory(path: string): Promise<void> {
+    return change(this.#guard, () => super.removeEmptyDirectory(path))
+  }
+
   override makeDirectory(path: string): Promise<void> {
     return change(this.#guard, () => super.makeDirectory(path))
   }

@@ -93,6 +93,10 @@ export class NodeDisk implements Disk {
     await this.#retrying(() => fs.promises.rm(path, { recursive: true, force: true }))
   }
 
+  async removeEmptyDirectory(path: string): Promise<void> {
+    await fs.promises.rmdir(path)
+  }
+
   async list(path: string): Promise<string[]> {
     return (await fs.promises.readdir(path)).sort()
   }

@@ -24,6 +24,7 @@ import {
   short,
   string,
 } from './setting.ts'
+import { storeSettings } from './tiering/store-settings.ts'
 import { tlsSettings } from './tls-settings.ts'
 import { tokenSettings } from './token-settings.ts'
 import { transactionSettings } from './transaction-settings.ts'
@@ -40,6 +41,7 @@ export const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareRep
 export const kafkaSettings = {
   ...authorizerSettings,
   ...protocolSettings,
+  ...storeSettings,
   ...tlsSettings,
   ...tokenSettings,
   ...transactionSettings,

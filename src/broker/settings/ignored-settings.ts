@@ -66,7 +66,6 @@ export const plannedSettings = {
   'remote.log.reader.max.pending.tasks': int(100, { min: 1 }),
   'remote.log.storage.manager.class.name': string(null),
   'remote.log.storage.manager.impl.prefix': string('rsm.config.', { notEmpty: true }),
-  'remote.log.storage.system.enable': boolean(false),
   'replica.fetch.backoff.ms': int(1000, { min: 0 }),
   'replica.fetch.max.bytes': int(1_048_576, { min: 0 }),
   'replica.fetch.min.bytes': int(1),

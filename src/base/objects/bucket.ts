@@ -1,0 +1,29 @@
+/** Describes where an object store is, and what a client needs to reach a bucket of S3. */
+
+export interface BucketOptions {
+  readonly bucket: string
+  /** The beginning of all keys, without a slash at either end. It may be empty. */
+  readonly prefix: string
+  readonly endpoint?: string | undefined
+  readonly region?: string | undefined
+  readonly isPathStyle: boolean
+  /** Without them, the client looks in the usual sources of AWS. */
+  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+  /** The longest time for which a request may make no progress. */
+  readonly timeoutMs: number
+}
+
+export type StoreLocation = { readonly folder: string } | Pick<BucketOptions, 'bucket' | 'prefix'>
+
+export const STORE_URL_FORMS = 's3://BUCKET/PREFIX or file:///FOLDER, without credentials or a query'
+
+/** Returns the place that a URL names, or undefined if it is not one of `STORE_URL_FORMS`. */
+export function parseStoreUrl(url: string): StoreLocation | undefined {
+  const [, bucket, path] = /^(?:s3:\/\/(\w[\w.-]*)|file:\/\/)(\/[^?#\\]*)?$/.exec(url) ?? []
+  const parts = (path ?? '').split('/').filter(part => part !== '')
+  if (parts.some(part => part === '.' || part === '..')) return undefined
+  if (bucket) return { bucket, prefix: parts.join('/') }
+  if (parts.length === 0) return undefined
+  // On Windows, the URL is file:///C:/archive.
+  return { folder: (/^[a-z]:$/i.test(parts[0]!) ? '' : '/') + parts.join('/') }
+}
