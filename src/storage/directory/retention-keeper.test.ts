@@ -121,3 +121,31 @@ test('deletes neither records nor producers if the clock is a year ahead at the 
   // off for a year.
   expect(await run()).toEqual([1, 0])
 })
+
+test('a follower removes an idle active segment that is below the start of its leader', async () => {
+  const one = await openHourly({ fileDeleteDelayMs: 0 })
+  one.log.isFollowing = true
+  await one.log.moveStart(4)
+  await keeperOf(one).run()
+  expect((await segmentFiles(one.disk)).filter(name => name.endsWith('.log'))).toEqual(['4.log'])
+})
+
+test('a follower closes an active segment with deleted records, so that it goes with the next move', async () => {
+  const one = await openHourly({ fileDeleteDelayMs: 0 })
+  const keeper = keeperOf(one)
+  one.log.isFollowing = true
+  for (const start of [4, 5]) {
+    await append(one, [{ key: 'k', value: 'new' }])
+    await one.log.moveStart(start)
+    await keeper.run()
+  }
+  expect(one.log.segments.map(({ baseOffset }) => baseOffset)).toEqual([5])
+})
+
+test('removes an expired active segment whose records were deleted before', async () => {
+  const one = await openHourly({ retentionMs: HOUR, fileDeleteDelayMs: 0 })
+  await one.log.moveStart(4)
+  one.clock.freeze(2 * HOUR)
+  await keeperOf(one).run()
+  expect((await segmentFiles(one.disk)).filter(name => name.endsWith('.log'))).toEqual(['4.log'])
+})

@@ -166,11 +166,11 @@ export class RetentionKeeper {
     }
     const { ageOf } = this.#options.time
     this.counters.producers += log.producers.removeExpired(ageOf)
-    if (log.isFollowing) return
+    if (log.isFollowing) return followRoll(log)
     const { startOffset, needsRoll } = await findExpired(log, ageOf, segment => this.#firstSeenOf(segment))
-    if (startOffset <= log.startOffset || log.isPinned || log.isClosed) return
+    if (log.isPinned || log.isClosed) return
     if (needsRoll && startOffset === log.endOffset) await log.rollEarly()
-    if (log.isPinned) return
+    if (startOffset <= log.startOffset || log.isPinned) return
     const from = log.startOffset
     await log.moveStart(startOffset)
     this.#options.logger.info(
@@ -244,4 +244,14 @@ export class RetentionKeeper {
     const level = hasCode(error, 'ENOSPC') ? 'warn' : 'error'
     this.#options.logger.limited(`retention ${root}`, fields, 'retention will be tried again', level)
   }
+}
+
+/**
+ * Closes the active segment of a follower if the log start has moved into it. The leader rolls a segment
+ * early to remove it, but its followers hear only of the new start. Theirs would stay until it is full.
+ */
+async function followRoll(log: PartitionLog): Promise<void> {
+  const isChanging = log.isPinned || log.isTruncating || log.replacing || log.committedEnd < log.endOffset
+  if (isChanging || !log.isUsable || !log.settings.isDeleted) return
+  if (log.active && log.active.baseOffset < log.startOffset) await log.rollEarly()
 }
