@@ -1,0 +1,83 @@
+/**
+ * Builds a piece from batches, and defines its index. Pure.
+ *
+ *     piece   │ batch batch batch │ batch │ batch batch │      the bytes of a segment
+ *     index     block               block   block              a new block begins after 64 KiB
+ *
+ * The index also lists every aborted transaction that overlaps the piece, even if its marker comes later. So
+ * a read never searches other pieces.
+ *
+ * The first batch may begin before the piece's start, and the last one may end before the piece's end.
+ */
+import { crc32c } from '../../base/crc32c.ts'
+import { decode, encode } from '../../protocol/codec.ts'
+import { batchBytesOf, lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
+import { arrayOf, type DecodedOf, int64, message, uint32 } from '../../protocol/schema.ts'
+import { openSealedFile, sealFile } from '../sealed-file.ts'
+
+const MAGIC = 'LHRI'
+const VERSION = 1
+const BLOCK_BYTES = 64 << 10
+
+const IndexBody = message('RemoteIndex', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: {
+    /** A block ends where the next one begins. Its checksum is the CRC-32C of all its bytes. */
+    blocks: arrayOf({ position: int64, endOffset: int64, largestTimestamp: int64, crc: uint32 }),
+    /** In the order of their markers, whose offset is `lastOffset`. */
+    aborted: arrayOf({ producerId: int64, firstOffset: int64, lastOffset: int64, lastStableOffset: int64 }),
+  },
+})
+
+export type PieceIndex = Readonly<DecodedOf<typeof IndexBody>>
+export type Block = PieceIndex['blocks'][number]
+
+export function formatIndex(index: PieceIndex): Buffer {
+  return sealFile(MAGIC, VERSION, encode(IndexBody, 0, index))
+}
+
+export function parseIndex(bytes: Buffer, file: string): PieceIndex {
+  return decode(IndexBody, 0, openSealedFile(MAGIC, VERSION, bytes, file).body)
+}
+
+/** Collects the batches of a piece. It does not copy them. */
+export class PieceBuilder {
+  readonly startOffset: number
+  readonly parts: Buffer[] = []
+  readonly blocks: Block[] = []
+  /** The end of the last batch. The caller raises it if the piece covers further offsets. */
+  endOffset: number
+  bytes = 0
+  largestTimestamp = -1
+
+  constructor(startOffset: number) {
+    this.startOffset = this.endOffset = startOffset
+  }
+
+  /** Adds whole batches, which follow the earlier ones. */
+  add(batches: Buffer): void {
+    for (let at = 0; at < batches.length; ) {
+      const block = this.#blockAt(this.bytes + at)
+      const from = at
+      for (; at < batches.length && this.bytes + at - block.position < BLOCK_BYTES; ) {
+        block.endOffset = lastOffsetOf(batches, at) + 1
+        block.largestTimestamp = Math.max(block.largestTimestamp, maxTimestampOf(batches, at))
+        at += batchBytesOf(batches, at)
+      }
+      block.crc = crc32c(batches, from, at, block.crc)
+      this.endOffset = block.endOffset
+      this.largestTimestamp = Math.max(this.largestTimestamp, block.largestTimestamp)
+    }
+    this.parts.push(batches)
+    this.bytes += batches.length
+  }
+
+  #blockAt(position: number): Block {
+    const last = this.blocks.at(-1)
+    if (last && position - last.position < BLOCK_BYTES) return last
+    const block = { position, endOffset: this.endOffset, largestTimestamp: -1, crc: 0 }
+    this.blocks.push(block)
+    return block
+  }
+}

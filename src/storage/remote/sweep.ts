@@ -1,0 +1,72 @@
+/**
+ * Deletes the objects of a partition that nobody needs: those that a manifest has dropped, and orphans. An
+ * orphan is left by an attempt that has crashed, or that the controller has refused.
+ *
+ * The manifest must be accepted and marked, but need not be the newest. A later manifest adds only objects
+ * with a later version. So an object that is not newer than this manifest, and that it does not name, is
+ * never named again. This holds without a clock, and also on a deposed leader.
+ */
+import { isMissing } from '../../base/objects/object-store.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
+import type { Archive } from './archive.ts'
+import type { Dropped, Manifest, Piece } from './manifest.ts'
+import {
+  indexName,
+  manifestName,
+  markName,
+  pageName,
+  pieceName,
+  versionOfId,
+  versionOfName,
+} from './names.ts'
+
+const CONCURRENT_DELETES = 8
+
+/** Deletes a dropped object. A page goes after its pieces, so that a crash leaves none of them unnamed. */
+export async function deleteDropped(archive: Archive, dropped: Dropped): Promise<void> {
+  const names = (await piecesOf(archive, dropped)).flatMap(namesOfPiece)
+  await forEachConcurrently(CONCURRENT_DELETES, names, name => archive.delete(name))
+  await archive.delete(dropped.name)
+}
+
+/** Yields the names of all objects that a manifest needs, or that it keeps for readers of earlier ones. */
+export async function* namesIn(archive: Archive, manifest: Manifest): AsyncGenerator<string[]> {
+  yield [manifestName(manifest.id), markName(manifest.id), ...manifest.pieces.flatMap(namesOfPiece)]
+  for (const page of manifest.pages)
+    yield [pageName(page), ...(await archive.page(page)).flatMap(namesOfPiece)]
+  for (const one of manifest.dropped)
+    yield [one.name, ...(await piecesOf(archive, one)).flatMap(namesOfPiece)]
+}
+
+/**
+ * Lists all objects, and deletes the orphans. Returns whether there are objects of later versions. If these
+ * are orphans too, they can go only after another version.
+ */
+export async function sweepOrphans(archive: Archive, manifest: Manifest | undefined): Promise<boolean> {
+  const named = new Set<string>()
+  if (manifest)
+    for await (const names of namesIn(archive, manifest)) for (const name of names) named.add(name)
+  const marked = versionOfId(manifest?.id ?? '')
+  let hasLater = false
+  for await (const names of archive.names()) {
+    await forEachConcurrently(CONCURRENT_DELETES, names, async name => {
+      const version = named.has(name) ? undefined : versionOfName(name)
+      if (version === undefined) return
+      if (version > marked) hasLater = true
+      else await archive.delete(name)
+    })
+  }
+  return hasLater
+}
+
+function namesOfPiece(piece: Piece): string[] {
+  return [pieceName(piece), indexName(piece)]
+}
+
+async function piecesOf(archive: Archive, { name, takesPieces }: Dropped): Promise<readonly Piece[]> {
+  if (!takesPieces) return []
+  return archive.pageNamed(name).catch(error => {
+    if (isMissing(error)) return [] // an earlier leader has deleted it
+    throw error
+  })
+}
