@@ -62,7 +62,7 @@ test('inside these folders too, a folder imports only from those below it', () =
    * `broker` have no place, because some serve its folders, and others connect them.
    */
   const orders: Record<string, string[][]> = {
-    'src/storage': [['.'], ['engine'], ['journal', 'wal'], ['log', 'lsm', 'btree'], ['directory']],
+    'src/storage': [['.'], ['engine'], ['journal', 'wal'], ['log', 'lsm', 'btree'], ['directory', 'remote']],
     'src/cluster': [
       ['raft'],
       ['links'],
@@ -70,7 +70,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['metadata'],
       ['controller'],
       ['membership', 'partitions'],
-      ['repair', 'backup', 'balance'],
+      ['repair', 'backup', 'balance', 'tier'],
       ['leadership'],
       ['kafka-import', '.'],
     ],
@@ -81,12 +81,12 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/broker': [
       ['settings'],
       ['requests', 'internal-topics'],
-      ['quotas', 'tiering'],
+      ['quotas'],
       ['logins'],
       ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],
       ['sharing'],
       ['handlers', 'metrics', 'service-clients'],
-      ['faults'],
+      ['faults', 'tiering'],
       ['insight'],
     ],
   }

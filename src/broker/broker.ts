@@ -101,7 +101,8 @@ import {
 import { type Config, ConfigError } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
 import { findIdleUsers } from './settings/security/idle-settings.ts'
-import { ClientTelemetry } from './telemetry/client-telemetry.ts'
+import { openTelemetry } from './telemetry/open-telemetry.ts'
+import { Tiering } from './tiering/tiering.ts'
 import { TokenIssuer } from './token-issuer.ts'
 import { type AskController, TopicCreation } from './topic-creation.ts'
 
@@ -156,6 +157,7 @@ export interface Broker {
   readonly registry: Metrics
   /** Checks the bearer tokens that clients send to a service. */
   readonly logins: Pick<Logins, 'checkToken'>
+  readonly tiering: Tiering
   /** Asks this broker and the others for the views that the console shows. */
   readonly insight: Insight
   /** Whether the console may inject faults: in development mode, and in an embedded broker. */
@@ -264,12 +266,16 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const groups = openGroups(start, storage, cluster, internalTopics)
   const machines = openStateMachines(start, storage, cluster, internalTopics)
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
+  const tiering = new Tiering({ world: start, time: storage.time, context })
+  start.stops.push(() => tiering.close())
+  await tiering.start()
   const open = await listen(start, storage, context)
   await internalTopics.start()
   const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
   const metrics = registerMetrics(start, storage, cluster, context, open)
   const { server } = open
-  const health = () => healthOf({ server, readiness, ...context }).concat(start.extensions?.health() ?? [])
+  const health = () =>
+    healthOf({ server, readiness, ...context }).concat(tiering.health(), start.extensions?.health() ?? [])
   return {
     listeners: server.addresses,
     clusterId: context.cluster.clusterId,
@@ -278,6 +284,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     readiness,
     registry: metrics,
     logins: open.logins,
+    tiering,
     allowsFaults,
     insight: new Insight({ context, health, allowsFaults, server, engines, housekeeping }),
     metrics: () => metrics.text(),
@@ -567,21 +574,6 @@ function descriptorsOf(
       const open = directories()
       return open ? unopenedFilesOf(open) : openFilesMaxOf(config.value('loggerhead.open.files.max'), max, 1)
     },
-  })
-}
-
-function openTelemetry({ config, clock, random }: StartOptions, { metadata }: Cluster): ClientTelemetry {
-  return new ClientTelemetry({
-    clock,
-    random,
-    metadata,
-    telemetryBytesMax: () => config.value('telemetry.max.bytes'),
-    inflateLimits: {
-      outputBytesMax: config.value('loggerhead.telemetry.decompressed.bytes'),
-      ratioMax: config.value('loggerhead.decompressed.batch.ratio'),
-      setting: 'loggerhead.telemetry.decompressed.bytes',
-    },
-    seriesMax: config.value('loggerhead.telemetry.series.max'),
   })
 }
 

@@ -42,6 +42,7 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
   const retention = new RetentionKeeper({
     ...parts,
     intervalMs: config.value('log.retention.check.interval.ms'),
+    tierOf: ({ topic, partition }) => options.cluster.partitions.find(topic, partition)?.tier,
   })
   const cleaner = new Cleaner({
     ...parts,

@@ -38,6 +38,7 @@ import { MoveRecorder } from './partitions/move-recorder.ts'
 import { identityOf, Partitions } from './partitions/partitions.ts'
 import { ProducerIds } from './partitions/producer-ids.ts'
 import { ReplicaMoves } from './partitions/replica-moves.ts'
+import { TierRecords } from './partitions/tier-records.ts'
 import { describeOwnCopy } from './repair/best-copy.ts'
 import { isLostIn, LostReplicas } from './repair/lost-replicas.ts'
 import type { MetadataRepair } from './repair/metadata-repair.ts'
@@ -55,6 +56,7 @@ export class Cluster {
   readonly peers: Peers
   /** The requests that change the metadata. */
   readonly admin: ClusterAdmin
+  readonly tierRecords: TierRecords
   readonly moves: ReplicaMoves
   readonly assignments: Assignments
   /** Undefined if this node is alone. */
@@ -106,6 +108,8 @@ export class Cluster {
       options.settingsOf(topic, metadata.configsOf(ConfigResource.TOPIC, topic))
     const partitions = new Partitions(directories, settingsOf, metadata, nodeId, clock, replicas)
     this.partitions = partitions
+    this.tierRecords = new TierRecords({ metadata, peers: this.peers, clock, log: () => this.#log })
+    partitions.tierRecords = this.tierRecords
     this.peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) => describeOwnCopy(partitions, directories, body))
     this.lostReplicas =
       quorum &&

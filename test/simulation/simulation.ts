@@ -42,7 +42,8 @@ const ofConsole = [
   import('../../src/services/console/api.ts'),
   import('../../src/services/console/routes.ts'),
 ]
-await Promise.all([preload(SERVICES), ...ofConsole, ...SCHEMA_TYPES.map(loadFormat)])
+const tiering = import('../../src/broker/tiering/running-tiering.ts')
+await Promise.all([preload(SERVICES), tiering, ...ofConsole, ...SCHEMA_TYPES.map(loadFormat)])
 
 /** The longest time that an operation of a disk and a message between two hosts take. */
 const DISK_MS_MAX = 2

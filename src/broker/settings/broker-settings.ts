@@ -25,6 +25,7 @@ import {
   string,
 } from './setting.ts'
 import { storeSettings } from './tiering/store-settings.ts'
+import { tierSettings } from './tiering/tier-settings.ts'
 import { tlsSettings } from './tls-settings.ts'
 import { tokenSettings } from './token-settings.ts'
 import { transactionSettings } from './transaction-settings.ts'
@@ -42,6 +43,7 @@ export const kafkaSettings = {
   ...authorizerSettings,
   ...protocolSettings,
   ...storeSettings,
+  ...tierSettings,
   ...tlsSettings,
   ...tokenSettings,
   ...transactionSettings,

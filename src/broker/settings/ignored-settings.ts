@@ -29,8 +29,6 @@ export const plannedSettings = {
   'group.share.assignors': list('simple'),
   'initial.broker.registration.timeout.ms': int(60000),
   'log.dir.failure.timeout.ms': long(30000, { min: 1 }),
-  'log.local.retention.bytes': long(-2, { min: -2, dynamic: true }),
-  'log.local.retention.ms': long(-2, { min: -2, dynamic: true }),
   'log.remote.copy.lag.bytes': long(-1, { min: -1, dynamic: true }),
   'log.remote.copy.lag.ms': long(0, { min: -1, dynamic: true }),
   'metadata.log.dir': string(null),
@@ -55,7 +53,6 @@ export const plannedSettings = {
   'remote.log.manager.fetch.max.bytes.per.second': long(LONG_MAX, { min: 1, dynamic: true }),
   'remote.log.manager.fetch.quota.window.num': int(11, { min: 1 }),
   'remote.log.manager.fetch.quota.window.size.seconds': int(1, { min: 1 }),
-  'remote.log.manager.task.interval.ms': long(30000, { min: 1 }),
   'remote.log.metadata.custom.metadata.max.bytes': int(128, { min: 0 }),
   'remote.log.metadata.manager.class.name': string(
     'org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager',

@@ -9,7 +9,7 @@
 import type { PartitionRules } from '../../cluster/partitions/partition.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { LogSettings } from '../../storage/log/log-settings.ts'
+import type { LogSettings, TierSettings } from '../../storage/log/log-settings.ts'
 import {
   kafkaSettings,
   type SettingsReader,
@@ -104,6 +104,9 @@ const ownSettings = [
   'errors.deadletterqueue.group.enable',
   'follower.replication.throttled.replicas',
   'leader.replication.throttled.replicas',
+  'remote.log.copy.disable',
+  'remote.log.delete.on.disable',
+  'remote.storage.enable',
 ]
 
 /** Returns the reason why a topic setting has no effect. Returns undefined if it has an effect. */
@@ -139,9 +142,6 @@ export function parseTopicSettings(
   if (min > max) {
     const problem = `min.compaction.lag.ms=${min} is above max.compaction.lag.ms=${max}`
     throw new KafkaError('INVALID_CONFIG', problem)
-  }
-  if (read('remote.storage.enable')) {
-    throw new KafkaError('INVALID_CONFIG', 'remote.storage.enable=true: there is no tiered storage')
   }
   return overrides
 }
@@ -204,7 +204,17 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
     minCleanableDirtyRatio: read('min.cleanable.dirty.ratio'),
     deleteRetentionMs: read('delete.retention.ms'),
     fileDeleteDelayMs: read('file.delete.delay.ms'),
+    tier: read('remote.storage.enable') ? tierSettingsOf(read) : undefined,
   }
+}
+
+function tierSettingsOf(read: TopicReader): TierSettings {
+  const limitOf = (unit: 'ms' | 'bytes') => {
+    const local = read(`local.retention.${unit}`)
+    return local === -2 ? read(`retention.${unit}`) : local
+  }
+  const local = { retentionMs: limitOf('ms'), retentionBytes: limitOf('bytes') }
+  return { local, isCopyDisabled: read('remote.log.copy.disable') }
 }
 
 /**

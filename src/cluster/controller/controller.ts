@@ -13,6 +13,7 @@ import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metad
 import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { requireRoomForReplicas, requireRoomForTopic, requireSmallTopic } from './limits.ts'
 import { type PlaceableBroker, placeReplicas, placerOf, requireKnownNodes } from './placement.ts'
+import { followDeletion, followSettings } from './tier-changes.ts'
 
 /** Maximum number of resources with settings, for each type of resource except topics. */
 const CONFIG_RESOURCES_MAX = 10_000
@@ -123,12 +124,14 @@ export class Controller {
     return { topicId, changes }
   }
 
-  deleteTopic({ topicId, name, partitions }: TopicImage): MetadataChange[] {
+  deleteTopic(topic: TopicImage): MetadataChange[] {
+    const { topicId, name, partitions } = topic
     return [
       { type: 'topic', topicId, value: null },
       // Without these, compaction would keep the records of the partitions forever.
       ...partitions.map((_, index) => ({ type: 'partition' as const, topicId, index, value: null })),
       { type: 'config', resourceType: ConfigResource.TOPIC, resourceName: name, value: null },
+      ...followDeletion(this.#metadata, topic),
     ]
   }
 
@@ -200,14 +203,16 @@ export class Controller {
       )
     }
     const isNew = this.#metadata.configsOf(resourceType, resourceName).size === 0
+    const topic = resourceType === ConfigResource.TOPIC ? this.#metadata.findTopic(resourceName) : undefined
+    const tiers = topic ? followSettings(this.#metadata, topic, configs) : []
     if (configs.size === 0) {
-      return isNew ? [] : [{ type: 'config', resourceType, resourceName, value: null }]
+      return isNew ? [] : [{ type: 'config', resourceType, resourceName, value: null }, ...tiers]
     }
     // Settings of topics need no limit here, because the number of topics is limited. For other types,
     // clients can store settings of resources that do not exist, so the number of resources with settings is
     // limited.
     if (isNew && resourceType !== ConfigResource.TOPIC) this.#requireRoomForConfigs(resourceType)
-    return [{ type: 'config', resourceType, resourceName, value: configs }]
+    return [{ type: 'config', resourceType, resourceName, value: configs }, ...tiers]
   }
 
   /**

@@ -17,6 +17,7 @@
  *
  * `gossip/gossip-messages` has the frames of gossip.
  */
+import { TierMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
 import {
   arrayOf,
   bool,
@@ -249,4 +250,18 @@ export const ForwardedResponse = define('ForwardedResponse', {
   time: int64.tagged(1),
   /** Whether the request has missed its deadline, so that nothing was done. */
   isExpired: bool.tagged(2),
+})
+
+/** Changes of tier records that leaders propose to the controller; see `controller/tier-changes`. */
+export const ProposeTiers = message('ProposeTiers', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: {
+    proposals: arrayOf({
+      topicId: uuid,
+      index: int32,
+      baseVersion: int64,
+      record: struct(TierMetadataValue.fields),
+    }),
+  },
 })

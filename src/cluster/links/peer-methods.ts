@@ -61,6 +61,8 @@ export const PeerMethod = {
   ASK_VIEW: numbered(8, FeatureLevel.INSIGHT),
   /** A request of a service to the same service on another broker; see `ServiceHost.callBroker`. */
   CALL_SERVICE: numbered(9, FeatureLevel.EVENT_BUS),
+  /** New tier records, for the controller; see `tier-records`. */
+  PROPOSE_TIERS: numbered(10, FeatureLevel.TIERED_STORAGE),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

@@ -70,6 +70,8 @@ export const FeatureLevel = {
   INSIGHT: 15,
   /** The event bus. An older broker would neither answer its calls nor deliver its subscriptions. */
   EVENT_BUS: 16,
+  /** Tiered storage. An older broker would take the local start of a partition for its start. */
+  TIERED_STORAGE: 17,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -90,10 +92,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   14: 'the schema registry, and the check of records against it',
   15: 'the console of each broker can look inside the others',
   16: 'the event bus: subscriptions, mirrors, and requests that any broker serves',
+  17: 'tiered storage',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 16
+export const NEWEST_LEVEL = 17
 
 /** The levels that a build supports. */
 export interface LevelRange {

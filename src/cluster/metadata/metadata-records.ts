@@ -28,6 +28,7 @@ import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
 import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
 import { type KeyedBytes, tagged } from './record-bytes.ts'
+import { decodeTierChange, encodeTierChange, type TierChange } from './tier-table.ts'
 
 /** One change of the metadata. A null value removes the object. */
 export type MetadataChange =
@@ -40,6 +41,7 @@ export type MetadataChange =
   | { type: 'producerIds'; nextProducerId: number }
   | { type: 'clientQuota'; entity: QuotaEntity; value: QuotaValues | null }
   | AccessChange
+  | TierChange
 
 /** A replica of a partition. If it leaves the partition and returns, `joinedVersion` is another one. */
 export interface ReplicaImage {
@@ -166,6 +168,9 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
       const values = change.value && Array.from(change.value, ([name, value]) => ({ key: name, value }))
       return { key, value: values && tagged(VERSION, encode(ClientQuotaMetadataValue, VERSION, { values })) }
     }
+    case 'tier':
+    case 'purge':
+      return encodeTierChange(change)
     default:
       return encodeAccessChange(change)
   }
@@ -233,7 +238,7 @@ export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange 
       }
     }
     default: {
-      const change = decodeAccessChange(type, body, content)
+      const change = decodeAccessChange(type, body, content) ?? decodeTierChange(type, body, content)
       if (!change) throw tooOld(`records of type ${type}`)
       return change
     }

@@ -29,6 +29,7 @@ import {
 } from './metadata-records.ts'
 import { partitionInterner } from './partition-image.ts'
 import { ReplicaCounts } from './replica-counts.ts'
+import { TierTable } from './tier-table.ts'
 
 export { goalOf, isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 
@@ -83,6 +84,7 @@ export class Metadata {
   readonly acls = new Acls()
   readonly tokens = new DelegationTokens()
   readonly storeAccess = new StoreAccess()
+  readonly tiers = new TierTable()
   readonly #registrations = new Map<number, BrokerImage>()
   readonly #brokers = new Map<number, BrokerImage>()
   /** The `lostReplicas` of the brokers that have any, by `reportKey`. */
@@ -266,6 +268,10 @@ export class Metadata {
         return
       case 'clientQuota':
         this.clientQuotas.replay(change.entity, change.value)
+        return
+      case 'tier':
+      case 'purge':
+        this.tiers.replay(change)
         return
       default:
         this.#replayAccess(change)

@@ -15,12 +15,17 @@ const BATCH_OFFSETS_MAX = 2 ** 31 - 1
 export function skipLostOffsets(replica: Replica, clock: Clock): void {
   const { log, jump } = replica
   if (!jump) return
-  while (log.endOffset < jump.offset)
-    replica.append(buildSkipBatch(jump.offset - log.endOffset, clock.wall()))
+  skipOffsets(replica, jump.offset, clock)
   log.whenCommitted(jump.offset).then(
     () => replica.jump === jump && replica.endJump(),
     () => {}, // the next append or the next leader tries again
   )
+}
+
+/** Appends batches that consumers do not see, until the log ends at `offset`. */
+export function skipOffsets(replica: Replica, offset: number, clock: Clock): void {
+  const { log } = replica
+  while (log.endOffset < offset) replica.append(buildSkipBatch(offset - log.endOffset, clock.wall()))
 }
 
 /** Called when a replica begins to lead. If its log accepts no appends now, the next append tries again. */

@@ -41,6 +41,7 @@ import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, type StorageRules } from './batch-validator.ts'
 import { skipLostOffsets } from './offset-jump.ts'
+import type { PartitionTier } from './partition-tier.ts'
 import { PostponedBatches } from './postponed-batches.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 import { TransactionVerifier } from './transaction-verifier.ts'
@@ -110,6 +111,8 @@ export class Partition {
   readonly replica: Replica
   /** Resolves when what depends on this partition is ready, after this broker has begun to lead it. */
   ready: Promise<void> = READY
+  /** Set while the topic has its history in a bucket. */
+  tier: PartitionTier | undefined
 
   constructor(
     names: { topic: string; topicId: string; index: number },
@@ -179,8 +182,9 @@ export class Partition {
     return this.replica.term
   }
 
+  /** First offset of the partition. With tiering, it may be below the start of the log. */
   get logStartOffset(): number {
-    return this.log.startOffset
+    return this.tier ? this.tier.startOffset : this.log.startOffset
   }
 
   /**
@@ -314,7 +318,7 @@ export class Partition {
         return {
           baseOffset,
           logAppendTimeMs,
-          logStartOffset: log.startOffset,
+          logStartOffset: this.logStartOffset,
           done: acks === ALL ? this.#whenAcked(committed, lastOffset + 1, rules) : committed,
         }
       }
@@ -324,7 +328,7 @@ export class Partition {
     const { baseOffset, flight } = this.replica.append(batch, ref)
     const { endOffset } = log
     const done = acks === ALL ? this.#whenAcked(flight.committed, endOffset, rules) : flight.landed
-    return { baseOffset, logAppendTimeMs: now, logStartOffset: log.startOffset, done }
+    return { baseOffset, logAppendTimeMs: now, logStartOffset: this.logStartOffset, done }
   }
 
   /**
@@ -464,7 +468,8 @@ export class Partition {
    * isolation level hides. With `needsOne`, the first batch is returned even if it is larger than `bytesMax`.
    */
   read(offset: number, bytesMax: number, isolation: number, needsOne: boolean): LogSlice | Promise<LogSlice> {
-    const { log } = this
+    const { log, tier } = this
+    if (tier && offset < tier.localStart) return tier.read(offset, bytesMax, needsOne)
     // After a change of the leader, the high watermark may be lower than the offset that a consumer has
     // reached. Such a consumer gets an empty answer. An error would make it begin again at the first or the
     // last record.
@@ -472,8 +477,9 @@ export class Partition {
     const slice = log.read(offset, bytesMax, this.#readLimit(isolation), needsOne)
     if (!isPromise(slice)) return slice
     return slice.catch(error => {
-      if (this.log === log) throw error
-      return this.read(offset, bytesMax, isolation, needsOne) // the partition moved during the read
+      // During the read, the partition may have moved, or the records may have left for the bucket.
+      if (this.log === log && !(this.tier && offset < log.startOffset)) throw error
+      return this.read(offset, bytesMax, isolation, needsOne)
     })
   }
 
@@ -488,12 +494,22 @@ export class Partition {
    * records of a compacted topic be deleted.
    */
   async deleteRecordsBefore(offset: number, { ignoresPolicy = false } = {}): Promise<number> {
+    const { tier } = this
+    if (tier) {
+      // The controller comes first. Otherwise, the records would return from the bucket after a crash.
+      const target = await this.#appends.run(async () => this.#checkDeletion(offset, ignoresPolicy))
+      await tier.catchUp()
+      await tier.moveStart(target)
+      await this.#moveStart(target)
+      return this.logStartOffset
+    }
     // Appends wait until the new log start offset is chosen, but not until it is durable.
-    const { moved } = await this.#appends.run(async () => ({ moved: this.#moveStart(offset, ignoresPolicy) }))
-    return moved
+    const move = async () => ({ moved: this.#moveStart(this.#checkDeletion(offset, ignoresPolicy)) })
+    return (await this.#appends.run(move)).moved
   }
 
-  async #moveStart(offset: number, ignoresPolicy: boolean): Promise<number> {
+  /** Returns the offset below which a deletion removes records. Throws if it may not. */
+  #checkDeletion(offset: number, ignoresPolicy: boolean): number {
     const { log } = this
     this.replica.requireServing()
     log.requireUsable()
@@ -510,7 +526,11 @@ export class Partition {
         `${offset} is not between 0 and the high watermark ${this.highWatermark}`,
       )
     }
-    const moved = await log.moveStart(target)
+    return target
+  }
+
+  async #moveStart(target: number): Promise<number> {
+    const moved = await this.log.moveStart(target)
     if (this.replica.isReplicated) await this.replica.followers?.whenDeletedBelow(moved)
     return moved
   }
@@ -520,19 +540,22 @@ export class Partition {
    * Some negative timestamps have a special meaning, such as the start or the end of the log.
    */
   async offsetAt(timestamp: number, isolation: number): Promise<TimestampedOffset> {
-    const { log } = this
+    if (this.tier && timestamp !== LATEST) await this.tier.catchUp()
+    const { log, tier } = this
     const limit = this.#readLimit(isolation)
     switch (timestamp) {
       case LATEST:
         return { offset: limit, timestamp: -1, leaderEpoch: this.leaderEpoch }
       case EARLIEST:
+        return this.#withEpoch(this.logStartOffset)
       case EARLIEST_LOCAL:
-        return { offset: log.startOffset, timestamp: -1, leaderEpoch: this.#epochAt(log.startOffset) }
+        return this.#withEpoch(tier?.localStart ?? log.startOffset)
       case LARGEST_TIMESTAMP:
         return (await findLargestTimestamp(log, limit)) ?? NO_OFFSET
       case LATEST_TIERED:
+        return tier?.lastUploaded ?? NO_OFFSET
       case EARLIEST_PENDING_UPLOAD:
-        return NO_OFFSET
+        return tier ? this.#withEpoch(tier.uploadStart) : NO_OFFSET
     }
     if (timestamp < 0) throw new KafkaError('INVALID_REQUEST', `${timestamp} is not a timestamp`)
     return (await findOffsetAtTimestamp(log, timestamp, limit)) ?? NO_OFFSET
@@ -567,12 +590,13 @@ export class Partition {
   }
 
   /**
-   * Returns the leader epoch of the record at an offset. For the end of the log, this is the epoch that the
+   * Adds the leader epoch of the record at an offset. For the end of the log, this is the epoch that the
    * next record will get.
    */
-  #epochAt(offset: number): number {
+  #withEpoch(offset: number): TimestampedOffset {
     const epoch = this.log.epochs.epochAt(offset)
-    return epoch < 0 && offset === this.log.endOffset ? this.leaderEpoch : epoch
+    const leaderEpoch = epoch < 0 && offset === this.log.endOffset ? this.leaderEpoch : epoch
+    return { offset, timestamp: -1, leaderEpoch }
   }
 
   #readLimit(isolation: number): number {

@@ -35,6 +35,8 @@ import type { Replicas } from '../replica/replicas.ts'
 import { BatchValidator } from './batch-validator.ts'
 import { trySkippingLostOffsets } from './offset-jump.ts'
 import { Partition, type PartitionRules } from './partition.ts'
+import { PartitionTier } from './partition-tier.ts'
+import type { TierRecords } from './tier-records.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 
 /** Settings of a topic. `log` applies to its logs, and `rules` applies to its partitions. */
@@ -95,6 +97,8 @@ export class Partitions {
   readonly onLeave = new Subscribers<[partition: Partition]>()
   /** Must be set if there are other brokers. */
   filter: ReplicaFilter | undefined
+  /** Must be set if topics can be tiered. */
+  tierRecords: TierRecords | undefined
   /** Counters for topics that were deleted, and for requests that name an unknown topic. */
   readonly strayTraffic = new TopicTraffic()
 
@@ -330,7 +334,13 @@ export class Partitions {
     for (const partition of this.ofTopic(topic)) {
       partition.log.configure(log)
       partition.rules = rules
+      this.#followTiering(partition)
     }
+  }
+
+  #followTiering(partition: Partition): void {
+    if (!partition.log.settings.tier) partition.tier = undefined
+    else partition.tier ??= new PartitionTier(partition, this.tierRecords!, this.#clock)
   }
 
   /** Applies the current settings of all topics, after a default has changed. */
@@ -473,6 +483,7 @@ export class Partitions {
     const names = { topic: topic.name, topicId: topic.topicId, index }
     const traffic = this.#trafficOf(topic.name)
     const partition = new Partition(names, replica, rules, this.#clock, traffic, this.#validator)
+    this.#followTiering(partition)
     replica.onServing = isServing => {
       if (isServing && !rules.hasOwnCounters) trySkippingLostOffsets(replica, this.#clock)
       if (isServing) partition.ready = Promise.all(this.onLead.notify(partition)).then(() => {})

@@ -38,6 +38,8 @@ export const MetadataRecordType = {
   STORE_USER: 12,
   STORE_LOGIN: 13,
   CLUSTER_UUID: 14,
+  TIER: 15,
+  PURGE: 16,
 } as const
 
 export const TopicMetadataKey = message('TopicMetadataKey', {
@@ -300,4 +302,35 @@ export const StoreLoginMetadataValue = message('StoreLoginMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { isEnabled: bool },
+})
+
+/** The part of a partition that is in the bucket. The key is `PartitionMetadataKey`. */
+export const TierMetadataValue = message('TierMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: {
+    version: int64,
+    /** The id of the manifest. Empty before the first upload. */
+    manifest: string,
+    /** The start of the partition. It may be above `endOffset`. */
+    startOffset: int64,
+    /** The end of the uploaded records, and the leader epoch of the last one. */
+    endOffset: int64,
+    epoch: int32,
+    /** The size and the times of all pieces of the manifest together. */
+    bytes: int64,
+    largestTimestamp: int64,
+    retainedFromMs: int64,
+  },
+})
+
+/** Objects of a topic that must leave the bucket. The key is `TopicMetadataKey`. */
+export const PurgeMetadataValue = message('PurgeMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: {
+    name: string,
+    /** For each partition, the last version that goes. Null if the topic was deleted, so that all go. */
+    versions: arrayOf(int64).nullable(0),
+  },
 })

@@ -162,7 +162,8 @@ export class Cleaner {
     const { settings, active } = log
     const isOpen = !log.damage && !log.isClosed && !log.isPinned && !log.isTruncating
     if (!settings.isCompacted || !isOpen || !active || log.segments.length < 2) return undefined
-    if (this.#uncleanable.has(log)) return undefined
+    // With two cleaners, a consumer could read an old value in the bucket, and miss its tombstone here.
+    if (settings.tier || this.#uncleanable.has(log)) return undefined
     const sealed = log.segments.slice(0, -1)
     const needsTimes = settings.minCompactionLagMs > 0
     const needsFirstTimes = Number.isFinite(settings.maxCompactionLagMs)

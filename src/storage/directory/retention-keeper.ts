@@ -17,7 +17,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import { removeLeftovers, segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { findExpired, timeToExpiry } from '../log/retention.ts'
+import { findExpired, type TierOffsets, timeToExpiry } from '../log/retention.ts'
 import type { Segment } from '../log/segment.ts'
 import type { LogDirectory } from './log-directory.ts'
 
@@ -28,6 +28,8 @@ export interface RetentionOptions {
   logger: Logger
   /** The setting `log.retention.check.interval.ms`. */
   intervalMs: number
+  /** Returns the offsets in the bucket, if the log is tiered. */
+  tierOf?: (log: PartitionLog) => TierOffsets | undefined
 }
 
 /** The next steps of retention in one log. */
@@ -82,7 +84,7 @@ export class RetentionKeeper {
     const firstSeen = (segment: Segment) => this.#firstSeen.get(segment) ?? clock.wall()
     time.read()
     const ageAtRound = (timestampMs: number) => time.ageOf(timestampMs) + nextRoundInMs
-    const { startOffset } = await findExpired(log, ageAtRound, firstSeen)
+    const { startOffset } = await findExpired(log, ageAtRound, firstSeen, this.#options.tierOf?.(log))
     const oldest = log.segments.findLast(({ baseOffset }) => baseOffset <= startOffset)
     const isKept = oldest !== undefined && startOffset < log.endOffset && log.settings.isDeleted
     const leftMs = isKept ? await timeToExpiry(oldest, log.settings, time.ageOf, firstSeen) : Infinity
@@ -133,7 +135,7 @@ export class RetentionKeeper {
       if (this.#isClosed) return
       if (log.damage || log.isClosed || log.isPinned) continue
       try {
-        await this.#expire(log, directory)
+        await this.#expire(log, directory, urgent)
       } catch (error) {
         log.damagedSegments.report(error)
         if (!log.isClosed) this.#report(directory, error, log)
@@ -159,7 +161,7 @@ export class RetentionKeeper {
     }
   }
 
-  async #expire(log: PartitionLog, directory: LogDirectory): Promise<void> {
+  async #expire(log: PartitionLog, directory: LogDirectory, urgent: boolean): Promise<void> {
     if (!this.#swept.has(log)) {
       await log.takeTurn(() => removeLeftovers(log, directory.environment))
       this.#swept.add(log)
@@ -167,7 +169,9 @@ export class RetentionKeeper {
     const { ageOf } = this.#options.time
     this.counters.producers += log.producers.removeExpired(ageOf)
     if (log.isFollowing) return followRoll(log)
-    const { startOffset, needsRoll } = await findExpired(log, ageOf, segment => this.#firstSeenOf(segment))
+    const firstSeen = (segment: Segment) => this.#firstSeenOf(segment)
+    const tier = this.#options.tierOf?.(log)
+    const { startOffset, needsRoll } = await findExpired(log, ageOf, firstSeen, tier, urgent)
     if (log.isPinned || log.isClosed) return
     if (needsRoll && startOffset === log.endOffset) await log.rollEarly()
     if (startOffset <= log.startOffset || log.isPinned) return
@@ -175,7 +179,7 @@ export class RetentionKeeper {
     await log.moveStart(startOffset)
     this.#options.logger.info(
       { event: 'retention', partition: log.folder, from, to: log.startOffset },
-      `${log.folder} now begins at ${log.startOffset}`,
+      `${log.folder} now begins at ${log.startOffset}${tier ? ' on the disk' : ''}`,
     )
   }
 

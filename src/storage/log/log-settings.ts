@@ -29,6 +29,17 @@ export interface LogSettings {
   fileDeleteDelayMs: number
   /** Size in bytes up to which the newest batches stay in memory. The tail cache may drop them earlier. */
   tailBytesMax?: number
+  /** Set if the history is in a bucket. `retentionMs`, `retentionBytes` and compaction then apply there. */
+  tier?: TierSettings | undefined
+}
+
+/** The settings of a tiered topic (KIP-405, KIP-950). */
+export interface TierSettings {
+  /** The limits of the part on the disk. */
+  local: Pick<LogSettings, 'retentionMs' | 'retentionBytes'>
+  isCopyDisabled: boolean
+  /** The URL of another cluster's topic, if this one is a read-only mount of it. */
+  source?: string | undefined
 }
 
 export const DEFAULT_LOG_SETTINGS: LogSettings = {

@@ -5,6 +5,8 @@
  * or if the log has at least `retention.bytes` without it. This applies only to topics with the cleanup
  * policy `delete`. The active segment can expire too. In this case, the log starts a new segment before the
  * old one is removed.
+ *
+ * A tiered log has its local limits instead, whatever its policy, and keeps what is not in the bucket.
  */
 import type { AgeOf } from '../../base/retention-clock.ts'
 import type { LogSettings } from './log-settings.ts'
@@ -27,22 +29,56 @@ export interface Expiry {
  */
 export type FirstSeen = (segment: Segment) => number
 
-/** Finds out which segments have expired, and returns the new log start. Does not change the log. */
-export async function findExpired(log: PartitionLog, ageOf: AgeOf, firstSeen: FirstSeen): Promise<Expiry> {
-  const { segments, settings } = log
+/** The offsets of a tiered partition that local retention needs. */
+export interface TierOffsets {
+  /** The start of the partition. Nobody reads the records below it. */
+  readonly startOffset: number
+  /** The records below it are safe in the bucket. */
+  readonly copiedEnd: number
+}
+
+/**
+ * Finds out which segments have expired, and returns the new log start. Does not change the log. `isUrgent`
+ * means that the disk is nearly full, so that everything goes that is in the bucket.
+ */
+export async function findExpired(
+  log: PartitionLog,
+  ageOf: AgeOf,
+  firstSeen: FirstSeen,
+  tier: TierOffsets = { startOffset: 0, copiedEnd: 0 },
+  isUrgent = false,
+): Promise<Expiry> {
+  const { settings } = log
+  if (!settings.tier) {
+    if (!settings.isDeleted) return { startOffset: log.startOffset, needsRoll: false }
+    return findExpiredBelow(Number.POSITIVE_INFINITY, settings.retentionBytes, log, ageOf, firstSeen)
+  }
+  const bytesMax = isUrgent ? 0 : settings.tier.local.retentionBytes
+  const expired = await findExpiredBelow(tier.copiedEnd, bytesMax, log, ageOf, firstSeen)
+  const startOffset = Math.max(expired.startOffset, Math.min(tier.startOffset, log.committedEnd))
+  return { startOffset, needsRoll: startOffset === log.endOffset && (log.active?.sizeBytes ?? 0) > 0 }
+}
+
+async function findExpiredBelow(
+  limit: number,
+  bytesMax: number,
+  log: PartitionLog,
+  ageOf: AgeOf,
+  firstSeen: FirstSeen,
+): Promise<Expiry> {
+  const { segments } = log
   let startOffset = log.startOffset
-  if (!settings.isDeleted) return { startOffset, needsRoll: false }
-  let surplus = surplusBytes(log, settings)
+  let surplus = surplusBytes(log, bytesMax)
   for (const [i, segment] of [...segments].entries()) {
     const isActive = i === segments.length - 1
     if (isActive && (segment.sizeBytes === 0 || log.committedEnd < log.endOffset)) break
     const isSurplus = surplus >= segment.sizeBytes
     const isEmpty = segment.sizeBytes === 0 // compaction removed all records of the segment
-    if (!isEmpty && !isSurplus && (await timeToExpiry(segment, settings, ageOf, firstSeen)) >= 0) break
+    if (!isEmpty && !isSurplus && (await timeToExpiry(segment, log.settings, ageOf, firstSeen)) >= 0) break
     if (segment.isDeleted) return { startOffset: log.startOffset, needsRoll: false } // the log began again
     surplus -= segment.sizeBytes
     const endOffset = segments[i + 1]?.baseOffset ?? log.endOffset
-    if (endOffset > log.committedEnd) break
+    if (endOffset > Math.min(limit, log.committedEnd)) break
     startOffset = Math.max(startOffset, endOffset)
     if (isActive) return { startOffset, needsRoll: true }
   }
@@ -53,7 +89,7 @@ export async function findExpired(log: PartitionLog, ageOf: AgeOf, firstSeen: Fi
  * Returns the number of bytes by which the log exceeds `retention.bytes`. The number is negative if the log
  * is smaller, or if there is no limit.
  */
-function surplusBytes({ sizeBytes }: PartitionLog, { retentionBytes }: LogSettings): number {
+function surplusBytes({ sizeBytes }: PartitionLog, retentionBytes: number): number {
   const isBounded = retentionBytes >= 0 && Number.isFinite(retentionBytes)
   return isBounded ? sizeBytes - retentionBytes : Number.NEGATIVE_INFINITY
 }
@@ -61,11 +97,14 @@ function surplusBytes({ sizeBytes }: PartitionLog, { retentionBytes }: LogSettin
 /** Returns the time until a segment is too old. It is negative afterwards, and infinite without a limit. */
 export async function timeToExpiry(
   segment: Segment,
-  { retentionMs }: LogSettings,
+  settings: LogSettings,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
 ): Promise<number> {
+  const { retentionMs } = settings.tier?.local ?? settings
   if (retentionMs < 0 || retentionMs === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
   const { timestamp } = await segment.largestTimestamp()
-  return retentionMs - ageOf(timestamp >= 0 ? timestamp : firstSeen(segment))
+  // In a tiered log, a timestamp in the future must not keep this segment and all later ones on the disk.
+  const isCredible = timestamp >= 0 && !(settings.tier && ageOf(timestamp) < 0)
+  return retentionMs - ageOf(isCredible ? timestamp : firstSeen(segment))
 }

@@ -1,0 +1,46 @@
+/** Connects the parts of tiered storage with each other, with the store and with the broker's settings. */
+import type { ObjectStore } from '../../base/objects/object-store.ts'
+import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { World } from '../../base/world.ts'
+import { Tiers } from '../../cluster/tier/tiers.ts'
+import type { BrokerContext } from '../context.ts'
+import type { HealthCheck } from '../metrics/health.ts'
+import { openStore } from './open-store.ts'
+
+export interface TieringOptions {
+  world: World
+  time: RetentionClock
+  context: BrokerContext
+}
+
+export class RunningTiering {
+  readonly store: ObjectStore
+  readonly tiers: Tiers
+
+  constructor({ world, time, context }: TieringOptions) {
+    const { config, cluster, clock, logger, turnBudget: turns } = context
+    const settings = {
+      taskIntervalMs: config.value('remote.log.manager.task.interval.ms'),
+      uploadIntervalMs: config.value('loggerhead.remote.upload.interval.ms'),
+      pieceBytes: config.value('loggerhead.remote.piece.bytes'),
+      deleteDelayMs: config.value('loggerhead.remote.delete.delay.ms'),
+    }
+    const store = openStore(config, world, undefined, () => !cluster.metadata.tiers.hasManifests)
+    const random = world.random.fork('tiering')
+    this.store = store
+    this.tiers = new Tiers({ cluster, store, settings, clock, time, turns, random, logger })
+  }
+
+  /** A problem with the store does not make the broker unready: it serves producers and the tail. */
+  health(): HealthCheck[] {
+    const [first, ...others] = this.tiers.problems
+    if (!first) return [{ name: 'remote storage', ok: true }]
+    const more = others.length > 0 ? ` and ${others.length} more` : ''
+    return [{ name: 'remote storage', ok: true, reason: `${first.subject}${more}: ${first.problem}` }]
+  }
+
+  async close(): Promise<void> {
+    this.tiers.close()
+    this.store.close()
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * Loads tiered storage when a broker first needs it: at its start if it has a store, and otherwise when it
+ * meets a tiered partition or a purge. It is the only file of its folder that every start loads.
+ */
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { HealthCheck } from '../metrics/health.ts'
+import type { RunningTiering, TieringOptions } from './running-tiering.ts'
+
+export class Tiering {
+  /** Undefined until it is loaded. */
+  running: RunningTiering | undefined
+  readonly #options: TieringOptions
+  #loading: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(options: TieringOptions) {
+    this.#options = options
+  }
+
+  /** Does not wait for the store. */
+  async start(): Promise<void> {
+    const { config, cluster } = this.#options.context
+    if (config.value('remote.log.storage.system.enable') || isUsed(cluster)) return this.#load()
+    cluster.tierRecords.onUsed.subscribe(() => void this.#load())
+    cluster.metadata.tiers.onPurge.subscribe(() => void this.#load())
+  }
+
+  health(): HealthCheck[] {
+    return this.running?.health() ?? []
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.running?.close()
+  }
+
+  #load(): Promise<void> {
+    this.#loading ??= import('./running-tiering.ts').then(({ RunningTiering }) => {
+      if (!this.#isClosed) this.running = new RunningTiering(this.#options)
+    })
+    return this.#loading
+  }
+}
+
+function isUsed({ metadata, partitions }: Cluster): boolean {
+  return metadata.tiers.purges.size > 0 || [...partitions].some(({ tier }) => tier)
+}

@@ -1,0 +1,66 @@
+/**
+ * Decides how tier records and purges change. Pure.
+ *
+ * Invariants:
+ * - A new version is accepted only on top of the present one. Of two leaders that upload, one wins.
+ * - The start of a partition only grows. It moves without a new version, and so without the store.
+ * - Versions go on counting when tiering is switched off. So a late purge cannot hit a later upload.
+ */
+import { ConfigResource, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import { isTiered, NO_TIER, type TierChange, type TierRecord } from '../metadata/tier-table.ts'
+
+/** A leader's wish. If `record` has the version `baseVersion`, only its start counts. */
+export interface TierProposal {
+  readonly topicId: string
+  readonly index: number
+  readonly baseVersion: number
+  readonly record: TierRecord
+}
+
+/** Returns the changes for the proposals that are accepted. A leader reads its record to see who has won. */
+export function acceptProposals(metadata: Metadata, proposals: readonly TierProposal[]): TierChange[] {
+  const changes = new Map<string, TierChange & { type: 'tier' }>()
+  for (const { topicId, index, baseVersion, record } of proposals) {
+    const topic = metadata.findTopicById(topicId)
+    if (!topic?.partitions[index] || !hasTiering(metadata, topic)) continue
+    const key = `${topicId} ${index}`
+    const present = changes.get(key)?.value ?? metadata.tiers.find(topicId, index)
+    const isNewVersion = record.version > baseVersion
+    if (isNewVersion ? baseVersion !== present.version : record.startOffset <= present.startOffset) continue
+    const startOffset = Math.max(present.startOffset, record.startOffset)
+    const value = { ...(isNewVersion ? record : present), startOffset }
+    changes.set(key, { type: 'tier', topicId, index, value })
+  }
+  return [...changes.values()]
+}
+
+/** Returns the changes that go with new settings of a topic. Switching tiering off gives up its history. */
+export function followSettings(
+  metadata: Metadata,
+  topic: TopicImage,
+  configs: ReadonlyMap<string, string>,
+): TierChange[] {
+  if (isTiered(configs) || !hasTiering(metadata, topic)) return []
+  const { topicId, name } = topic
+  const cleared = topic.partitions.map((_, index) => {
+    const { version, startOffset } = metadata.tiers.find(topicId, index)
+    return { type: 'tier' as const, topicId, index, value: { ...NO_TIER, version: version + 1, startOffset } }
+  })
+  const versions = cleared.map(({ value }) => value.version)
+  return [...cleared, { type: 'purge', topicId, value: { name, versions } }]
+}
+
+/** Returns the changes that go with the deletion of a topic. */
+export function followDeletion(metadata: Metadata, topic: TopicImage): TierChange[] {
+  const { topicId, name } = topic
+  const indexes = metadata.tiers.indexesOf(topicId)
+  if (indexes.length === 0 && !hasTiering(metadata, topic)) return []
+  return [
+    ...indexes.map(index => ({ type: 'tier' as const, topicId, index, value: null })),
+    { type: 'purge', topicId, value: { name, versions: null } },
+  ]
+}
+
+function hasTiering(metadata: Metadata, { name }: TopicImage): boolean {
+  return isTiered(metadata.configsOf(ConfigResource.TOPIC, name))
+}

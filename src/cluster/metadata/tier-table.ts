@@ -1,0 +1,111 @@
+/**
+ * The part of the metadata that says what is in the bucket: one tier record for each partition that has
+ * one, and the purges that are not finished. Also converts these to and from records of the metadata log.
+ *
+ *      startOffset        log.startOffset        endOffset       last stable offset
+ *          ├── only in the bucket ─┼──── in both ────┼── only on the brokers ─┼── …
+ *
+ * `controller/tier-changes` decides how they change.
+ */
+import { Subscribers } from '../../base/subscribers.ts'
+import { decode, encode } from '../../protocol/codec.ts'
+import {
+  MetadataRecordType,
+  PartitionMetadataKey,
+  PurgeMetadataValue,
+  TierMetadataValue,
+  TopicMetadataKey,
+} from '../../protocol/internal/cluster-metadata.ts'
+import type { DecodedOf } from '../../protocol/schema.ts'
+import { type KeyedBytes, tagged } from './record-bytes.ts'
+
+export type TierRecord = Readonly<DecodedOf<typeof TierMetadataValue>>
+export type Purge = Readonly<DecodedOf<typeof PurgeMetadataValue>>
+
+export type TierChange =
+  | { type: 'tier'; topicId: string; index: number; value: TierRecord | null }
+  | { type: 'purge'; topicId: string; value: Purge | null }
+
+/** The record of a partition that has none yet. */
+export const NO_TIER: TierRecord = {
+  version: 0,
+  manifest: '',
+  startOffset: 0,
+  endOffset: 0,
+  epoch: -1,
+  bytes: 0,
+  largestTimestamp: -1,
+  retainedFromMs: -1,
+}
+
+/** Returns whether a topic with these settings of its own has its history in the bucket. */
+export function isTiered(configs: ReadonlyMap<string, string>): boolean {
+  return configs.get('remote.storage.enable') === 'true'
+}
+
+export class TierTable {
+  readonly #byTopic = new Map<string, Map<number, TierRecord>>()
+  readonly #purges = new Map<string, Purge>()
+  readonly onPurge = new Subscribers()
+
+  /** The purges that are not finished, by topic id. */
+  get purges(): ReadonlyMap<string, Purge> {
+    return this.#purges
+  }
+
+  /** Whether any partition has objects in the bucket. */
+  get hasManifests(): boolean {
+    for (const records of this.#byTopic.values())
+      for (const { manifest } of records.values()) if (manifest !== '') return true
+    return false
+  }
+
+  find(topicId: string, index: number): TierRecord {
+    return this.#byTopic.get(topicId)?.get(index) ?? NO_TIER
+  }
+
+  /** Returns the partitions of a topic that have a record. */
+  indexesOf(topicId: string): number[] {
+    return [...(this.#byTopic.get(topicId)?.keys() ?? [])]
+  }
+
+  replay(change: TierChange): void {
+    const { topicId } = change
+    if (change.type === 'tier') {
+      const records = this.#byTopic.get(topicId) ?? new Map<number, TierRecord>()
+      if (change.value) records.set(change.index, change.value)
+      else records.delete(change.index)
+      if (records.size > 0) this.#byTopic.set(topicId, records)
+      else this.#byTopic.delete(topicId)
+    } else if (change.value) {
+      this.#purges.set(topicId, change.value)
+      this.onPurge.notify()
+    } else this.#purges.delete(topicId)
+  }
+}
+
+export function encodeTierChange(change: TierChange): KeyedBytes {
+  const { topicId } = change
+  if (change.type === 'purge') {
+    const key = tagged(MetadataRecordType.PURGE, encode(TopicMetadataKey, 0, { topicId }))
+    return { key, value: change.value && tagged(0, encode(PurgeMetadataValue, 0, change.value)) }
+  }
+  const key = encode(PartitionMetadataKey, 0, { topicId, partitionIndex: change.index })
+  const value = change.value && tagged(0, encode(TierMetadataValue, 0, change.value))
+  return { key: tagged(MetadataRecordType.TIER, key), value }
+}
+
+/** Returns undefined if the type is not one of these. */
+export function decodeTierChange(
+  type: number,
+  key: Buffer,
+  value: Buffer | undefined,
+): TierChange | undefined {
+  if (type === MetadataRecordType.PURGE) {
+    const { topicId } = decode(TopicMetadataKey, 0, key)
+    return { type: 'purge', topicId, value: value ? decode(PurgeMetadataValue, 0, value) : null }
+  }
+  if (type !== MetadataRecordType.TIER) return undefined
+  const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, 0, key)
+  return { type: 'tier', topicId, index, value: value ? decode(TierMetadataValue, 0, value) : null }
+}

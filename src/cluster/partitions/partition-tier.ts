@@ -1,0 +1,144 @@
+/**
+ * The history of a tiered partition, as its replica on this broker sees it. Raft and the log know nothing of
+ * the bucket: for them, the partition begins at the local start.
+ *
+ * Invariants:
+ * - `log.startOffset ≤ max(startOffset, record.endOffset)`. A replica that had not heard of tiering yet may
+ *   have broken this. The leader then raises the start.
+ * - The log has the last record of the bucket, or begins after it. A forced recovery, a restore or a mount
+ *   breaks this. The leader then skips these offsets.
+ * - A new leader catches up with the metadata before it serves its history. Otherwise deleted records could
+ *   return for a moment. Records on its own disk need no controller.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { LogSlice } from '../../storage/log/log-reader.ts'
+import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
+import type { TierRecord } from '../metadata/tier-table.ts'
+import { skipOffsets } from './offset-jump.ts'
+import type { TieredReplica, TierRecords } from './tier-records.ts'
+
+export class PartitionTier {
+  readonly #partition: TieredReplica
+  readonly #records: TierRecords
+  readonly #clock: Clock
+  /** The last term in which this replica has caught up as the leader. */
+  #caughtUpTerm = -1
+  #catchingUp: Promise<void> | undefined
+  /**
+   * Whether this broker has found the partition's manifest in its store. Until then, local retention keeps
+   * everything: the store may be the wrong one, such as a folder that only another broker has.
+   */
+  isVerified = false
+
+  constructor(partition: TieredReplica, records: TierRecords, clock: Clock) {
+    this.#partition = partition
+    this.#records = records
+    this.#clock = clock
+    records.onUsed.notify()
+  }
+
+  get record(): TierRecord {
+    return this.#records.find(this.#partition.topicId, this.#partition.index)
+  }
+
+  /** The first offset of the partition. Until `catchUp` has resolved, it may be too low. */
+  get startOffset(): number {
+    return this.record.startOffset
+  }
+
+  /** The first offset that is read from this broker's disk. */
+  get localStart(): number {
+    const { startOffset, endOffset } = this.record
+    return Math.max(startOffset, this.#partition.log.startOffset, this.#isLogBehind ? endOffset : 0)
+  }
+
+  /** The first offset that is neither uploaded nor deleted. */
+  get uploadStart(): number {
+    const { startOffset, endOffset } = this.record
+    return Math.max(startOffset, endOffset)
+  }
+
+  /** The last record in the bucket. Undefined before the first upload. A deleted record has no epoch. */
+  get lastUploaded(): TimestampedOffset | undefined {
+    const { startOffset, endOffset, epoch } = this.record
+    if (endOffset === 0) return undefined
+    return { offset: endOffset - 1, timestamp: -1, leaderEpoch: startOffset < endOffset ? epoch : -1 }
+  }
+
+  /** The offset below which local retention may delete. */
+  get copiedEnd(): number {
+    return this.isVerified ? this.record.endOffset : 0
+  }
+
+  /**
+   * Returns a promise if this leader must first catch up with the metadata, or restore the invariants. It
+   * rejects with REQUEST_TIMED_OUT without a controller.
+   */
+  catchUp(): Promise<void> | undefined {
+    const { replica, log } = this.#partition
+    const isSound = log.startOffset <= this.uploadStart && !this.#isLogBehind
+    if (isSound && this.#caughtUpTerm === replica.term) return undefined
+    this.#catchingUp ??= this.#catchUp().finally(() => {
+      this.#catchingUp = undefined
+    })
+    return this.#catchingUp
+  }
+
+  /** Raises the start. Resolves when the controller has it. */
+  async moveStart(startOffset: number): Promise<void> {
+    const { record } = this
+    if (startOffset > record.startOffset) await this.propose(record, { ...record, startOffset })
+  }
+
+  /**
+   * Asks the controller to put `record` in the place of `base`. Afterwards `this.record` tells who has won.
+   */
+  propose(base: TierRecord, record: TierRecord): Promise<void> {
+    const { topicId, index } = this.#partition
+    return this.#records.propose({ topicId, index, baseVersion: base.version, record })
+  }
+
+  /** Resolves when this broker knows every record that the controller had accepted before the call. */
+  refresh(): Promise<void> {
+    return this.#records.propose()
+  }
+
+  /** Reads from an offset below `localStart`. The slice is empty while this broker's record is too old. */
+  async read(offset: number, bytesMax: number, needsOne: boolean): Promise<LogSlice> {
+    if (offset >= this.startOffset && this.#partition.replica.isServing) await this.catchUp()
+    if (offset < this.startOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE')
+    const { reader } = this.#records
+    if (!reader || offset >= this.record.endOffset)
+      return { parts: [], refs: [], bytes: 0, nextOffset: offset }
+    return reader.read(this.#partition, offset, bytesMax, needsOne)
+  }
+
+  /** Whether the log lacks offsets that the record covers. As in Raft, the epoch tells equal records. */
+  get #isLogBehind(): boolean {
+    const { log } = this.#partition
+    const { endOffset, epoch } = this.record
+    if (log.committedEnd < this.uploadStart) return true
+    if (log.startOffset >= endOffset) return false
+    return log.settings.tier?.source !== undefined || log.epochs.epochAt(endOffset - 1) !== epoch
+  }
+
+  async #catchUp(): Promise<void> {
+    const { replica } = this.#partition
+    const { term } = replica
+    await this.refresh()
+    const { record, uploadStart } = this
+    const { log } = this.#partition
+    if (log.startOffset > uploadStart) {
+      // This needs a version: if the record is stale after all, the offsets are in the bucket.
+      await this.propose(record, { ...record, version: record.version + 1, startOffset: log.startOffset })
+    } else if (this.#isLogBehind) {
+      await replica.confirm() // the log of a deposed leader is behind for a harmless reason
+      replica.requireServing()
+      skipOffsets(replica, uploadStart, this.#clock)
+      await log.whenCommitted(uploadStart)
+      await log.moveStart(uploadStart)
+    }
+    this.#caughtUpTerm = term
+  }
+}

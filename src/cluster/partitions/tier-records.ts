@@ -1,0 +1,110 @@
+/**
+ * A broker's way to the tier records: it reads them from its metadata, and proposes changes to the
+ * controller. On the controller, it also serves these proposals.
+ *
+ * One call is under way at a time, and the proposals that arrive meanwhile share the next one. So many
+ * partitions cost the metadata log one batch.
+ */
+import { type Clock, withinTime } from '../../base/clock.ts'
+import { Subscribers } from '../../base/subscribers.ts'
+import { decode, encode } from '../../protocol/codec.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { LogSlice } from '../../storage/log/log-reader.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { acceptProposals, type TierProposal } from '../controller/tier-changes.ts'
+import { ProposeTiers } from '../links/peer-messages.ts'
+import { PeerMethod } from '../links/peer-methods.ts'
+import type { Peers } from '../links/peers.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataLog } from '../metadata/metadata-log.ts'
+import type { Purge, TierRecord } from '../metadata/tier-table.ts'
+import type { Replica } from '../replica/replica.ts'
+
+/** The members of `Partition` that its tier uses. */
+export interface TieredReplica {
+  readonly topic: string
+  readonly topicId: string
+  readonly index: number
+  readonly replica: Replica
+  readonly log: PartitionLog
+}
+
+/** Reads the part of a partition that is in the bucket. */
+export interface RemoteReader {
+  read(partition: TieredReplica, offset: number, bytesMax: number, needsOne: boolean): Promise<LogSlice>
+}
+
+export interface TierRecordsOptions {
+  metadata: Metadata
+  peers: Peers
+  clock: Clock
+  log: () => MetadataLog
+}
+
+const TIMEOUT_MS = 10_000
+const PROPOSALS_PER_CALL = 1_000
+
+export class TierRecords {
+  /** Called when a partition of this broker becomes tiered. */
+  readonly onUsed = new Subscribers()
+  /** Undefined until the broker has loaded the code that uses the store. */
+  reader: RemoteReader | undefined
+  readonly #options: TierRecordsOptions
+  #last: Promise<unknown> = Promise.resolve()
+  /** The call that has not left yet. */
+  #next: { proposals: TierProposal[]; done: Promise<void> } | undefined
+
+  constructor(options: TierRecordsOptions) {
+    const { metadata, peers } = options
+    this.#options = options
+    peers.handle(PeerMethod.PROPOSE_TIERS, async ({ body }) => {
+      const { proposals } = decode(ProposeTiers, 0, body)
+      const log = options.log()
+      log.requireController()
+      await log.replica.confirm() // a call without changes must not get the old state of a deposed controller
+      await log.change(() => ({ changes: acceptProposals(metadata, proposals), result: undefined }))
+      return Buffer.alloc(0)
+    })
+  }
+
+  find(topicId: string, index: number): TierRecord {
+    return this.#options.metadata.tiers.find(topicId, index)
+  }
+
+  /**
+   * Resolves when the controller has decided, and this broker has replayed everything up to that decision.
+   * Without a proposal, it only catches up. Rejects with REQUEST_TIMED_OUT if the outcome is unknown.
+   */
+  propose(proposal?: TierProposal): Promise<void> {
+    if (!this.#next || this.#next.proposals.length >= PROPOSALS_PER_CALL) {
+      const proposals: TierProposal[] = []
+      this.#next = { proposals, done: this.#last.then(() => this.#call(proposals)) }
+      this.#last = this.#next.done.catch(() => {})
+    }
+    if (proposal) this.#next.proposals.push(proposal)
+    return this.#next.done
+  }
+
+  /** Removes a finished purge, unless another has taken its place. Only the controller can. */
+  async endPurge(topicId: string, purge: Purge): Promise<void> {
+    const { metadata, log } = this.#options
+    await log().change(() => {
+      const isSame = metadata.tiers.purges.get(topicId) === purge
+      return { changes: isSame ? [{ type: 'purge', topicId, value: null }] : [], result: undefined }
+    })
+  }
+
+  async #call(proposals: readonly TierProposal[]): Promise<void> {
+    if (this.#next?.proposals === proposals) this.#next = undefined
+    const { peers, clock } = this.#options
+    const body = encode(ProposeTiers, 0, { proposals })
+    const call = peers.callController(PeerMethod.PROPOSE_TIERS, body, TIMEOUT_MS)
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
+    try {
+      await withinTime(clock, TIMEOUT_MS, call, late, 'tier-proposal')
+    } catch (error) {
+      // The clients of a partition do not know the controller's errors.
+      throw error instanceof KafkaError ? late() : error
+    }
+  }
+}

@@ -1,0 +1,40 @@
+/** The parts and the settings that all work on the bucket shares. */
+import type { Clock, TurnBudget } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { ObjectStore } from '../../base/objects/object-store.ts'
+import type { Random } from '../../base/random.ts'
+import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { TierRecords } from '../partitions/tier-records.ts'
+
+/** The broker's settings for tiering. Times are in milliseconds. */
+export interface TieringSettings {
+  /** Time between two looks at each partition. */
+  readonly taskIntervalMs: number
+  /** Longest time for which a record waits until its piece is full. */
+  readonly uploadIntervalMs: number
+  readonly pieceBytes: number
+  /** Time for which a dropped object stays for its readers. */
+  readonly deleteDelayMs: number
+}
+
+/** The members of `Cluster` that tiering uses. */
+export interface TieredCluster {
+  readonly clusterId: string
+  readonly isController: boolean
+  readonly metadata: Metadata
+  readonly partitions: Iterable<Partition>
+  readonly tierRecords: TierRecords
+}
+
+export interface TierContext {
+  readonly cluster: TieredCluster
+  readonly store: ObjectStore
+  readonly settings: TieringSettings
+  readonly clock: Clock
+  readonly time: RetentionClock
+  readonly turns: TurnBudget
+  readonly random: Random
+  readonly logger: Logger
+}

@@ -1,0 +1,277 @@
+/**
+ * The work of one leader on one partition's objects. Every change is a round of the same steps:
+ *
+ *     1. put pieces and the manifest ─► 2. the controller accepts it ─► 3. put its mark ─► 4. delete
+ *
+ * | After a crash or a failure | The next round, on any leader                          |
+ * | in or after step 1         | uploads again. The sweep finds the orphans later       |
+ * | in step 2                  | reads the tier record, which says who has won          |
+ * | before or in step 3        | puts the mark. Until then, readers see the last version |
+ * | in step 4                  | deletes the rest, which the manifest still names       |
+ *
+ * Invariants:
+ * - A failure never deletes anything.
+ * - A round stops at a mark that this cluster has not accepted: a copy of the cluster is writing there.
+ * - An idle partition causes no request but its daily sweep, and keeps no manifest in memory.
+ */
+import { isMissing } from '../../base/objects/object-store.ts'
+import type { Archive } from '../../storage/remote/archive.ts'
+import { Draft, type Origin } from '../../storage/remote/draft.ts'
+import { isPage, joinSpans, type Manifest, type Span, spansOf } from '../../storage/remote/manifest.ts'
+import { manifestName, newObjectId, versionOfId } from '../../storage/remote/names.ts'
+import { deleteDropped, sweepOrphans } from '../../storage/remote/sweep.ts'
+import { bytesFrom, uploadPiece } from '../../storage/remote/upload.ts'
+import { ConfigResource } from '../metadata/metadata.ts'
+import type { TierRecord } from '../metadata/tier-table.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { PartitionTier } from '../partitions/partition-tier.ts'
+import type { TierContext } from './tier-context.ts'
+import { type Expirable, findStart } from './total-retention.ts'
+
+const DAY_MS = 86_400_000
+/** A backlog becomes several versions, so that the disk is freed early, and other partitions get a turn. */
+const PIECES_PER_ROUND = 8
+const DELETES_PER_ROUND = 200
+
+/** The facts of the manifest that a leader keeps between its rounds. */
+interface Summary {
+  readonly id: string
+  readonly startOffset: number
+  /** The oldest piece, and all others as one. Empty without pieces. */
+  readonly parts: readonly Expirable[]
+  /** Number of its dropped objects that are deleted, and the time at which the next one was dropped. */
+  readonly deleted: number
+  readonly nextDroppedAtMs: number
+}
+
+export class TierRound {
+  readonly #context: TierContext
+  readonly #partition: Partition
+  readonly #tier: PartitionTier
+  readonly #archive: Archive
+  #summary: Summary | undefined
+  /** Since when decided records wait for their upload, on the monotonic clock. */
+  #waitingSince: number | undefined
+  #isFirstLook = true
+  #counted = { from: -1, end: -1, bytes: 0 }
+  #sweepAt: number
+  /** True if orphans have a later version than the manifest, so that only a new version frees them. */
+  #needsVersion = false
+
+  constructor(context: TierContext, partition: Partition, archive: Archive) {
+    this.#context = context
+    this.#partition = partition
+    this.#tier = partition.tier!
+    this.#archive = archive
+    this.#sweepAt = this.#soon()
+  }
+
+  /** The decided records that wait for their upload: their bytes at the last look, and their time. */
+  get lag(): { bytes: number; ms: number } {
+    if (this.#waitingSince === undefined) return { bytes: 0, ms: 0 }
+    return { bytes: this.#counted.bytes, ms: this.#context.clock.mono() - this.#waitingSince }
+  }
+
+  /** Applies total retention, and returns whether a round has work. It sends no request to the store. */
+  async look(): Promise<boolean> {
+    const tier = this.#tier
+    await tier.catchUp()
+    const { record } = tier
+    const summary = this.#summary?.id === record.manifest ? this.#summary : undefined
+    await this.#expire(record, summary?.parts ?? [record])
+    const hasUploads = (await this.#uploadLimit(tier.uploadStart)) > tier.uploadStart
+    if (hasUploads || this.#needsVersion || this.#context.clock.mono() >= this.#sweepAt) return true
+    if (!summary) return record.manifest !== ''
+    const hasStartMoved = summary.parts.length > 0 && tier.startOffset > summary.startOffset
+    return hasStartMoved || this.#isDeletable(summary.nextDroppedAtMs)
+  }
+
+  /** Runs one round. If it rejects, the next one repeats what is left. */
+  async run(): Promise<void> {
+    await this.#tier.catchUp()
+    const { record } = this.#tier
+    const base = await this.#openBase(record)
+    if (base) await this.#expire(record, await this.#partsOf(base))
+    const { clock, random } = this.#context
+    const remaining = base && { ...base, dropped: base.dropped.slice(this.#deletedOf(base)) }
+    const draft = new Draft(this.#archive, remaining, newObjectId(record.version + 1, random), () =>
+      clock.wall(),
+    )
+    const sweepAt = this.#sweepAt
+    this.#sweepAt = Math.min(sweepAt, this.#soon()) // a failure may leave orphans
+    await draft.dropBelow(this.#tier.startOffset)
+    await this.#upload(draft)
+    const manifest = draft.isChanged || this.#needsVersion ? await this.#commit(draft, record) : base
+    this.#sweepAt = sweepAt
+    await this.#cleanUp(manifest)
+  }
+
+  /** Returns the manifest of a record, after making sure that it has the newest mark. */
+  async #openBase(record: TierRecord): Promise<Manifest | undefined> {
+    const archive = this.#archive
+    const newest = await archive.newestMark()
+    if (newest !== record.manifest) {
+      await this.#requireOwn(newest, record)
+      archive.cache.delete(archive.urlOf(manifestName(record.manifest))) // the store may have lost it
+    }
+    if (record.manifest === '') return undefined
+    try {
+      const manifest = await archive.manifest(record.manifest)
+      if (newest !== manifest.id) await archive.putMark(manifest.id)
+      this.#tier.isVerified = true
+      return manifest
+    } catch (error) {
+      if (!isMissing(error)) throw error
+      this.#tier.isVerified = false
+      if (record.startOffset < record.endOffset) throw error
+      this.#needsVersion = true // all its records have expired, so the partition can begin afresh
+      return undefined
+    }
+  }
+
+  async #requireOwn(mark: string, record: TierRecord): Promise<void> {
+    // Without a manifest, the marks up to the record's version are those that a purge has yet to delete.
+    const ownMax = record.manifest === '' ? record.version : versionOfId(record.manifest) - 1
+    if (versionOfId(mark) <= ownMax) return
+    await this.#tier.refresh()
+    if (this.#tier.record.version !== record.version) throw new SupersededError()
+    throw new Error(
+      `the bucket has the version ${mark} of this partition, which this cluster has not written. If the cluster that has written it is gone for good, run: loggerhead remote adopt`,
+    )
+  }
+
+  async #expire(record: TierRecord, parts: readonly Expirable[]): Promise<void> {
+    const { log } = this.#partition
+    const to = await findStart(log, record, parts, this.#context.time.ageOf)
+    const from = this.#tier.startOffset
+    if (to <= from || !this.#partition.replica.isServing) return
+    await this.#tier.moveStart(to)
+    const fields = { event: 'retention', partition: log.folder, from, to }
+    this.#context.logger.info(fields, `${log.folder} now begins at ${to}`)
+  }
+
+  /** Returns the pages and pieces of a manifest, with the pieces of the first page that is not deleted. */
+  async #partsOf(manifest: Manifest): Promise<Span[]> {
+    const spans = spansOf(manifest)
+    const slot = spans.findIndex(({ endOffset }) => endOffset > this.#tier.startOffset)
+    const first = spans[slot]
+    return first && isPage(first) ? spans.toSpliced(slot, 1, ...(await this.#archive.page(first))) : spans
+  }
+
+  /** Returns the offset up to which the next piece may reach. It is `from` if no piece is due. */
+  async #uploadLimit(from: number): Promise<number> {
+    const { clock, settings } = this.#context
+    const { log, lastStableOffset } = this.#partition
+    const isFirstLook = this.#isFirstLook
+    this.#isFirstLook = false
+    if (from >= lastStableOffset || !log.active || log.settings.tier?.isCopyDisabled !== false) {
+      if (from === this.#tier.uploadStart) this.#waitingSince = undefined
+      return from
+    }
+    if (this.#waitingSince === undefined) {
+      // The records may have waited under an earlier leader already.
+      const { timestamp } = isFirstLook ? await log.active.largestTimestamp() : { timestamp: -1 }
+      this.#waitingSince = clock.mono() - (timestamp < 0 ? 0 : Math.max(0, clock.wall() - timestamp))
+    }
+    if (this.#counted.from !== from || this.#counted.end !== log.endOffset)
+      this.#counted = { from, end: log.endOffset, bytes: await bytesFrom(log, from) }
+    const isLate = clock.mono() - this.#waitingSince >= settings.uploadIntervalMs
+    if (isLate || this.#counted.bytes >= settings.pieceBytes) return lastStableOffset
+    return Math.max(from, Math.min(lastStableOffset, log.active.baseOffset))
+  }
+
+  async #upload(draft: Draft): Promise<void> {
+    const { settings, turns } = this.#context
+    const { log, replica, lastStableOffset: roundEnd } = this.#partition
+    // The local cleaner may have cleaned the replicas differently. Pieces from two of them could have a
+    // value without its tombstone. So one version takes all that the topic had before it was tiered.
+    const takesAll = log.settings.isCompacted && draft.spans.length === 0
+    for (let count = 0; takesAll || count < PIECES_PER_ROUND; count++) {
+      const startOffset = Math.max(draft.fields.startOffset, draft.fields.endOffset)
+      const limit = Math.min(roundEnd, await this.#uploadLimit(startOffset))
+      if (startOffset >= limit || !replica.isServing) return
+      const range = { startOffset, limit: takesAll ? roundEnd : limit, bytesMax: settings.pieceBytes }
+      if (!(await uploadPiece(draft, log, range, turns))) return
+    }
+  }
+
+  /** Steps 1 to 3. Throws if the controller has accepted another version. */
+  async #commit(draft: Draft, base: TierRecord): Promise<Manifest> {
+    const manifest = await draft.write(this.#origin())
+    const { id, startOffset, endOffset, epochs } = manifest
+    const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
+    const { log } = this.#partition
+    const epoch = endOffset === base.endOffset ? base.epoch : (epochs.at(-1)?.epoch ?? -1)
+    const sizes = { bytes, largestTimestamp, retainedFromMs }
+    await this.#tier.propose(base, {
+      version: base.version + 1,
+      manifest: id,
+      startOffset,
+      endOffset,
+      epoch,
+      ...sizes,
+    })
+    if (this.#tier.record.manifest !== id) throw new SupersededError()
+    this.#tier.isVerified = true
+    this.#needsVersion = false
+    const isBacklogGone =
+      this.#counted.from === endOffset && this.#counted.bytes < this.#context.settings.pieceBytes
+    if (endOffset > base.endOffset && (isBacklogGone || endOffset >= log.committedEnd))
+      this.#waitingSince = undefined
+    await this.#archive.putMark(id)
+    return manifest
+  }
+
+  /** Step 4. `manifest` is accepted and marked. */
+  async #cleanUp(manifest: Manifest | undefined): Promise<void> {
+    const { clock } = this.#context
+    if (manifest) await this.#deleteDropped(manifest)
+    if (clock.mono() < this.#sweepAt) return
+    this.#needsVersion = await sweepOrphans(this.#archive, manifest)
+    this.#sweepAt = clock.mono() + (this.#needsVersion ? 0 : DAY_MS)
+  }
+
+  async #deleteDropped(manifest: Manifest): Promise<void> {
+    const { id, startOffset, dropped } = manifest
+    let deleted = this.#deletedOf(manifest)
+    for (const one of dropped.slice(deleted, deleted + DELETES_PER_ROUND)) {
+      if (!this.#isDeletable(one.atMs)) break
+      await deleteDropped(this.#archive, one)
+      deleted++
+      if (one.takesPieces) break
+    }
+    const [oldest, ...others] = await this.#partsOf(manifest)
+    const parts = oldest ? [oldest, ...(others.length > 0 ? [joinSpans(others)] : [])] : []
+    this.#summary = { id, startOffset, parts, deleted, nextDroppedAtMs: dropped[deleted]?.atMs ?? Infinity }
+  }
+
+  #deletedOf({ id }: Manifest): number {
+    return this.#summary?.id === id ? this.#summary.deleted : 0
+  }
+
+  #isDeletable(droppedAtMs: number): boolean {
+    const { time, settings } = this.#context
+    return time.ageOf(droppedAtMs) >= settings.deleteDelayMs
+  }
+
+  /** Returns a time between one and two delays from now, so that the sweeps of all partitions spread. */
+  #soon(): number {
+    const { clock, random, settings } = this.#context
+    const delayMs = Math.min(settings.deleteDelayMs, DAY_MS / 2)
+    return clock.mono() + delayMs + random.below(delayMs + 1)
+  }
+
+  #origin(): Origin {
+    const { clusterId, metadata } = this.#context.cluster
+    const { topic, topicId, index: partition } = this.#partition
+    const partitionCount = metadata.findTopicById(topicId)?.partitions.length ?? 0
+    const own = metadata.configsOf(ConfigResource.TOPIC, topic)
+    const configs = Array.from(own, ([name, value]) => ({ name, value }))
+    return { clusterId, topic, topicId, partition, partitionCount, configs }
+  }
+}
+
+/** Thrown if the tier record has got another version during a round. The next round plans again. */
+export class SupersededError extends Error {
+  override name = 'SupersededError'
+}

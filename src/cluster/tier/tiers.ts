@@ -1,0 +1,171 @@
+/**
+ * Runs the rounds of all tiered partitions that this broker leads, and the purges if it is the controller.
+ * It keeps what has gone wrong for the health checks.
+ *
+ * Invariants:
+ * - Few rounds run at a time, because each holds a piece in memory. The others wait in order of arrival.
+ * - Total retention does not wait for rounds, so it goes on while the store hangs.
+ * - After a failure, a partition waits twice as long as before, up to a minute.
+ */
+import type { Timer } from '../../base/clock.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { Archive, ArchiveCache } from '../../storage/remote/archive.ts'
+import { topicPrefix } from '../../storage/remote/names.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { PartitionTier } from '../partitions/partition-tier.ts'
+import type { TieredReplica } from '../partitions/tier-records.ts'
+import { Purges } from './purges.ts'
+import type { TierContext } from './tier-context.ts'
+import { SupersededError, TierRound } from './tier-round.ts'
+
+const CONCURRENT_ROUNDS = 4
+const BACK_OFF_MS_MAX = 60_000
+
+/** Work that is tried again and again, one attempt at a time. */
+class Task {
+  isRunning = false
+  failures = 0
+  retryAt = 0
+  /** Why the last attempt has failed. Undefined after a success. */
+  problem: string | undefined
+}
+
+/** A tiered partition in one term of this broker's leadership. */
+interface Led {
+  readonly term: number
+  readonly tier: PartitionTier
+  readonly round: TierRound
+  readonly looking: Task
+  readonly running: Task
+}
+
+export class Tiers {
+  /** Totals since the start, for metrics. */
+  readonly counters = { rounds: 0, failures: 0 }
+  /** Returns why this cluster may only read the bucket, if that is so. */
+  whyReadOnly: () => string | undefined = () => undefined
+  readonly #context: TierContext
+  readonly #cache = new ArchiveCache()
+  readonly #slots = new Semaphore(CONCURRENT_ROUNDS)
+  readonly #led = new Map<Partition, Led>()
+  readonly #purges: Purges
+  readonly #purging = new Task()
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(context: TierContext) {
+    this.#context = context
+    this.#purges = new Purges(context)
+    this.#schedule(0)
+  }
+
+  /** The present problems, each with what it concerns: a partition, or the purges. */
+  get problems(): { subject: string; problem: string }[] {
+    const tasks = [...this.#led].map(([{ log }, { looking, running }]) => ({
+      subject: log.folder,
+      problem: running.problem ?? looking.problem,
+    }))
+    return [...tasks, { subject: 'purges', problem: this.#purging.problem }].flatMap(
+      ({ subject, problem }) => (problem === undefined ? [] : { subject, problem }),
+    )
+  }
+
+  /** Returns the work on a partition that this broker leads. */
+  roundOf(partition: Partition): TierRound | undefined {
+    return this.#led.get(partition)?.round
+  }
+
+  archiveOf({ topic, topicId, index }: TieredReplica): Archive {
+    return new Archive(this.#context.store, topicPrefix(topic, topicId), index, this.#cache)
+  }
+
+  /** Begins no further work. Work under way fails when the store and the logs are closed. */
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #schedule(delayMs: number): void {
+    const { clock, settings } = this.#context
+    const next = () => this.#isClosed || this.#schedule(settings.taskIntervalMs)
+    this.#timer = clock.after(delayMs, () => void this.#tick().then(next), 'tiering')
+  }
+
+  async #tick(): Promise<void> {
+    const { cluster, time, turns } = this.#context
+    time.read()
+    for (const [partition, led] of this.#led) if (!isCurrent(partition, led)) this.#led.delete(partition)
+    if (!cluster.isController) this.#purging.problem = undefined
+    else if (!this.whyReadOnly()) void this.#attempt(this.#purging, 'purges', () => this.#purges.run())
+    for (const partition of [...cluster.partitions].filter(({ tier }) => tier)) {
+      const led = this.#ledOf(partition)
+      if (led) void this.#attempt(led.looking, partition.log.folder, () => this.#look(partition, led))
+      await turns.pause()
+    }
+  }
+
+  #ledOf(partition: Partition): Led | undefined {
+    const { tier, replica, log } = partition
+    if (!tier || !replica.isServing || !log.isUsable || log.settings.tier?.source !== undefined)
+      return undefined
+    if (!this.#led.has(partition)) {
+      const round = new TierRound(this.#context, partition, this.archiveOf(partition))
+      this.#led.set(partition, { term: replica.term, tier, round, looking: new Task(), running: new Task() })
+    }
+    return this.#led.get(partition)
+  }
+
+  async #look(partition: Partition, led: Led): Promise<void> {
+    // A round that has failed may have left work that a look cannot see, such as a missing mark.
+    const isDue = (await led.round.look()) || led.running.failures > 0
+    if (!isDue || this.whyReadOnly()) return
+    void this.#attempt(led.running, partition.log.folder, async () => {
+      for (let hasMore = true; hasMore && !this.#isClosed && isCurrent(partition, led); ) {
+        const { endOffset } = led.tier.record
+        await this.#slots.run(async () => !this.#isClosed && isCurrent(partition, led) && led.round.run())
+        this.counters.rounds++
+        led.running.problem = undefined
+        hasMore =
+          led.tier.record.endOffset > endOffset && led.round.lag.bytes >= this.#context.settings.pieceBytes
+      }
+    })
+  }
+
+  async #attempt(task: Task, subject: string, work: () => Promise<void>): Promise<void> {
+    const { clock, logger, settings } = this.#context
+    if (this.#isClosed || task.isRunning || clock.mono() < task.retryAt) return
+    task.isRunning = true
+    try {
+      await work()
+      task.failures = 0
+      task.problem = undefined
+    } catch (error) {
+      task.retryAt = clock.mono() + Math.min(settings.taskIntervalMs * 2 ** task.failures++, BACK_OFF_MS_MAX)
+      if (this.#isClosed || isOvertaken(error)) return
+      this.counters.failures++
+      task.problem = (error as Error).message
+      const fields = { event: 'remote-failed', subject, error: task.problem }
+      logger.limited(
+        'remote-failed',
+        fields,
+        `tiering of ${subject} will be tried again: ${task.problem}`,
+        'warn',
+      )
+    } finally {
+      task.isRunning = false
+    }
+  }
+}
+
+function isCurrent({ tier, replica, log }: Partition, led: Led): boolean {
+  return tier === led.tier && replica.isServing && replica.term === led.term && log.isUsable
+}
+
+/**
+ * Returns whether work has failed only because a leader, the controller or the start has changed meanwhile.
+ */
+function isOvertaken(error: unknown): boolean {
+  const harmless = ['NOT_LEADER_OR_FOLLOWER', 'NOT_CONTROLLER', 'OFFSET_OUT_OF_RANGE']
+  return error instanceof SupersededError || (error instanceof KafkaError && harmless.includes(error.error))
+}

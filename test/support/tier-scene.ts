@@ -1,0 +1,133 @@
+/**
+ * Brokers with tiered storage in virtual time, and their bucket. Uploads and local retention are quick, so a
+ * record is only in the bucket after a few seconds.
+ */
+import type { Logger } from '../../src/base/logger.ts'
+import { Producer } from '../../src/client/producer.ts'
+import { Reader, type ReaderOptions } from '../../src/client/reader.ts'
+import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import type { Partition } from '../../src/cluster/partitions/partition.ts'
+import { errorName, KafkaError } from '../../src/protocol/errors.ts'
+import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
+import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
+import type { MemoryObjectStore } from './memory-object-store.ts'
+import { SimulatedCluster } from './simulated-cluster.ts'
+
+type Configs = Readonly<Record<string, string | number | boolean>>
+
+export const TIERING = {
+  'remote.log.storage.system.enable': true,
+  'loggerhead.remote.url': 's3://bucket/history',
+  'loggerhead.remote.upload.interval.ms': 1_000,
+  'loggerhead.remote.delete.delay.ms': 5_000,
+  'remote.log.manager.task.interval.ms': 500,
+  'log.retention.check.interval.ms': 500,
+  'log.segment.delete.delay.ms': 0,
+} as const
+
+/** A topic that keeps everything, but nothing on the disk. */
+export const TIERED: Configs = { 'remote.storage.enable': true, 'retention.ms': -1, 'local.retention.ms': 1 }
+
+export interface TierSceneOptions {
+  brokers?: number
+  settings?: object
+  seed?: number
+  logger?: Logger
+}
+
+export class TierScene {
+  readonly cluster: SimulatedCluster
+  readonly bucket: MemoryObjectStore
+
+  constructor(cluster: SimulatedCluster) {
+    this.cluster = cluster
+    this.bucket = cluster.simulation.bucket
+  }
+
+  static play(story: (scene: TierScene) => Promise<void>, options: TierSceneOptions = {}): Promise<void> {
+    const shape = { brokers: 1, services: [], ...options, settings: { ...TIERING, ...options.settings } }
+    return SimulatedCluster.playOn(shape, cluster => story(new TierScene(cluster)))
+  }
+
+  /** The names of the bucket's objects, without the prefixes of their topics. */
+  get names(): string[] {
+    const inTopics = [...this.bucket.objects.keys()].map(name => /\/topics\/[^/]+\/(.*)/.exec(name)?.[1])
+    return inTopics.filter(name => name !== undefined).sort()
+  }
+
+  /** Creates a topic with `TIERED` and further settings, on up to three brokers. */
+  async createTopic(name: string, settings: Configs = {}, numPartitions = 1): Promise<void> {
+    const configs = entriesOf({ ...TIERED, ...settings })
+    const replicationFactor = Math.min(3, this.cluster.nodes.length)
+    const topics = [{ name, numPartitions, replicationFactor, assignments: [], configs }]
+    requireSuccess((await this.cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000 })).topics[0]!)
+  }
+
+  async alter(topic: string, settings: Configs): Promise<void> {
+    const configs = entriesOf(settings).map(entry => ({ ...entry, configOperation: 0 }))
+    const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: topic, configs }]
+    const request = { resources, validateOnly: false }
+    requireSuccess((await this.cluster.ask(1, IncrementalAlterConfigs, request)).responses[0]!)
+  }
+
+  /** Writes one record without a key for each value. */
+  async produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
+    const { client } = this.cluster
+    await client.requireTopic(topic)
+    const producer = new Producer(client)
+    const record = { key: null, headers: [], timestamp: client.clock.wall(), partition }
+    for (const value of values) await producer.send(topic, { ...record, value: Buffer.from(value) })
+    await producer.flush()
+  }
+
+  /** Returns the values from an offset to the present end. The default is the start. */
+  async consume(topic: string, from?: number, partition = 0, options: ReaderOptions = {}): Promise<string[]> {
+    const { logStartOffset, lastStableOffset: endOffset } = this.leader(topic, partition)
+    const position = { topic, partition, offset: from ?? logStartOffset, endOffset }
+    const values: string[] = []
+    for await (const { records } of new Reader(this.cluster.client, [position], options).batches())
+      for (const { value } of records) values.push(String(value))
+    return values
+  }
+
+  /** Returns the replica that leads a partition. Throws if none does. */
+  leader(topic: string, index = 0): Partition {
+    const leading = this.replicas(topic, index).filter(({ replica }) => replica.isServing)
+    const newest = leading.sort((a, b) => b.leaderEpoch - a.leaderEpoch)[0]
+    if (!newest) throw new Error(`${topic}-${index} has no leader`)
+    return newest
+  }
+
+  replicas(topic: string, index = 0): Partition[] {
+    const brokers = [...this.cluster.brokers.values()]
+    return brokers.flatMap(({ context }) => context.cluster.partitions.find(topic, index) ?? [])
+  }
+
+  /** Waits until all records of a partition have left the disk of its leader. */
+  untilRemote(topic: string, index = 0): Promise<void> {
+    return this.cluster.until(() => {
+      const { log } = this.leader(topic, index)
+      return log.startOffset === log.endOffset
+    })
+  }
+
+  /** Returns what the health check of a broker says is wrong with tiering. */
+  problemOf(nodeId = 1): string | undefined {
+    const checks = this.cluster.brokers.get(nodeId)!.health()
+    return checks.find(({ name }) => name === 'remote storage')?.reason
+  }
+}
+
+function entriesOf(settings: Configs) {
+  return Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }))
+}
+
+function requireSuccess({
+  errorCode,
+  errorMessage,
+}: {
+  errorCode: number
+  errorMessage: string | null
+}): void {
+  if (errorCode !== 0) throw new KafkaError(errorName(errorCode)!, errorMessage ?? undefined)
+}
