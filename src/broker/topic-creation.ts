@@ -7,7 +7,8 @@ import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
-import { parseTopicSettings } from './settings/topic-settings.ts'
+import { requireTierRules } from './settings/tiering/topic-rules.ts'
+import { parseTopicSettings, type TopicOverrides } from './settings/topic-settings.ts'
 import { requireEnforceable } from './settings/topics/schema-settings.ts'
 
 /** Sends a request of this broker to the controller, and returns the response. */
@@ -54,11 +55,7 @@ export class TopicCreation {
     validateOnly: boolean,
     charge?: Charge,
   ): Promise<(TopicImage | KafkaError)[]> {
-    const wanted = topics.map(topic => ({
-      ...topic,
-      configs: () =>
-        requireEnforceable(parseTopicSettings(this.#settings, topic.configs), this.#cluster.metadata),
-    }))
+    const wanted = topics.map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
     const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster
     for (const topic of validateOnly ? [] : created) {
@@ -84,6 +81,13 @@ export class TopicCreation {
     const present = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
     if (present) return present
     throw topic
+  }
+
+  #parseSettings({ name, configs }: WantedTopic): TopicOverrides {
+    const { metadata } = this.#cluster
+    const wanted = parseTopicSettings(this.#settings, configs)
+    requireTierRules({ name, wanted }, this.#settings, metadata)
+    return requireEnforceable(wanted, metadata)
   }
 
   async #createThere({

@@ -19,6 +19,7 @@ import { findDynamicSetting, type IgnoredSettings, isDynamic, type SettingsInFor
 import { findMeantSetting, withoutListener } from './listener-settings.ts'
 import { findUnknownLogDirs } from './load.ts'
 import { refusalOf, type Setting } from './setting.ts'
+import { findTierDefaultProblems, requireTierRules } from './tiering/topic-rules.ts'
 import { findTopicSetting, parseTopicSettings } from './topic-settings.ts'
 import { requireEnforceable } from './topics/schema-settings.ts'
 
@@ -162,6 +163,8 @@ export class ConfigAlterations {
         `cleanup.policy of ${name} must be compact, which keeps the newest offsets of all groups`,
       )
     }
+    const present = cluster.metadata.configsOf(ConfigResource.TOPIC, name)
+    requireTierRules({ name, present, wanted: overrides }, settings, cluster.metadata)
     return requireEnforceable(overrides, cluster.metadata)
   }
 
@@ -324,6 +327,8 @@ export function requireDynamic(settings: SettingsInForce, wanted: Settings, isFo
     )
   }
   requireApplicable(settings, wanted)
+  const changed = isForOneBroker ? settings.withOwn(wanted) : settings.withShared(wanted)
+  for (const problem of findTierDefaultProblems(changed)) refuse(problem)
 }
 
 function isOnlyForOneBroker(name: string): boolean {

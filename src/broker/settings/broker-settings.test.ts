@@ -110,6 +110,7 @@ test('defaults differ from Kafka’s only where `kafka` says so', () => {
     'node.id null -> 1',
     'offsets.topic.replication.factor 3 -> 1',
     'process.roles null -> broker,controller',
+    'remote.log.manager.task.interval.ms 30000 -> 5000',
     'sasl.enabled.mechanisms GSSAPI -> SCRAM-SHA-256,SCRAM-SHA-512',
     'sasl.oauthbearer.allow.unverified.audience false -> true',
     'sasl.oauthbearer.allow.unverified.issuer false -> true',

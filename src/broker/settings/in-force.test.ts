@@ -182,9 +182,9 @@ test('warns once of an ignored topic setting', () => {
   const wanted = new Map([
     ['preallocate', 'true'],
     ['retention.ms', '5'],
-    ['local.retention.ms', '5'],
+    ['compression.lz4.level', '5'],
   ])
   ignored.warnOfTopic('events', wanted)
   ignored.warnOfTopic('others', wanted)
-  expect(warned).toEqual(['preallocate', 'local.retention.ms'])
+  expect(warned).toEqual(['preallocate', 'compression.lz4.level'])
 })

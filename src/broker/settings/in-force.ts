@@ -63,6 +63,11 @@ export class SettingsInForce implements SettingsReader {
     return new SettingsInForce(this.config, { configsOf })
   }
 
+  /** Returns the settings as they would be with others for all brokers, and none for this one. */
+  withShared(shared: ReadonlyMap<string, string>): SettingsInForce {
+    return new SettingsInForce(this.config, { configsOf: (_, name) => (name === '' ? shared : new Map()) })
+  }
+
   get isInCluster(): boolean {
     return this.config.isInCluster
   }

@@ -42,6 +42,7 @@ import {
 } from './quorum.ts'
 import { idleSecurityWarnings } from './security/idle-settings.ts'
 import { LONG_MAX, type Setting, SettingError } from './setting.ts'
+import { findTierDefaultProblems } from './tiering/topic-rules.ts'
 
 export interface ConfigFile {
   path: string
@@ -426,6 +427,7 @@ function contradictions(config: Config): string[] {
       `must not be above ${shown('log.cleaner.max.compaction.lag.ms')}`,
     )
   }
+  problems.push(...findTierDefaultProblems(config))
   const retention = 'loggerhead.kv.compaction.retention'
   if (config.value('loggerhead.kv.compaction.mode') === 'revision' && !/^\d+$/.test(config.value(retention)))
     refuse(retention, `must be a whole number, because of ${shown('loggerhead.kv.compaction.mode')}`)

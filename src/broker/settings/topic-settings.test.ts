@@ -139,7 +139,6 @@ test.each([
     'Invalid value NaN for configuration min.cleanable.dirty.ratio: must be a number from 0 to 1',
   ],
   ['leader.replication.throttled.replicas', 'x', 'must be * or a list of PARTITION:BROKER'],
-  ['remote.storage.enable', 'true', 'there is no tiered storage'],
 ])('refuses %s=%s with INVALID_CONFIG', (name, value, message) => {
   expect(() => parse(name, value)).toThrow(
     expect.objectContaining({ code: 40, message: expect.stringContaining(message) }),

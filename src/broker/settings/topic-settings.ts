@@ -170,9 +170,10 @@ function inMs(name: string, text: string): string {
   return Number(text) < 0 ? '-1' : String(Number(text) * factor)
 }
 
-type TopicReader = <N extends TopicSettingName>(name: N) => TopicValueOf<N>
+export type TopicReader = <N extends TopicSettingName>(name: N) => TopicValueOf<N>
 
-function topicReader(settings: SettingsReader, overrides: TopicOverrides): TopicReader {
+/** Returns a function that reads the values in force for a topic. */
+export function topicReader(settings: SettingsReader, overrides: TopicOverrides): TopicReader {
   return <N extends TopicSettingName>(name: N) => {
     const found: TopicSetting = topicSettings[name]
     const text = overrides.get(name) ?? topicDefaultText(settings, found)

@@ -109,6 +109,10 @@ function* importedLines(imported: Imported, authorizer: string): Iterable<string
       imported.keeping,
       "retention was set in Kafka's server.properties, which was not given (--config); all records are kept until you set retention.ms",
     ],
+    [
+      imported.untiered,
+      "tiered in Kafka; the records that are only in Kafka's remote storage cannot be read, and tiering is off until you set remote.storage.enable",
+    ],
     [imported.missing, 'partitions offline because they are in none of the folders'],
     [
       imported.emptied,

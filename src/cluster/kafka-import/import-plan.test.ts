@@ -67,6 +67,14 @@ test('a topic keeps its records when only server.properties could define its ret
   expect(plan({ ...input, hasServerProperties: true }).configs).not.toHaveProperty('plain')
 })
 
+test('a topic that Kafka has tiered is reported, and is no longer tiered', () => {
+  const settings = (value: string): [string, string][] => [['remote.storage.enable', value]]
+  const metadata = metadataOf({ on: 1, off: 1 }, { on: settings('TRUE'), off: settings('false') })
+  const { configs, untiered } = plan({ metadata, found: [found('on', 0), found('off', 0)] })
+  expect(untiered).toEqual(['on'])
+  expect(configs.on).toEqual({ 'retention.ms': '-1' })
+})
+
 test('a retention time set for all brokers applies to topics as well', () => {
   const metadata = metadataOf({ plain: 1 }, { '': [['log.retention.ms', '5000']] })
   const { configs, keeping } = plan({ metadata, found: [found('plain', 0)] })

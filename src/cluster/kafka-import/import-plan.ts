@@ -8,6 +8,7 @@
  *   partition of `__consumer_offsets` could not work at all.
  * - An unknown setting never causes records to be deleted. If only Kafka's `server.properties` defines the
  *   retention time of a topic, and that file was not given, the topic keeps its records.
+ * - No topic stays tiered. What Kafka has uploaded is in the format of its plugin, and stays where it is.
  */
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
 import { LEVEL_FEATURE, NEWEST_LEVEL } from '../metadata/feature-level.ts'
@@ -51,6 +52,8 @@ export interface ImportPlan {
   unlisted: string[]
   /** Topics that get unlimited retention, because their retention time in Kafka is unknown. */
   keeping: string[]
+  /** Topics that were tiered in Kafka. They have only the records that are in the folders. */
+  untiered: string[]
   /** Partitions that are in none of the folders, such as `greetings-1`. */
   missing: string[]
   /** Missing partitions of internal topics. They are created empty. */
@@ -81,6 +84,7 @@ export function planImport(input: PlanInput): ImportPlan {
     partitions: 0,
     unlisted: [],
     keeping: [],
+    untiered: [],
     missing: [],
     emptied: [],
     elsewhere: [],
@@ -92,7 +96,7 @@ export function planImport(input: PlanInput): ImportPlan {
     if (partitions.size === 0) continue
     const found = byTopic.get(name) ?? []
     byTopic.delete(name)
-    const configs = keepRecords(input, name, plan)
+    const configs = withoutTiering(keepRecords(input, name, plan), name, plan)
     addTopic(plan, input, { name, topicId, count: Math.max(...partitions.keys()) + 1, configs }, found)
   }
   for (const [name, found] of byTopic) {
@@ -162,6 +166,17 @@ function keepRecords(
   if (!isDeleted || isKnown) return configs
   plan.keeping.push(name)
   return new Map([...configs, ['retention.ms', '-1']])
+}
+
+function withoutTiering(
+  configs: ReadonlyMap<string, string>,
+  name: string,
+  plan: ImportPlan,
+): ReadonlyMap<string, string> {
+  const setting = 'remote.storage.enable'
+  if (configs.get(setting)?.trim().toLowerCase() !== 'true') return configs
+  plan.untiered.push(name)
+  return new Map([...configs].filter(([key]) => key !== setting))
 }
 
 function configsOfUnlisted(name: string): ReadonlyMap<string, string> {
