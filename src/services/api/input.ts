@@ -83,3 +83,9 @@ function convert(texts: readonly string[], shape: Shape | undefined): unknown {
   if (shape?.type === 'boolean' && (text === 'true' || text === 'false')) return text === 'true'
   return text
 }
+
+/** The name of a topic, by Kafka's rules. */
+export const topicName = v.pipe(
+  v.string(),
+  v.regex(/^(?!\.\.?$)[\w.-]{1,249}$/, 'a topic has up to 249 letters, digits, ., _ and -'),
+)

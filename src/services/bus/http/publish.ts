@@ -17,7 +17,7 @@ import type { OutgoingRecord } from '../../../client/producer.ts'
 import { InvalidRecordsError } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
-import { checkInput } from '../../api/input.ts'
+import { checkInput, topicName } from '../../api/input.ts'
 import { json } from '../../router.ts'
 import type { TopicImage } from '../../service.ts'
 import type { Bus, Host } from '../core/context.ts'
@@ -40,7 +40,7 @@ const BODY_SETTING = 'loggerhead.events.body.bytes.max'
 const natural = v.pipe(v.number(), v.integer(), v.minValue(0))
 const text = v.pipe(v.string(), v.minLength(1))
 const Input = v.strictObject({
-  topic: v.pipe(v.string(), v.regex(/^[a-zA-Z0-9._-]{1,249}$/, 'this is no name of a topic')),
+  topic: topicName,
   key: v.optional(v.pipe(v.string(), v.description('The key of the records that have no partitionkey.'))),
   partition: v.optional(v.pipe(natural, v.description('By default, the key chooses the partition.'))),
 })

@@ -9,6 +9,7 @@ import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
 import { Place } from '../../../client/offsets.ts'
 import { Operation } from '../../../security/acl.ts'
 import { refusal } from '../../api/failure.ts'
+import { topicName } from '../../api/input.ts'
 import { onTopic, requireRights } from '../../api/rights.ts'
 import { json } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
@@ -23,8 +24,6 @@ const TYPE = 'text/event-stream'
 const HEADERS = { 'content-type': TYPE, 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
 /** A client waits between once and twice this time before it reconnects, so that not all come together. */
 const RETRY_MS = 1_000
-
-const topicName = v.pipe(v.string(), v.regex(/^[\w.-]{1,249}$/, 'this is no name of a topic'))
 
 export const streamRoutes = {
   'GET /topics/:topic/stream': route({

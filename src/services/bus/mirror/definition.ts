@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import type { Span } from '../../../kv/mvcc/keys.ts'
 import { ALL_KEYS } from '../../../kv/mvcc/spans.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { topicName } from '../../api/input.ts'
 import type { Caller } from '../../service.ts'
 
 export const MirrorName = v.pipe(
@@ -16,7 +17,7 @@ export const MirrorRequest = v.strictObject({
     v.maxLength(1_024),
     v.description('The beginning of the keys. Empty: all keys.'),
   ),
-  topic: v.pipe(v.string(), v.regex(/^[a-zA-Z0-9._-]{1,249}$/, 'must be the name of a topic')),
+  topic: topicName,
 })
 
 const MirrorStatus = v.object({

@@ -1,5 +1,6 @@
 /** Defines the requests and the responses of the subscriptions' routes. The tools use the same types. */
 import * as v from 'valibot'
+import { topicName } from '../../api/input.ts'
 import { filtersSchema } from '../events/filter.ts'
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 }
@@ -30,10 +31,6 @@ const time = v.pipe(
   v.regex(TIME, A_TIME),
   v.check(text => Date.parse(text) >= 0, A_TIME),
 )
-const topic = v.pipe(
-  v.string(),
-  v.regex(/^(?!\.\.?$)[\w.-]{1,249}$/, 'a topic has up to 249 letters, digits, ., _ and -'),
-)
 
 export const subscriptionName = v.pipe(
   v.string(),
@@ -45,7 +42,7 @@ export const subscriptionName = v.pipe(
 
 /** The body of a PUT. It replaces all fields, so one that is left out returns to its default. */
 export const specSchema = v.strictObject({
-  topics: v.pipe(v.array(topic), v.minLength(1), v.maxLength(32)),
+  topics: v.pipe(v.array(topicName), v.minLength(1), v.maxLength(32)),
   sink: v.pipe(v.string(), v.maxLength(2_048)),
   filters: v.optional(filtersSchema, []),
   /** Where delivery begins in the topics that the subscription does not have yet. */
@@ -71,12 +68,12 @@ export const specSchema = v.strictObject({
   headers: v.optional(v.record(v.string(), v.string()), {}),
   ordering: v.optional(v.picklist(['none', 'partition']), 'none'),
   /** The default is `dlq.NAME`. Null drops the events that cannot be delivered. */
-  deadLetterTopic: v.optional(v.nullable(topic)),
+  deadLetterTopic: v.optional(v.nullable(topicName)),
 })
 
 /** Chooses records by time, or by offsets in one partition. `from` is included, and `to` is not. */
 export const rangeSchema = v.strictObject({
-  topic: v.optional(topic),
+  topic: v.optional(topicName),
   partition: v.optional(between(0, 2 ** 31 - 1)),
   /** The default is the oldest record. For a redrive, it is where the last one has ended. */
   from: v.optional(v.union([time, count], `an offset, or ${A_TIME}`)),
