@@ -42,6 +42,10 @@ export function withoutFolderArgument(command: Command): Command {
 
 /** Adds the options that determine where a broker stores its data. */
 export function withFolderOptions(command: Command): Command {
+  return withSettingsOptions(command).option('-d, --data <folder>', 'the data folder')
+}
+
+export function withSettingsOptions(command: Command): Command {
   return command
     .option(
       '-c, --config <file>',
@@ -50,7 +54,6 @@ export function withFolderOptions(command: Command): Command {
       [],
     )
     .option('-s, --set <name=value>', 'set one setting; may be repeated', collectSetting, [])
-    .option('-d, --data <folder>', 'the data folder')
 }
 
 /**

@@ -45,6 +45,7 @@ const verbs: Record<string, Verb> = {
   schema: { group: 'records', load: () => import('./commands/schema.ts') },
   kv: { group: 'records', load: () => import('./commands/kv.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
+  remote: { group: 'cluster', load: () => import('./commands/remote.ts') },
   transaction: { group: 'cluster', load: () => import('./commands/transaction.ts') },
   config: { group: 'cluster', load: () => import('./commands/config.ts') },
   quota: { group: 'cluster', load: () => import('./commands/quota.ts') },

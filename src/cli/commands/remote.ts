@@ -1,0 +1,20 @@
+/** `loggerhead remote …`: works with the bucket of tiered storage. The verbs are in `remote/`. */
+import type { Command } from 'commander'
+import type { Terminal } from '../terminal.ts'
+import { registerList } from './remote/list.ts'
+
+const examples = `
+Credentials come from the usual sources of AWS, such as AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or from the settings of the broker.
+
+Examples:
+  loggerhead remote list s3://archive/shop --endpoint http://seaweed:8333
+  loggerhead remote list --config server.properties     the store of this broker`
+
+export function register(program: Command, terminal: Terminal): void {
+  const remote = program
+    .command('remote')
+    .description('list, check, read and restore the topics in a bucket')
+    .addHelpText('after', examples)
+  registerList(remote, terminal)
+}

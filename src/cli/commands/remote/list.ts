@@ -1,0 +1,83 @@
+/** `loggerhead remote list`: shows the partitions in a store, as their newest manifests describe them. */
+import type { Command } from 'commander'
+import { forEachConcurrently } from '../../../base/semaphore.ts'
+import { newestManifest, type StoredPartition } from '../../../storage/remote/catalog.ts'
+import { joinSpans, type Manifest, spansOf } from '../../../storage/remote/manifest.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, tableLines, timeText } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+import {
+  chosenPartitions,
+  isUnreadable,
+  type StoreOptions,
+  withStore,
+  withStoreOptions,
+} from './store-options.ts'
+
+const CONCURRENT_READS = 16
+const HEADINGS = ['TOPIC', 'ID', 'PARTITION', 'START', 'END', 'PIECES', 'SIZE', 'NEWEST RECORD']
+
+export function registerList(remote: Command, terminal: Terminal): void {
+  withStoreOptions(
+    remote.command('list').description('show the partitions in a store, with offsets and sizes'),
+  )
+    .option('--json', 'print JSON')
+    .action((url: string | undefined, options: StoreOptions & { json?: boolean }) =>
+      withStore(url, options, async store => {
+        const rows = await rowsOf(await chosenPartitions(store, options))
+        await printResult(terminal, options, rows, () =>
+          rows.length === 0 ? [`${store.url} has no topics`] : tableLines(HEADINGS, rows.map(cellsOf)),
+        )
+        for (const { error } of rows)
+          if (error) terminal.note(`${error}: see ${terminal.command} remote check`)
+        if (rows.some(({ error }) => error)) terminal.exit(1)
+      }),
+    )
+}
+
+type Row = ReturnType<typeof rowOf>
+
+/** Keeps only the rows, because the manifests of many partitions would not fit in memory. */
+async function rowsOf(partitions: readonly StoredPartition[]): Promise<Row[]> {
+  const rows: Row[] = []
+  await forEachConcurrently(CONCURRENT_READS, [...partitions.entries()], async ([at, stored]) => {
+    try {
+      rows[at] = rowOf(stored, await newestManifest(stored.archive))
+    } catch (error) {
+      if (!isUnreadable(error)) throw error
+      rows[at] = rowOf(stored, undefined, error.message)
+    }
+  })
+  return rows
+}
+
+function rowOf({ topic, partition }: StoredPartition, manifest: Manifest | undefined, error?: string) {
+  const whole = manifest && joinSpans(spansOf(manifest))
+  return {
+    topic: topic.name,
+    topicId: topic.topicId,
+    partition,
+    clusterId: manifest?.clusterId ?? null,
+    startOffset: manifest?.startOffset ?? null,
+    endOffset: manifest?.endOffset ?? null,
+    pieces: manifest?.pages.reduce((sum, { pieceCount }) => sum + pieceCount, manifest.pieces.length) ?? null,
+    bytes: whole?.bytes ?? null,
+    largestTimestamp: whole && whole.largestTimestamp >= 0 ? whole.largestTimestamp : null,
+    writtenAtMs: manifest?.writtenAtMs ?? null,
+    error: error ?? null,
+  }
+}
+
+function cellsOf({
+  topic,
+  topicId,
+  partition,
+  startOffset,
+  endOffset,
+  pieces,
+  bytes,
+  largestTimestamp,
+}: Row) {
+  const size = bytes === null ? null : bytesText(bytes)
+  return [topic, topicId, partition, startOffset, endOffset, pieces, size, timeText(largestTimestamp)]
+}

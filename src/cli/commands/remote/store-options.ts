@@ -1,0 +1,99 @@
+/**
+ * The options with which the verbs of `loggerhead remote` name an object store and its topics. They become
+ * the settings of a broker, so a command reaches the store exactly as a broker with these settings would.
+ */
+import type { Command } from 'commander'
+import { suggestion } from '../../../base/close-names.ts'
+import { CorruptionError } from '../../../base/disk.ts'
+import { NodeClock } from '../../../base/node/node-clock.ts'
+import { nodeWorld } from '../../../base/node/node-world.ts'
+import { parseStoreUrl, STORE_URL_FORMS } from '../../../base/objects/bucket.ts'
+import { isMissing, type ObjectStore, ObjectStoreError } from '../../../base/objects/object-store.ts'
+import { openStore } from '../../../broker/tiering/open-store.ts'
+import { ArchiveCache } from '../../../storage/remote/archive.ts'
+import {
+  listPartitions,
+  listTopics,
+  type StoredPartition,
+  type StoredTopic,
+} from '../../../storage/remote/catalog.ts'
+import { topicPrefix } from '../../../storage/remote/names.ts'
+import { type ConfigOptions, configFrom, withSettings, withSettingsOptions } from '../../config-options.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { collect } from '../../repeated.ts'
+
+export interface StoreOptions extends Pick<ConfigOptions, 'config' | 'set'> {
+  endpoint?: string
+  topic: string[]
+}
+
+/** Adds the argument `[url]`, and the options of `StoreOptions`. */
+export function withStoreOptions(command: Command): Command {
+  return withSettingsOptions(command)
+    .argument('[url]', 's3://BUCKET/PREFIX or file:///FOLDER (default: the setting loggerhead.remote.url)')
+    .option('--endpoint <url>', 'the address of the S3 API, unless it is that of Amazon')
+    .option('-t, --topic <name-or-id>', 'only this topic; may be repeated', collect, [])
+}
+
+/** Opens the store that a command line names, and closes it after `use` has finished or failed. */
+export async function withStore<T>(
+  url: string | undefined,
+  options: StoreOptions,
+  use: (store: ObjectStore) => Promise<T>,
+): Promise<T> {
+  if (url !== undefined && !parseStoreUrl(url)) throw new UsageError(`the URL must be ${STORE_URL_FORMS}`)
+  const { endpoint } = options
+  const given = url === undefined ? options : withSettings(options, { 'loggerhead.remote.url': url }, 'URL')
+  const config = await configFrom(
+    endpoint ? withSettings(given, { 'loggerhead.remote.endpoint': endpoint }, '--endpoint') : given,
+  )
+  if (!config.value('loggerhead.remote.url'))
+    throw new UsageError("name the store with its URL, or with the broker's settings: --config FILE")
+  const store = openStore(config, { ...nodeWorld(), clock: new NodeClock({ keepsAlive: true }) })
+  try {
+    return await use(store)
+  } catch (error) {
+    if (isUnreadable(error)) throw new InputError(`${error.message}: see loggerhead remote check`)
+    throw error instanceof ObjectStoreError ? new InputError(error.message, { cause: error }) : error
+  } finally {
+    store.close()
+  }
+}
+
+/**
+ * Returns the topics that `--topic` names, or all. A name may have several ids, if its topic was deleted and
+ * created again, or if clusters share the store.
+ */
+export async function chosenTopics(
+  store: ObjectStore,
+  { topic: wanted }: Pick<StoreOptions, 'topic'>,
+): Promise<StoredTopic[]> {
+  const topics = await listTopics(store)
+  const isMeant = ({ topicId, prefix }: StoredTopic, word: string) =>
+    word === topicId || topicPrefix(word, topicId) === prefix
+  const missing = wanted.find(word => !topics.some(topic => isMeant(topic, word)))
+  if (missing === undefined)
+    return topics.filter(topic => wanted.length === 0 || wanted.some(word => isMeant(topic, word)))
+  const close = suggestion(
+    missing,
+    topics.map(({ name }) => name),
+  )
+  throw new InputError(`${store.url} has no topic ${missing}${close || '; see loggerhead remote list'}`)
+}
+
+/** Returns the partitions of the chosen topics. */
+export async function chosenPartitions(
+  store: ObjectStore,
+  options: Pick<StoreOptions, 'topic'>,
+): Promise<StoredPartition[]> {
+  const cache = new ArchiveCache()
+  const partitions: StoredPartition[][] = []
+  for (const topic of await chosenTopics(store, options))
+    partitions.push(await listPartitions(store, topic, cache))
+  return partitions.flat()
+}
+
+/** Returns whether an error concerns one object, and not the whole store. */
+export function isUnreadable(error: unknown): error is Error {
+  return isMissing(error) || error instanceof CorruptionError
+}

@@ -1,0 +1,73 @@
+/**
+ * Finds the topics and partitions of a store without a broker. A listing skips the rest of each prefix that
+ * it has met, so the number of requests grows with the partitions, and not with their pieces.
+ */
+import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
+import { Archive, type ArchiveCache } from './archive.ts'
+import type { Manifest } from './manifest.ts'
+import { TOPICS } from './names.ts'
+
+export interface StoredTopic {
+  /** A very long name is cut off. The manifests have all of it. */
+  readonly name: string
+  readonly topicId: string
+  readonly prefix: string
+}
+
+export interface StoredPartition {
+  readonly topic: StoredTopic
+  readonly partition: number
+  readonly archive: Archive
+}
+
+/** Enough to find several small partitions with one request. */
+const LISTED_OBJECTS = 100
+
+/** Returns the topics, sorted by their prefixes. */
+export async function listTopics(store: ObjectStore): Promise<StoredTopic[]> {
+  return (await listFolders(store, TOPICS)).flatMap(folder => {
+    const [, name, topicId] = /^([\w.-]+)-([\w-]{22})$/.exec(folder) ?? []
+    return name && topicId ? { name, topicId, prefix: `${TOPICS}${folder}/` } : []
+  })
+}
+
+/** Returns the partitions that have objects, sorted by number. */
+export async function listPartitions(
+  store: ObjectStore,
+  topic: StoredTopic,
+  cache: ArchiveCache,
+): Promise<StoredPartition[]> {
+  const numbers = (await listFolders(store, topic.prefix)).filter(name => /^(?:0|[1-9]\d{0,9})$/.test(name))
+  return numbers
+    .map(Number)
+    .sort((a, b) => a - b)
+    .map(partition => ({ topic, partition, archive: new Archive(store, topic.prefix, partition, cache) }))
+}
+
+/** Returns the manifest of the newest mark, or undefined without a mark. A broker may write meanwhile. */
+export async function newestManifest(archive: Archive): Promise<Manifest | undefined> {
+  for (let mark = await archive.newestMark(); mark !== ''; ) {
+    try {
+      return await archive.manifest(mark)
+    } catch (error) {
+      const next = isMissing(error) ? await archive.newestMark() : mark
+      if (next === mark) throw error
+      mark = next
+    }
+  }
+  return undefined
+}
+
+async function listFolders(store: ObjectStore, prefix: string): Promise<string[]> {
+  const folders = new Set<string>()
+  for (let after: string | undefined; ; ) {
+    const objects = await store.list(prefix, LISTED_OBJECTS, after)
+    for (const { name } of objects) {
+      const slash = name.indexOf('/', prefix.length)
+      if (slash >= 0) folders.add(name.slice(prefix.length, slash))
+      // The character 0 follows the slash, so this name follows all names in the folder.
+      after = slash < 0 ? name : `${name.slice(0, slash)}0`
+    }
+    if (objects.length < LISTED_OBJECTS) return [...folders]
+  }
+}
