@@ -215,7 +215,17 @@ function tierSettingsOf(read: TopicReader): TierSettings {
     return local === -2 ? read(`retention.${unit}`) : local
   }
   const local = { retentionMs: limitOf('ms'), retentionBytes: limitOf('bytes') }
-  return { local, isCopyDisabled: read('remote.log.copy.disable') }
+  return { local, isCopyDisabled: read('remote.log.copy.disable'), copyLag: copyLagOf(read, local) }
+}
+
+function copyLagOf(read: TopicReader, local: TierSettings['local']): TierSettings['copyLag'] {
+  const lagOf = (own: number, retention: number) => (own >= 0 ? own : retention >= 0 ? retention : Infinity)
+  const ms = lagOf(read('remote.copy.lag.ms'), local.retentionMs)
+  const bytes = lagOf(read('remote.copy.lag.bytes'), local.retentionBytes)
+  const first = Math.min(ms, bytes)
+  // The first version of a compacted topic must take the whole log.
+  const waits = first > 0 && first < Infinity && !read('cleanup.policy').includes('compact')
+  return waits ? { ms, bytes } : undefined
 }
 
 /**

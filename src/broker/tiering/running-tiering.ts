@@ -3,6 +3,7 @@ import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { World } from '../../base/world.ts'
 import { Tiers } from '../../cluster/tier/tiers.ts'
+import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
 import type { BrokerContext } from '../context.ts'
 import type { HealthCheck } from '../metrics/health.ts'
 import { openStore } from './open-store.ts'
@@ -27,8 +28,11 @@ export class RunningTiering {
     }
     const store = openStore(config, world, undefined, () => !cluster.metadata.tiers.hasManifests)
     const random = world.random.fork('tiering')
+    const quota = new UploadQuota(clock, () =>
+      context.settings.value('remote.log.manager.copy.max.bytes.per.second'),
+    )
     this.store = store
-    this.tiers = new Tiers({ cluster, store, settings, clock, time, turns, random, logger })
+    this.tiers = new Tiers({ cluster, store, quota, settings, clock, time, turns, random, logger })
   }
 
   /** A problem with the store does not make the broker unready: it serves producers and the tail. */

@@ -7,6 +7,7 @@ import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { TierRecords } from '../partitions/tier-records.ts'
+import type { UploadQuota } from './upload-quota.ts'
 
 /** The broker's settings for tiering. Times are in milliseconds. */
 export interface TieringSettings {
@@ -31,6 +32,7 @@ export interface TieredCluster {
 export interface TierContext {
   readonly cluster: TieredCluster
   readonly store: ObjectStore
+  readonly quota: UploadQuota
   readonly settings: TieringSettings
   readonly clock: Clock
   readonly time: RetentionClock

@@ -20,7 +20,7 @@ import { Draft, type Origin } from '../../storage/remote/draft.ts'
 import { isPage, joinSpans, type Manifest, type Span, spansOf } from '../../storage/remote/manifest.ts'
 import { manifestName, newObjectId, versionOfId } from '../../storage/remote/names.ts'
 import { deleteDropped, sweepOrphans } from '../../storage/remote/sweep.ts'
-import { bytesFrom, uploadPiece } from '../../storage/remote/upload.ts'
+import { bytesFrom, copyLagLimit, uploadPiece } from '../../storage/remote/upload.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -160,11 +160,12 @@ export class TierRound {
 
   /** Returns the offset up to which the next piece may reach. It is `from` if no piece is due. */
   async #uploadLimit(from: number): Promise<number> {
-    const { clock, settings } = this.#context
+    const { clock, settings, time } = this.#context
     const { log, lastStableOffset } = this.#partition
+    const end = Math.min(lastStableOffset, await copyLagLimit(log, from, time.ageOf))
     const isFirstLook = this.#isFirstLook
     this.#isFirstLook = false
-    if (from >= lastStableOffset || !log.active || log.settings.tier?.isCopyDisabled !== false) {
+    if (from >= end || !log.active || log.settings.tier?.isCopyDisabled !== false) {
       if (from === this.#tier.uploadStart) this.#waitingSince = undefined
       return from
     }
@@ -176,12 +177,12 @@ export class TierRound {
     if (this.#counted.from !== from || this.#counted.end !== log.endOffset)
       this.#counted = { from, end: log.endOffset, bytes: await bytesFrom(log, from) }
     const isLate = clock.mono() - this.#waitingSince >= settings.uploadIntervalMs
-    if (isLate || this.#counted.bytes >= settings.pieceBytes) return lastStableOffset
-    return Math.max(from, Math.min(lastStableOffset, log.active.baseOffset))
+    if (isLate || this.#counted.bytes >= settings.pieceBytes) return end
+    return Math.max(from, Math.min(end, log.active.baseOffset))
   }
 
   async #upload(draft: Draft): Promise<void> {
-    const { settings, turns } = this.#context
+    const { settings, turns, quota } = this.#context
     const { log, replica, lastStableOffset: roundEnd } = this.#partition
     // The local cleaner may have cleaned the replicas differently. Pieces from two of them could have a
     // value without its tombstone. So one version takes all that the topic had before it was tiered.
@@ -189,9 +190,12 @@ export class TierRound {
     for (let count = 0; takesAll || count < PIECES_PER_ROUND; count++) {
       const startOffset = Math.max(draft.fields.startOffset, draft.fields.endOffset)
       const limit = Math.min(roundEnd, await this.#uploadLimit(startOffset))
-      if (startOffset >= limit || !replica.isServing) return
+      if (startOffset >= limit) return
+      await quota.whenAllowed()
+      if (!replica.isServing) return
       const range = { startOffset, limit: takesAll ? roundEnd : limit, bytesMax: settings.pieceBytes }
       if (!(await uploadPiece(draft, log, range, turns))) return
+      quota.record(draft.spans.at(-1)!.bytes)
     }
   }
 

@@ -84,6 +84,7 @@ export class Tiers {
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#context.quota.close()
   }
 
   #schedule(delayMs: number): void {

@@ -38,6 +38,8 @@ export interface TierSettings {
   /** The limits of the part on the disk. */
   local: Pick<LogSettings, 'retentionMs' | 'retentionBytes'>
   isCopyDisabled: boolean
+  /** Set if a segment waits for this age, or until this many bytes follow it. One may be infinite. */
+  copyLag?: { ms: number; bytes: number } | undefined
   /** The URL of another cluster's topic, if this one is a read-only mount of it. */
   source?: string | undefined
 }

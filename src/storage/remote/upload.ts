@@ -7,6 +7,7 @@
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { TurnBudget } from '../../base/clock.ts'
+import type { AgeOf } from '../../base/retention-clock.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -22,6 +23,8 @@ import type { OpenTransaction } from './manifest.ts'
 import { PieceBuilder, type PieceIndex } from './piece.ts'
 
 const READ_BYTES = 1 << 20
+/** A record may seem this much newer than the broker's last reading of its clock. */
+const CLOCK_SKEW_MS = 60_000
 
 export interface UploadRange {
   readonly startOffset: number
@@ -69,6 +72,23 @@ export async function uploadPiece(
   } finally {
     for (const ref of refs) ref.release()
   }
+}
+
+/** Returns the offset at which `remote.copy.lag.ms` and `.bytes` stop an upload that begins at `offset`. */
+export async function copyLagLimit(log: PartitionLog, offset: number, ageOf: AgeOf): Promise<number> {
+  const lag = log.settings.tier?.copyLag
+  if (!lag) return Infinity
+  const segments = [...log.segments]
+  let bytesAfter = log.sizeBytes
+  for (const [slot, segment] of segments.entries()) {
+    bytesAfter -= segment.sizeBytes
+    const endOffset = segments[slot + 1]?.baseOffset ?? log.endOffset
+    if (endOffset <= offset || bytesAfter >= lag.bytes) continue
+    const ageMs = ageOf((await segment.largestTimestamp()).timestamp)
+    // A timestamp in the future must not hold back this segment and all later ones.
+    if (ageMs < lag.ms && ageMs > -CLOCK_SKEW_MS) return segment.baseOffset
+  }
+  return Infinity
 }
 
 /** Returns the number of bytes that a log has from the batch with this offset on. */

@@ -1,5 +1,5 @@
 /** The broker settings that say when records go to the bucket, and when they leave the disk (KIP-405). */
-import { int, long } from '../setting.ts'
+import { int, LONG_MAX, long } from '../setting.ts'
 
 export const tierSettings = {
   'log.local.retention.bytes': long(-2, {
@@ -11,6 +11,16 @@ export const tierSettings = {
     min: -2,
     dynamic: true,
     doc: 'Age at which the uploaded segments of a tiered partition are deleted from the disk. −2 means log.retention.ms.',
+  }),
+  'log.remote.copy.lag.bytes': long(-1, {
+    min: -1,
+    dynamic: true,
+    doc: 'A segment is uploaded when this many bytes follow it, or when log.remote.copy.lag.ms has passed. 0 means no wait, and −1 means log.local.retention.bytes.',
+  }),
+  'log.remote.copy.lag.ms': long(0, {
+    min: -1,
+    dynamic: true,
+    doc: 'A segment is uploaded when its newest record has this age, or when log.remote.copy.lag.bytes follow it. 0 means no wait, and −1 means log.local.retention.ms.',
   }),
   'loggerhead.remote.delete.delay.ms': long(3_600_000, {
     min: 1,
@@ -24,6 +34,11 @@ export const tierSettings = {
   'loggerhead.remote.upload.interval.ms': long(300_000, {
     min: 0,
     doc: 'Longest time for which a record of a tiered topic waits for its upload.',
+  }),
+  'remote.log.manager.copy.max.bytes.per.second': long(LONG_MAX, {
+    min: 1,
+    dynamic: true,
+    doc: 'Bytes a second of new records that this broker uploads, for all its partitions together.',
   }),
   'remote.log.manager.task.interval.ms': long(5_000, {
     min: 1,
