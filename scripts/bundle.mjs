@@ -18,6 +18,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
 import { bundleConsole } from './bundle-console.mjs'
 import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
+import { writeLicenses } from './licenses.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -26,6 +27,8 @@ const libraries = Object.keys({ ...dependencies, ...peerDependencies })
 const options = {
   cwd: root,
   platform: 'node',
+  // The S3 library is copied into the build. Only from its ES modules can the unused parts be left out.
+  resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
   external: id => libraries.some(name => id === name || id.startsWith(`${name}/`)),
   // A busy machine must not fail the build with a warning that the plugin was slow.
   checks: { bundlerTimings: false },
@@ -184,6 +187,8 @@ export async function bundle(folder) {
     ...standalonePrograms.map(name => bundleAlone(name, folder)),
     bundleConsole(join(folder, 'console')),
   ])
+  const ofConsole = ['preact', 'uplot'].map(name => join(root, 'node_modules', name))
+  writeLicenses(folder, [...output.flatMap(({ moduleIds = [] }) => moduleIds), ...ofConsole])
   for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
     writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))
 }
@@ -215,6 +220,7 @@ function bundlePackage({ input, output }) {
       ...lean,
       codeSplitting: {
         groups: [
+          { name: 's3-library', test: /[\\/]node_modules[\\/]/ },
           // `loggerhead` exports these classes. In a larger file, they would slow down its import.
           { name: 'errors', test: id => errors.includes(id) },
           {

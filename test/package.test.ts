@@ -85,7 +85,7 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain('index.d.ts')
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them. Only browsers load those in `console`.
-  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(170)
+  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(185)
 })
 
 /** Returns the text of each declaration file of the package. */
@@ -368,6 +368,14 @@ test('a start loads no file with a service, the Kafka client or an engine', () =
   const code = codeLoadedWith('start.js', 'cluster-folder.js', 'broker.js')
   const classes = ['Dispatcher', 'StoreWeb', 'KvStore', 'KafkaClient', 'LsmEngine']
   expect(classes.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
+})
+
+test('has the S3 library and its licence, but neither installs it nor loads it at a start', () => {
+  const hasLibrary = (name: string) => codeLoadedWith(name).includes('AWS4-HMAC-SHA256')
+  expect(['start.js', 'embedded.js', 's3-object-store.js'].map(hasLibrary)).toEqual([false, false, true])
+  expect(readdirSync(join(installed, 'node_modules'))).not.toContain('@aws-sdk')
+  const licenses = join(installed, 'node_modules', 'loggerhead', 'dist', 'THIRD-PARTY-LICENSES.txt')
+  expect(readFileSync(licenses, 'utf8')).toContain('@aws-sdk/client-s3')
 })
 
 test('the code that a start keeps in memory is ASCII, has no docstrings, and imports nothing from Node', () => {

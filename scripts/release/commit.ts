@@ -13,7 +13,8 @@ export function checkCommit(): string {
   const missing = ['repository', 'homepage', 'bugs'].filter(field => !(field in packageJson))
   if (missing.length > 0) problems.push(`package.json lacks ${missing.join(', ')}`)
   try {
-    outputOf('npm', ['audit', '--omit=dev'])
+    // The build copies some of the dependencies for development into the package.
+    outputOf('npm', ['audit'])
   } catch (error) {
     problems.push((error as Error).message)
   }

@@ -295,6 +295,7 @@ function storeOf(life: Life, store: ObjectStore): ObjectStore {
   const forget = life.hold(() => store.close())
   return {
     url: store.url,
+    loaded: store.loaded,
     put: (name, parts) => life.wait(() => store.put(name, parts)),
     get: (name, range) => life.wait(() => store.get(name, range)),
     list: (prefix, limit, after) => life.wait(() => store.list(prefix, limit, after)),

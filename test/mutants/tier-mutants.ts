@@ -1,4 +1,16 @@
 /** Defects of tiered storage. */
 import type { Mutant } from './mutant.ts'
 
-export const tierMutants: readonly Mutant[] = []
+export const tierMutants: readonly Mutant[] = [
+  {
+    breaks: 'a power cut loses an object whose folder was new',
+    file: 'src/base/objects/folder-object-store.ts',
+    text: 'for (const folder of this.#foldersOf(path)) await disk.syncDirectory(folder)',
+    instead: 'await disk.syncDirectory(parentOf(path))',
+  },
+  {
+    breaks: 'a broker that starts without its volume writes objects that the volume will hide',
+    file: 'src/base/objects/folder-object-store.ts',
+    text: ' && this.#options.isUnused()',
+  },
+]

@@ -7,6 +7,7 @@ import { NodeHttpServer } from './node-http-server.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { readAsset, readDocument } from './read-document.ts'
+import { openBucket } from './s3/open-bucket.ts'
 import { NodeThread } from './threads/node-thread.ts'
 
 export function nodeWorld(): World {
@@ -20,5 +21,6 @@ export function nodeWorld(): World {
     readAsset,
     host: new NodeHostProcess(),
     openThread: () => new NodeThread(),
+    openBucket,
   }
 }

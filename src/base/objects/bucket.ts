@@ -1,5 +1,8 @@
 /** Describes where an object store is, and what a client needs to reach a bucket of S3. */
 
+/** A key, or the file that has it. */
+export type Secret = string | { readonly file: string }
+
 export interface BucketOptions {
   readonly bucket: string
   /** The beginning of all keys, without a slash at either end. It may be empty. */
@@ -8,7 +11,9 @@ export interface BucketOptions {
   readonly region?: string | undefined
   readonly isPathStyle: boolean
   /** Without them, the client looks in the usual sources of AWS. */
-  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+  readonly credentials?: { readonly accessKeyId: Secret; readonly secretAccessKey: Secret } | undefined
+  /** A PEM file with the certificates to trust in place of the usual ones. */
+  readonly caFile?: string | undefined
   /** The longest time for which a request may make no progress. */
   readonly timeoutMs: number
 }
@@ -26,4 +31,8 @@ export function parseStoreUrl(url: string): StoreLocation | undefined {
   if (parts.length === 0) return undefined
   // On Windows, the URL is file:///C:/archive.
   return { folder: (/^[a-z]:$/i.test(parts[0]!) ? '' : '/') + parts.join('/') }
+}
+
+export function urlOf({ bucket, prefix }: BucketOptions): string {
+  return `s3://${bucket}${prefix && `/${prefix}`}`
 }

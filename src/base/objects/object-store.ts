@@ -9,11 +9,16 @@
 export interface ObjectStore {
   /** The URL of the store, for messages. It has no credentials. */
   readonly url: string
+  /** Resolves when the store's code is loaded. Loading blocks the event loop, so a start waits for it. */
+  readonly loaded?: Promise<void> | undefined
   /** Stores the parts as one object. The caller may reuse their memory once the promise has settled. */
   put(name: string, parts: readonly Buffer[]): Promise<void>
   /** Returns an object, or a range of it. The result is shorter than the range if the object ends earlier. */
   get(name: string, range?: ByteRange): Promise<Buffer>
-  /** Returns the first `limit` objects whose names begin with `prefix` and follow `after`, sorted by name. */
+  /**
+   * Returns the first `limit` objects whose names begin with `prefix` and follow `after`, sorted by name.
+   * Some stores sort folder by folder, so that `a/x` precedes `a-1/x`.
+   */
   list(prefix: string, limit: number, after?: string): Promise<ListedObject[]>
   /** Removes an object, if it exists. */
   delete(name: string): Promise<void>

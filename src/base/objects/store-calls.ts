@@ -51,10 +51,26 @@ export class StoreCalls {
     this.#open.add(abort)
     try {
       return await Promise.race([aborted.promise, work({ signal: aborting.signal, progress })])
+    } catch (error) {
+      aborting.abort(error) // a request that was refused early may still be sending its body
+      throw error
     } finally {
       timer.cancel()
       this.#open.delete(abort)
     }
+  }
+
+  /** Waits for `delayMs`, or until the store is closed. */
+  pause(delayMs: number): Promise<void> {
+    return new Promise(resolve => {
+      const end = () => {
+        timer.cancel()
+        this.#open.delete(end)
+        resolve()
+      }
+      const timer = this.#clock.after(delayMs, end, 'store back-off')
+      this.#open.add(end)
+    })
   }
 
   close(): void {

@@ -31,13 +31,18 @@ export function openStore(
 function accessOf(settings: SettingsReader): Omit<BucketOptions, 'bucket' | 'prefix'> {
   const endpoint = settings.value('loggerhead.remote.endpoint') || undefined
   const pathStyle = settings.value('loggerhead.remote.path.style')
-  const accessKeyId = settings.value('loggerhead.remote.access.key.id')
-  const secretAccessKey = settings.value('loggerhead.remote.secret.access.key')
+  const secretOf = (name: 'loggerhead.remote.access.key.id' | 'loggerhead.remote.secret.access.key') => {
+    const file = settings.value(`${name}.file`)
+    return settings.value(name) || (file && { file })
+  }
+  const accessKeyId = secretOf('loggerhead.remote.access.key.id')
+  const secretAccessKey = secretOf('loggerhead.remote.secret.access.key')
   return {
     endpoint,
     region: settings.value('loggerhead.remote.region') || undefined,
     isPathStyle: pathStyle === 'auto' ? endpoint !== undefined : pathStyle === 'true',
     credentials: accessKeyId && secretAccessKey ? { accessKeyId, secretAccessKey } : undefined,
+    caFile: settings.value('loggerhead.remote.ca.file') || undefined,
     timeoutMs: settings.value('loggerhead.remote.request.timeout.ms'),
   }
 }
