@@ -101,6 +101,7 @@ import {
 import { type Config, ConfigError } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
 import { findIdleUsers } from './settings/security/idle-settings.ts'
+import { findStoreInLogs } from './settings/tiering/store-checks.ts'
 import { openTelemetry } from './telemetry/open-telemetry.ts'
 import { Tiering } from './tiering/tiering.ts'
 import { TokenIssuer } from './token-issuer.ts'
@@ -225,7 +226,8 @@ type OpenServer = Awaited<ReturnType<typeof listen>>
 export async function startBroker(options: StartOptions): Promise<Broker> {
   // Only a start checks this: other commands may see the users in the environment, but not the listeners.
   const idleUsers = findIdleUsers(options.config)
-  if (idleUsers) throw new ConfigError([idleUsers])
+  const problem = idleUsers ?? findStoreInLogs(options.config, path => options.disk.absolute(path))
+  if (problem) throw new ConfigError([problem])
   const { promise: failed, resolve: reportFailure } = Promise.withResolvers<Error>()
   const certificates = await Certificates.open(options)
   const { config, clock, logger } = options

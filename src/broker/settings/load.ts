@@ -42,6 +42,8 @@ import {
 } from './quorum.ts'
 import { idleSecurityWarnings } from './security/idle-settings.ts'
 import { LONG_MAX, type Setting, SettingError } from './setting.ts'
+import { storeProblems, storeWarnings } from './tiering/store-checks.ts'
+import { withStoreSynonyms } from './tiering/store-synonyms.ts'
 import { findTierDefaultProblems } from './tiering/topic-rules.ts'
 
 export interface ConfigFile {
@@ -132,7 +134,8 @@ export function loadConfig(sources: ConfigSources = {}): Config {
   const { table = settingsTable } = sources
   const problems: string[] = []
   const given = new Map<string, GivenSetting>()
-  for (const { name, raw, origin, isDefault = false, isOneItem } of rawSettings(sources, problems)) {
+  const all: readonly RawSetting[] = withStoreSynonyms(rawSettings(sources, problems), problems)
+  for (const { name, raw, origin, isDefault = false, isOneItem } of all) {
     const entry = findMeantSetting(name, table)
     const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
     const parsed = entry && !isOneItem ? entry.setting.parse(raw) : unparsed
@@ -184,7 +187,7 @@ export class Config implements SettingsReader {
     this.logDirs = this.value('log.dirs') ?? this.value('log.dir')
     const problems = contradictions(this)
     const { listeners, quorum, notices } = this.#listen(problems)
-    problems.push(...loginProblems(listeners, this))
+    problems.push(...loginProblems(listeners, this), ...storeProblems(this))
     if (problems.length > 0) throw new ConfigError(problems)
     this.listeners = listeners
     this.quorum = quorum
@@ -192,6 +195,7 @@ export class Config implements SettingsReader {
       ...loginWarnings(listeners, this),
       ...idleSecurityWarnings(this),
       ...clusterWarnings(this),
+      ...storeWarnings(this),
     ]
     this.notices = [
       ...ignoredNotices(this),

@@ -7,6 +7,7 @@ import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
 import type { BrokerContext } from '../context.ts'
 import type { HealthCheck } from '../metrics/health.ts'
 import { openStore } from './open-store.ts'
+import { StoreCheck } from './store-check.ts'
 
 export interface TieringOptions {
   world: World
@@ -17,6 +18,7 @@ export interface TieringOptions {
 export class RunningTiering {
   readonly store: ObjectStore
   readonly tiers: Tiers
+  readonly #check: StoreCheck
 
   constructor({ world, time, context }: TieringOptions) {
     const { config, cluster, clock, logger, turnBudget: turns } = context
@@ -33,17 +35,22 @@ export class RunningTiering {
     )
     this.store = store
     this.tiers = new Tiers({ cluster, store, quota, settings, clock, time, turns, random, logger })
+    const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
+    const isReadOnly = () => this.tiers.whyReadOnly() !== undefined
+    this.#check = new StoreCheck({ store, name, clock, logger, isReadOnly })
   }
 
   /** A problem with the store does not make the broker unready: it serves producers and the tail. */
   health(): HealthCheck[] {
     const [first, ...others] = this.tiers.problems
-    if (!first) return [{ name: 'remote storage', ok: true }]
+    const reason = this.#check.problem
+    if (!first) return [{ name: 'remote storage', ok: true, ...(reason && { reason }) }]
     const more = others.length > 0 ? ` and ${others.length} more` : ''
     return [{ name: 'remote storage', ok: true, reason: `${first.subject}${more}: ${first.problem}` }]
   }
 
   async close(): Promise<void> {
+    this.#check.close()
     this.tiers.close()
     this.store.close()
   }

@@ -37,6 +37,7 @@ export class Tiering {
   #load(): Promise<void> {
     this.#loading ??= import('./running-tiering.ts').then(({ RunningTiering }) => {
       if (!this.#isClosed) this.running = new RunningTiering(this.#options)
+      return this.running?.store.loaded
     })
     return this.#loading
   }
