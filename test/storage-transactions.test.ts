@@ -283,7 +283,7 @@ class Run {
     const { log } = this.one
     const partition = {
       log,
-      read: (offset: number, bytesMax: number, _: number, needsOne: boolean) =>
+      tryRead: (offset: number, bytesMax: number, _: number, needsOne: boolean) =>
         log.read(offset, bytesMax, log.producers.lastStableOffset(log.committedEnd), needsOne),
     }
     const lines: FetchedRecord[] = []

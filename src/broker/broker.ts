@@ -268,7 +268,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const groups = openGroups(start, storage, cluster, internalTopics)
   const machines = openStateMachines(start, storage, cluster, internalTopics)
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
-  const tiering = new Tiering({ world: start, time: storage.time, context })
+  const tiering = new Tiering({ world: start, time: storage.time, pool: storage.pool, context })
   start.stops.push(() => tiering.close())
   await tiering.start()
   const open = await listen(start, storage, context)

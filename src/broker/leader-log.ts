@@ -1,6 +1,7 @@
 /** Lets a service read the end of a partition that this broker leads, to rebuild what it keeps about it. */
 
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
+import { findOffsetAtTimestamp } from '../storage/log/timestamp-search.ts'
 import { readBatches } from './sharing/log-batches.ts'
 
 const READ_BYTES = 256 << 10
@@ -24,16 +25,25 @@ export function leaderLogOf(partition: Partition): LeaderLog {
     async *batchesSince(timeMs) {
       const { endOffset } = partition.log
       await partition.log.whenCommitted(endOffset)
-      let { offset } = await partition.offsetAt(Math.max(0, timeMs), IsolationLevel.READ_UNCOMMITTED)
+      let offset = await firstOffsetSince(partition, Math.max(0, timeMs))
       while (offset >= 0 && Math.max(offset, partition.logStartOffset) < endOffset) {
-        const { batches, nextOffset } = await readBatches(
+        const { batches, nextOffset, loading } = await readBatches(
           partition,
           Math.max(offset, partition.logStartOffset),
           READ_BYTES,
         )
+        await loading
         yield* batches
         offset = nextOffset
       }
     },
   }
+}
+
+/** Producers wait for this, so it leaves the bucket alone if the disk has an earlier record. */
+async function firstOffsetSince(partition: Partition, timeMs: number): Promise<number> {
+  const { log, tier, highWatermark } = partition
+  const offset = (await findOffsetAtTimestamp(log, timeMs, highWatermark))?.offset ?? highWatermark
+  if (!tier || offset > tier.localStart) return offset
+  return (await partition.offsetAt(timeMs, IsolationLevel.READ_UNCOMMITTED)).offset
 }

@@ -2,9 +2,10 @@
  * Reads the records of a partition as a consumer gets them, and counts those that a group has yet to read.
  */
 import { pause } from '../base/clock.ts'
-import { type CommittedSlice, readCommitted } from '../broker/fetching/read-committed.ts'
+import { readIsolated } from '../broker/fetching/read-committed.ts'
 import { type FetchedRecords, readFetched } from '../client/fetched-records.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
+import { untilLoaded } from '../cluster/partitions/remote-reader.ts'
 import type { Nodes } from './nodes.ts'
 
 /** The values of a consumer's `isolation.level`. */
@@ -26,14 +27,12 @@ export async function* visibleRecords(
   from: number,
   isolation: Isolation,
 ): AsyncGenerator<FetchedRecords> {
-  const isCommitted = isolation === 'read_committed'
+  const level = IsolationLevel[isolation === 'read_committed' ? 'READ_COMMITTED' : 'READ_UNCOMMITTED']
   const end = endOf(partition, isolation)
   for (let next = from; ; ) {
     const offset = Math.max(next, partition.logStartOffset)
     if (offset >= end) return
-    const slice: CommittedSlice = await (isCommitted
-      ? readCommitted(partition, offset, READ_BYTES, true)
-      : partition.read(offset, READ_BYTES, IsolationLevel.READ_UNCOMMITTED, true))
+    const slice = await untilLoaded(() => readIsolated(partition, offset, READ_BYTES, level, true))
     const bytes = Buffer.concat(slice.parts) // a copy, because the log reuses its buffers
     for (const ref of slice.refs) ref.release()
     if (slice.nextOffset <= offset) return

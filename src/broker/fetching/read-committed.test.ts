@@ -21,7 +21,7 @@ test('reads again if segments are removed between the batches and their transact
     if (++reads === 1) await log.restartAt({ offset: 0, epochBefore: -1, producers: [] })
     return slice
   }
-  expect(await readCommitted({ log, read }, 0, 1_000, true)).toMatchObject({ bytes: 0 })
+  expect(await readCommitted({ log, tryRead: read }, 0, 1_000, true)).toMatchObject({ bytes: 0 })
   expect(reads).toBe(2)
 })
 

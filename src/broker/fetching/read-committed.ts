@@ -7,34 +7,33 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import type { PartitionSlice } from '../../cluster/partitions/remote-reader.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
-import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'
 
-/** Batches that a consumer may see, if it skips the records of aborted transactions. */
-export interface CommittedSlice extends LogSlice {
-  /** The aborted transactions in the slice, by their first offsets. Undefined if there are none. */
-  aborted?: readonly AbortedTransaction[]
-}
-
 /**
- * Returns batches from `offset` on, and the aborted transactions among them. The arguments are those of
- * `Partition.read`. Returns a promise only if a file must be read.
+ * Returns batches from `offset` on, and the aborted transactions among them by their first offsets. The
+ * arguments are those of `Partition.tryRead`. Returns a promise only if a file must be read.
  */
 export function readCommitted(
-  partition: Pick<Partition, 'log' | 'read'>,
+  partition: Pick<Partition, 'log' | 'tryRead'>,
   offset: number,
   bytesMax: number,
   needsOne: boolean,
-): CommittedSlice | Promise<CommittedSlice> {
+): PartitionSlice | Promise<PartitionSlice> {
   const { log } = partition
   const { replacements } = log.aborted
-  const complete = async (slice: LogSlice): Promise<CommittedSlice> => {
+  const complete = async (slice: PartitionSlice): Promise<PartitionSlice> => {
+    // The index of a piece lists all its aborted transactions.
+    if (slice.aborted || slice.bytes === 0) return withAborted(slice, slice.aborted ?? [])
     let isComplete = false
     try {
       const aborted = await findAborted(log, offset, slice.nextOffset)
       isComplete = partition.log === log && log.aborted.replacements === replacements
       if (isComplete) return withAborted(slice, aborted)
+    } catch (error) {
+      // The next read finds the records in the bucket, or says that they are deleted.
+      if (offset >= log.startOffset) throw error
     } finally {
       if (!isComplete) for (const ref of slice.refs) ref.release()
     }
@@ -42,15 +41,27 @@ export function readCommitted(
     // the transactions in them.
     return readCommitted(partition, offset, bytesMax, needsOne)
   }
-  const slice = partition.read(offset, bytesMax, IsolationLevel.READ_COMMITTED, needsOne)
+  const slice = partition.tryRead(offset, bytesMax, IsolationLevel.READ_COMMITTED, needsOne)
   if (isPromise(slice)) return slice.then(complete)
   const aborted = findAborted(log, offset, slice.nextOffset)
   return isPromise(aborted) ? complete(slice) : withAborted(slice, aborted)
 }
 
-function withAborted(slice: LogSlice, aborted: readonly AbortedTransaction[]): CommittedSlice {
+function withAborted(slice: PartitionSlice, aborted: readonly AbortedTransaction[]): PartitionSlice {
   if (aborted.length === 0) return slice
   // Kafka lists them in the order of their markers, and the Java client sorts them. kafkajs does not, and
   // would deliver aborted records of transactions that overlap.
   return { ...slice, aborted: aborted.toSorted((a, b) => a.firstOffset - b.firstOffset) }
+}
+
+/** Reads at an isolation level. The arguments are those of `Partition.tryRead`. */
+export function readIsolated(
+  partition: Partition,
+  offset: number,
+  bytesMax: number,
+  isolation: number,
+  needsOne: boolean,
+): PartitionSlice | Promise<PartitionSlice> {
+  if (isolation === IsolationLevel.READ_COMMITTED) return readCommitted(partition, offset, bytesMax, needsOne)
+  return partition.tryRead(offset, bytesMax, isolation, needsOne)
 }

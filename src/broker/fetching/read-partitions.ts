@@ -4,12 +4,15 @@
  * The files of several partitions are read at the same time. The results are the same as if the partitions
  * were read one after another: a read begins early only if its limit cannot depend on the reads under way.
  *
+ * No read waits for a bucket. A partition whose batches are not at hand is `pending`, and its load has begun.
+ *
  * Hot path: a consumer at the end of thousands of logs reads all of them for each request. So a partition
  * that needs no file costs no promise, and its result is not built by spreading objects.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import type { PartitionSlice, Pending } from '../../cluster/partitions/remote-reader.ts'
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { Fetch, FetchPartition, FetchPartitionResult } from '../../protocol/messages/fetch.ts'
@@ -20,7 +23,7 @@ import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf } from '../requests/current-leader.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { SessionPartition } from './fetch-sessions.ts'
-import { type CommittedSlice, readCommitted } from './read-committed.ts'
+import { readIsolated } from './read-committed.ts'
 import { findPreferredReplica, isClosestFollower } from './read-replica.ts'
 
 type Request = RequestOf<typeof Fetch>
@@ -36,7 +39,7 @@ const NOTHING = Buffer.alloc(0)
 /** The result of reading one partition. */
 export interface Fetched {
   partition: SessionPartition
-  /** The partition that was read. Undefined after an error, or if the client must do something first. */
+  /** The partition that was read. Undefined if no append can change the result. */
   source: Partition | undefined
   result: FetchPartitionResult
   bytes: number
@@ -45,6 +48,8 @@ export interface Fetched {
   refs: readonly BufferRef[]
   /** The counters of the topic's traffic. They are updated if the result is sent. */
   traffic: TopicTraffic
+  /** Set if the partition waits for the bucket, or if its error comes from there. */
+  pending: Pending | undefined
 }
 
 export function bytesOf(fetched: readonly Fetched[]): number {
@@ -182,14 +187,17 @@ function readOne(
     if (maxBytes < 0 || partitionMaxBytes < 0) throw new KafkaError('INVALID_FETCH_SIZE')
     const result = emptyResult(source, wanted.index, isolationLevel)
     const obstacle = findObstacle(source, wanted.request, rackId, broker)
+    if (obstacle && 'retry' in obstacle) return withPending(wanted, result, obstacle, traffic)
     if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
     const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
-    const reading =
-      isolationLevel === IsolationLevel.READ_COMMITTED
-        ? readCommitted(source, offset, bytesMax, needsOne)
-        : source.read(offset, bytesMax, isolationLevel, needsOne)
+    const reading = readIsolated(source, offset, bytesMax, isolationLevel, needsOne)
     if (!isPromise(reading)) return withRecords(wanted, source, result, reading)
-    return reading.then(
+    // Compaction may have left nothing in the bucket. A client stays at its offset until it gets a batch.
+    const skipGap = (slice: PartitionSlice) =>
+      slice.bytes === 0 && slice.nextOffset > offset
+        ? readIsolated(source, slice.nextOffset, bytesMax, isolationLevel, needsOne)
+        : slice
+    return (source.tier ? reading.then(skipGap) : reading).then(
       slice => withRecords(wanted, source, result, slice),
       error => withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic),
     )
@@ -202,12 +210,23 @@ function withRecords(
   partition: SessionPartition,
   source: Partition,
   result: OpenResult,
-  { parts, bytes, refs, nextOffset, aborted }: CommittedSlice,
+  { parts, bytes, refs, nextOffset, aborted, pending }: PartitionSlice,
 ): Fetched {
+  if (pending) return withPending(partition, result, pending, source.traffic)
   if (parts.length > 0) result.records = parts
   if (aborted) result.abortedTransactions = aborted
   const hasMore = nextOffset < result.lastStableOffset!
-  return { partition, source, result, bytes, hasMore, refs, traffic: source.traffic }
+  return { partition, source, result, bytes, hasMore, refs, traffic: source.traffic, pending }
+}
+
+function withPending(
+  partition: SessionPartition,
+  empty: FetchPartitionResult,
+  pending: Pending,
+  traffic: TopicTraffic,
+): Fetched {
+  const result = pending.error ? errorResult(partition.index, pending.error.code) : empty
+  return { ...withoutRecords(partition, result, traffic), pending }
 }
 
 function withoutRecords(
@@ -215,7 +234,16 @@ function withoutRecords(
   result: FetchPartitionResult,
   traffic: TopicTraffic,
 ): Fetched {
-  return { partition, source: undefined, result, bytes: 0, hasMore: false, refs: [], traffic }
+  return {
+    partition,
+    source: undefined,
+    result,
+    bytes: 0,
+    hasMore: false,
+    refs: [],
+    traffic,
+    pending: undefined,
+  }
 }
 
 function emptyResult(partition: Partition, partitionIndex: number, isolationLevel: number): OpenResult {
@@ -268,7 +296,7 @@ function findObstacle(
     if (!partition.replica.isLeader) return undefined
   }
   const divergingEpoch = findDivergence(partition, lastFetchedEpoch, fetchOffset)
-  return divergingEpoch && { divergingEpoch }
+  return divergingEpoch && ('retry' in divergingEpoch ? divergingEpoch : { divergingEpoch })
 }
 
 /**
@@ -278,6 +306,7 @@ function findObstacle(
 function findDivergence(partition: Partition, lastFetchedEpoch: number, fetchOffset: number) {
   if (lastFetchedEpoch < 0) return undefined
   const end = partition.endOffsetForEpoch(lastFetchedEpoch)
+  if ('retry' in end) return end
   if (end.epoch < 0) throw new KafkaError('OFFSET_OUT_OF_RANGE')
   return end.epoch < lastFetchedEpoch || end.endOffset < fetchOffset ? end : undefined
 }

@@ -1,7 +1,10 @@
 /** Lets a fetch request wait for new records (long polling). */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { Session } from '../context.ts'
+
+/** The time for which the first partition that has arrived from the bucket waits for the others. */
+const LINGER_MS = 50
 
 /**
  * Resolves with `moved` when one of the partitions gets new records, with `timeout` after `waitMs`
@@ -10,12 +13,15 @@ import type { Session } from '../context.ts'
  *
  * `partitions` maps each partition to the high watermark that the caller has already seen. If a high
  * watermark has risen since then, the promise resolves with `moved` immediately.
+ *
+ * `loads` are those of the partitions that wait for the bucket. Their end counts as new records.
  */
 export function waitForAppend(
   partitions: ReadonlyMap<Partition, number>,
   waitMs: number,
   session: Session,
   clock: Clock,
+  loads: readonly Promise<void>[] = [],
 ): Promise<'moved' | 'timeout' | 'closed'> {
   if (session.isClosed) return Promise.resolve('closed')
   for (const [partition, seen] of partitions) {
@@ -24,10 +30,13 @@ export function waitForAppend(
   return new Promise(resolve => {
     const watched = [...partitions.keys()]
     let isOver = false
+    let loaded = 0
+    let linger: Timer | undefined
     const end = (why: 'moved' | 'timeout' | 'closed') => {
       if (isOver) return
       isOver = true
       timer.cancel()
+      linger?.cancel()
       stopListening()
       for (const partition of watched) partition.unwatch(wake)
       if (why === 'moved') clock.soon(() => resolve(why))
@@ -37,5 +46,10 @@ export function waitForAppend(
     const timer = clock.after(waitMs, () => end('timeout'), 'fetch-wait')
     const stopListening = session.onClose(() => end('closed'))
     for (const partition of watched) partition.watch(wake)
+    const onLoaded = () => {
+      if (++loaded === loads.length) wake()
+      else if (!isOver) linger ??= clock.after(LINGER_MS, wake, 'fetch-linger')
+    }
+    for (const load of loads) void load.then(onLoaded)
   })
 }

@@ -5,6 +5,10 @@
  * the requested offset is in the middle of a batch, the whole batch is returned. The response is not a copy,
  * but refers to the log's memory, which is leased until the response has been sent.
  *
+ * A fetch that has nothing but partitions that wait for the bucket waits for `remote.fetch.max.wait.ms`
+ * instead, also if their loads have failed. Otherwise its client would ask in a busy loop. It holds no memory
+ * meanwhile.
+ *
  * Versions:
  *
  * - v7: fetch sessions (KIP-227).
@@ -59,33 +63,37 @@ export const fetch = handler(Fetch, {
 })
 
 async function fetchAll(plan: FetchPlan, request: Request, context: RequestContext): Promise<Fetched[]> {
-  const { clock } = context.broker
-  let deadline = clock.mono() + request.maxWaitMs
+  const { clock, settings } = context.broker
+  const arrivedAt = clock.mono()
+  let isClosing = false
   const bytesMax = context.broker.throttle.fetchBytesMax(context)
   const limit = Math.min(request.maxBytes, context.broker.config.value('fetch.max.bytes'), bytesMax)
   const bytesMin = Math.min(request.minBytes, limit)
   for (;;) {
     const { fetched, isCut, filledBytes } = await readPartitions(plan.partitions, request, context, limit)
-    const remainingMs = deadline - clock.mono()
     const bytes = bytesOf(fetched)
-    const isEnough = bytes > 0 ? filledBytes >= bytesMin || isCut : bytesMin <= 0
-    if (isEnough || remainingMs <= 0 || fetched.some(isUrgent)) return fetched
+    const loads = fetched.filter(({ pending }) => pending).map(({ pending }) => pending!.retry)
+    const isCold = bytes === 0 && loads.length > 0
+    const waitMsMax = isCold ? settings.value('remote.fetch.max.wait.ms') : request.maxWaitMs
+    const remainingMs = arrivedAt + waitMsMax - clock.mono()
+    const isEnough = bytes > 0 ? filledBytes >= bytesMin || isCut : bytesMin <= 0 && !isCold
+    if (isEnough || isClosing || remainingMs <= 0 || fetched.some(isUrgent)) return fetched
     const waitable = new Map<Partition, number>()
     for (const { source, result } of fetched) if (source) waitable.set(source, result.highWatermark)
-    if (waitable.size === 0) return fetched
+    if (waitable.size === 0 && loads.length === 0) return fetched
     releaseAll(fetched, context)
     const isFollowing = request.rackId !== '' && awaitCommits(waitable.keys(), context.broker)
     const waitMs = isFollowing ? Math.min(remainingMs, FOLLOWER_WAIT_MS) : remainingMs
-    const why = await waitForAppend(waitable, waitMs, context.session, clock)
+    const why = await waitForAppend(waitable, waitMs, context.session, clock, loads)
     if (context.session.isClosed) return []
     // The broker is closing the connection, so return the records that are available now.
-    if (why === 'closed') deadline = Number.NEGATIVE_INFINITY
+    isClosing = why === 'closed'
   }
 }
 
 /** Returns whether the client must hear of this result before there are new records. */
-function isUrgent({ result }: Fetched): boolean {
-  return result.errorCode !== 0 || result.preferredReadReplica !== undefined
+function isUrgent({ result, pending }: Fetched): boolean {
+  return (result.errorCode !== 0 && !pending) || result.preferredReadReplica !== undefined
 }
 
 function releaseAll(fetched: readonly Fetched[], { broker }: RequestContext): void {

@@ -7,10 +7,13 @@
  *   −2       the start of the log
  *   −3       the record with the largest timestamp (since v7)
  *   −4       the start of the local log (since v8)
- *   −5, −6   positions in tiered storage (since v9 and v11). Loggerhead has none, so the result is −1
+ *   −5       the last offset in the bucket (since v9). Without tiering, the result is −1
+ *   −6       the first offset that waits for its upload (since v11). Without tiering, the result is −1
  *
- * From v4, the request contains a leader epoch, which is checked.
+ * From v4, the request contains a leader epoch, which is checked. From v10, it may limit the time for a
+ * search in the bucket.
  */
+import { withinTime } from '../../base/clock.ts'
 import { requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
@@ -18,6 +21,7 @@ import {
   type ListOffsetsPartition,
   type ListOffsetsTopic,
 } from '../../protocol/messages/list-offsets.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import type { RequestContext } from '../context.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
@@ -36,9 +40,7 @@ export const listOffsets = handler(ListOffsets, {
     const repeated = repeatedPartitions(request.topics)
     const topics = request.topics.map(async ({ name, partitions }) => ({
       name,
-      partitions: await Promise.all(
-        partitions.map(query => answer(name, query, request.isolationLevel, repeated, context)),
-      ),
+      partitions: await Promise.all(partitions.map(query => answer(name, query, request, repeated, context))),
     }))
     return { topics: await Promise.all(topics) }
   },
@@ -54,7 +56,7 @@ function refuseEach(topics: readonly ListOffsetsTopic[], errorCode: number) {
 async function answer(
   topic: string,
   query: ListOffsetsPartition,
-  isolation: number,
+  { isolationLevel: isolation, timeoutMs }: RequestOf<typeof ListOffsets>,
   repeated: ReadonlySet<string>,
   { broker, version }: RequestContext,
 ) {
@@ -67,7 +69,16 @@ async function answer(
     const partition = broker.cluster.partitions.require(topic, partitionIndex)
     partition.requireLeader(query.currentLeaderEpoch, 'OFFSET_NOT_AVAILABLE')
     await partition.replica.confirm()
-    return { partitionIndex, errorCode: 0, ...(await partition.offsetAt(timestamp, isolation)) }
+    const lookup = partition.offsetAt(timestamp, isolation)
+    if (!partition.tier) return { partitionIndex, errorCode: 0, ...(await lookup) }
+    const limitMs =
+      timeoutMs > 0 ? timeoutMs : broker.settings.value('remote.list.offsets.request.timeout.ms')
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', `the search took more than ${limitMs} ms`)
+    return {
+      partitionIndex,
+      errorCode: 0,
+      ...(await withinTime(broker.clock, limitMs, lookup, late, 'list-offsets')),
+    }
   } catch (error) {
     return { partitionIndex, errorCode: wireErrorOf(error, broker).errorCode }
   }

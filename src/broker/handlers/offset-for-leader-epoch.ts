@@ -14,28 +14,33 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const offsetForLeaderEpoch = handler(OffsetForLeaderEpoch, {
   versions: [2, 4],
-  handle(request, context) {
-    const topics = request.topics.map(({ topic, partitions }) => ({
+  async handle(request, context) {
+    const topics = request.topics.map(async ({ topic, partitions }) => ({
       topic,
-      partitions: partitions.map(query => answer(topic, query, request.replicaId, context)),
+      partitions: await Promise.all(
+        partitions.map(query => answer(topic, query, request.replicaId, context)),
+      ),
     }))
-    return { topics }
+    return { topics: await Promise.all(topics) }
   },
 })
 
-function answer(
+async function answer(
   topic: string,
   { partition: index, currentLeaderEpoch, leaderEpoch }: OffsetForLeaderPartition,
   replicaId: number,
   { broker }: RequestContext,
-): EpochEndOffset {
+): Promise<EpochEndOffset> {
   try {
     if (replicaId >= 0)
       throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED', 'only brokers may send a replica id')
     const partition = broker.cluster.partitions.require(topic, index)
     partition.requireLeader(currentLeaderEpoch)
-    const { epoch, endOffset } = partition.endOffsetForEpoch(leaderEpoch)
-    return { errorCode: 0, partition: index, leaderEpoch: epoch, endOffset }
+    for (;;) {
+      const end = partition.endOffsetForEpoch(leaderEpoch)
+      if ('retry' in end) await partition.tier!.awaitEpochs(end)
+      else return { errorCode: 0, partition: index, leaderEpoch: end.epoch, endOffset: end.endOffset }
+    }
   } catch (error) {
     return { errorCode: wireErrorOf(error, broker).errorCode, partition: index }
   }

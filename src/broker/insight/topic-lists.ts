@@ -53,14 +53,15 @@ export function partitionRanges({ context }: Parts, input: { topics?: string[] |
 
 /**
  * Returns the latest timestamp in the first batch of records at or after an offset. It decodes no record.
- * Returns null if there is no such batch nearby, or if it has no timestamp.
+ * Returns null if there is no such batch nearby, if it has no timestamp, or if it is on its way from the
+ * bucket.
  */
 export async function batchTime(
   { context }: Parts,
   { topic, partition, offset }: { topic: string; partition: number; offset: number },
 ): Promise<number | null> {
   const led = context.cluster.partitions.require(topic, partition)
-  const { parts, refs } = await led.read(offset, PROBE_BYTES, IsolationLevel.READ_UNCOMMITTED, true)
+  const { parts, refs } = await led.tryRead(offset, PROBE_BYTES, IsolationLevel.READ_UNCOMMITTED, true)
   try {
     for (const part of parts)
       for (const at of batchPositions(part))

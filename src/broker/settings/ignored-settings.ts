@@ -2,7 +2,7 @@
  * Defines the settings of Kafka that have no effect. The broker accepts, checks and reports them. If such a
  * setting is set, the broker logs this once.
  */
-import { boolean, double, int, javaClass, LONG_MAX, list, long, password, short, string } from './setting.ts'
+import { boolean, double, int, javaClass, list, long, password, short, string } from './setting.ts'
 
 /**
  * Settings of features that are planned: logins, TLS, replication and tiered storage.
@@ -42,12 +42,9 @@ export const plannedSettings = {
     'org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder',
     { dynamic: true },
   ),
-  'remote.fetch.max.wait.ms': int(500, { min: 1, dynamic: true }),
-  'remote.list.offsets.request.timeout.ms': long(30000, { min: 1, dynamic: true }),
   'remote.log.index.file.cache.total.size.bytes': long(1_073_741_824, { min: 1, dynamic: true }),
   'remote.log.manager.copy.quota.window.num': int(11, { min: 1 }),
   'remote.log.manager.copy.quota.window.size.seconds': int(1, { min: 1 }),
-  'remote.log.manager.fetch.max.bytes.per.second': long(LONG_MAX, { min: 1, dynamic: true }),
   'remote.log.manager.fetch.quota.window.num': int(11, { min: 1 }),
   'remote.log.manager.fetch.quota.window.size.seconds': int(1, { min: 1 }),
   'remote.log.metadata.custom.metadata.max.bytes': int(128, { min: 0 }),

@@ -12,14 +12,15 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { PartitionSlice } from '../../cluster/partitions/remote-reader.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { RequestContext } from '../context.ts'
-import type { CommittedSlice } from '../fetching/read-committed.ts'
+import { readIsolated } from '../fetching/read-committed.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { PartitionResult, type Place, requireGroupRight, requireLed } from './acknowledge.ts'
-import { batchesOf, bytesOf, readSlice } from './log-batches.ts'
+import { batchesOf, bytesOf } from './log-batches.ts'
 import type { Queue } from './queue.ts'
 import { limitOf } from './queue-settings.ts'
 import { keyOf, type SessionPartition, type ShareSession } from './sessions.ts'
@@ -189,14 +190,21 @@ export class Acquisition {
       partition.isInMemory(queue.core?.nextOffset ?? 0),
     )
     const room = isPromise(reserving) ? await reserving : reserving
-    let slice: CommittedSlice | undefined
+    let slice: PartitionSlice | undefined
     let keptBytes = 0
     try {
       const offset = this.#nextOffsetOf(queue)
       if (offset === undefined) return
-      const reading = readSlice(partition, offset, room.bytes, settings.isolationLevel, !this.#hasRecords)
+      const reading = readIsolated(partition, offset, room.bytes, settings.isolationLevel, !this.#hasRecords)
       slice = isPromise(reading) ? await reading : reading
-      if (queue.hasRecords && !this.#session.isOver && this.#lock(one, queue, offset, slice))
+      if (slice.pending) queue.awaitBucket(offset, slice.pending.retry)
+      if (slice.pending?.error) throw slice.pending.error
+      if (
+        queue.hasRecords &&
+        !slice.pending &&
+        !this.#session.isOver &&
+        this.#lock(one, queue, offset, slice)
+      )
         keptBytes = slice.bytes
     } catch (error) {
       // Retention has deleted the records meanwhile. The next read begins after them.
@@ -208,7 +216,7 @@ export class Acquisition {
   }
 
   /** Returns whether the response refers to the slice. */
-  #lock(place: Place, queue: Queue, offset: number, slice: CommittedSlice): boolean {
+  #lock(place: Place, queue: Queue, offset: number, slice: PartitionSlice): boolean {
     const { broker, holder } = this.#context
     const demand = {
       records: this.#recordsLeft,

@@ -96,11 +96,18 @@ export class DeadLetters {
   async write(source: LetterSource, ranges: readonly Range[]): Promise<void> {
     const { hasDeadLetters, copiesRecords } = source.settings
     if (!hasDeadLetters) for (const { first, last } of ranges) source.archive(first, last, 0)
-    else if (copiesRecords) await this.#copying.run(() => this.#write(source, ranges, true))
-    else await this.#write(source, ranges, false)
+    else if (!copiesRecords) await this.#write(source, ranges, undefined)
+    else {
+      // A queue whose records are on their way from the bucket waits without a turn, and then calls again.
+      const loads: Promise<void>[] = []
+      await this.#copying.run(() => this.#write(source, ranges, loads))
+      await Promise.all(loads)
+    }
   }
 
-  async #write(source: LetterSource, ranges: readonly Range[], copies: boolean): Promise<void> {
+  /** With `loads`, the letters have copies of their records, as far as these are at hand. */
+  async #write(source: LetterSource, ranges: readonly Range[], loads: Promise<void>[] | undefined) {
+    const copies = loads !== undefined
     const topic = await this.#requireTopic(source.settings)
     const rules = this.#rulesOf(topic)
     const known = copies ? this.#refused.get(source) : undefined
@@ -114,7 +121,9 @@ export class DeadLetters {
     const bytesMax = Math.min(rules.bytesMax - BATCH_HEADER_BYTES, BATCH_BYTES_MAX)
     let batch: Letter[] = []
     let bytes = 0
-    for await (const record of copies ? this.#recordsOf(source.partition, wanted) : offsetsOnly(wanted)) {
+    for await (const record of copies
+      ? this.#recordsOf(source.partition, wanted, loads)
+      : offsetsOnly(wanted)) {
       const letter = letterOf(source, wanted.get(record.offset)!, record)
       // A letter that the topic would refuse must not keep the others back.
       if (findNeed(letter, rules)) {
@@ -170,13 +179,18 @@ export class DeadLetters {
   }
 
   /** Yields a record for each wanted offset. If the log no longer has one, it has nothing but its offset. */
-  async *#recordsOf(partition: Partition, wanted: ReadonlyMap<number, unknown>): AsyncIterable<Original> {
+  async *#recordsOf(
+    partition: Partition,
+    wanted: ReadonlyMap<number, unknown>,
+    loads: Promise<void>[],
+  ): AsyncIterable<Original> {
     const left = new Set(wanted.keys())
     let readEnd = 0
     // The loop does not visit the offsets that are deleted on the way.
     for (const offset of left) {
       if (offset >= Math.max(readEnd, partition.logStartOffset)) {
-        const { batches, nextOffset } = await readBatches(partition, offset, READ_BYTES)
+        const { batches, nextOffset, loading } = await readBatches(partition, offset, READ_BYTES)
+        if (loading) return void loads.push(loading)
         readEnd = nextOffset
         for await (const record of this.#recordsIn(batches, partition, left)) yield record
       }

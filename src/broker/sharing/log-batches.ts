@@ -1,5 +1,6 @@
 /** Reads the log of a partition for a share group, and shows its batches without opening them. */
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import type { PartitionSlice } from '../../cluster/partitions/remote-reader.ts'
 import type { LogBatch } from '../../coordinator/delivery/share-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
@@ -11,7 +12,6 @@ import {
   producerIdOf,
   recordCountOf,
 } from '../../protocol/record-batch.ts'
-import { type CommittedSlice, readCommitted } from '../fetching/read-committed.ts'
 
 interface StoredBatch extends LogBatch {
   /** The batch is in `part`, from position `at` to before `end`. */
@@ -20,23 +20,10 @@ interface StoredBatch extends LogBatch {
   readonly end: number
 }
 
-/** Returns a promise only if a file must be read. The other arguments are those of `Partition.read`. */
-export function readSlice(
-  partition: Partition,
-  offset: number,
-  bytesMax: number,
-  isolationLevel: number,
-  needsOne: boolean,
-): CommittedSlice | Promise<CommittedSlice> {
-  if (isolationLevel === IsolationLevel.READ_COMMITTED)
-    return readCommitted(partition, offset, bytesMax, needsOne)
-  return partition.read(offset, bytesMax, isolationLevel, needsOne)
-}
-
 /**
  * Yields the batches of a slice. Markers, aborted batches, and those that compaction has emptied are void.
  */
-export function* batchesOf({ parts, aborted = [] }: CommittedSlice): Generator<StoredBatch> {
+export function* batchesOf({ parts, aborted = [] }: PartitionSlice): Generator<StoredBatch> {
   const abortedBy = Map.groupBy(aborted, ({ producerId }) => producerId)
   for (const part of parts) {
     for (let at = 0, end = 0; at < part.length; at = end) {
@@ -62,14 +49,18 @@ export function bytesOf(batches: readonly StoredBatch[]): Buffer[] {
   return parts
 }
 
-/** Returns copies of the batches from an offset on. The log reuses its memory. */
+/**
+ * Returns copies of the batches from an offset on. The log reuses its memory. If they are still on their way
+ * from the bucket, there are none, and `loading` resolves when another call is worth it.
+ */
 export async function readBatches(partition: Partition, offset: number, bytesMax: number) {
-  const slice = await partition.read(offset, bytesMax, IsolationLevel.READ_UNCOMMITTED, true)
+  const slice = await partition.tryRead(offset, bytesMax, IsolationLevel.READ_UNCOMMITTED, true)
+  if (slice.pending?.error) throw slice.pending.error
   const batches = [...batchesOf(slice)].flatMap(({ isVoid, part, at, end }) =>
     isVoid ? [] : Buffer.from(part.subarray(at, end)),
   )
   for (const ref of slice.refs) ref.release()
-  if (slice.nextOffset <= offset)
+  if (slice.nextOffset <= offset && !slice.pending)
     throw new KafkaError('OFFSET_NOT_AVAILABLE', `offset ${offset} cannot be read`)
-  return { batches, nextOffset: slice.nextOffset }
+  return { batches, nextOffset: slice.nextOffset, loading: slice.pending?.retry }
 }

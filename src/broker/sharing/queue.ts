@@ -48,6 +48,7 @@ const LETTER_RETRY_MS_MAX = 5_000
 /** More than any window. Only a state that a client has written by hand has more, in few ranges. */
 const COUNTED_MAX = 30_000
 const STALL_RETRY_MS = 100
+const BUCKET_WAIT_MS = 500
 
 export class Queue implements Sleeper, LetterSource {
   readonly group: QueueGroup
@@ -75,6 +76,8 @@ export class Queue implements Sleeper, LetterSource {
   #nextWrite: Write | undefined
   /** The time at which the last successful write was sent. No later leader had read the state by then. */
   #ledAt = Number.NEGATIVE_INFINITY
+  /** The offset whose batch is on its way from the bucket. */
+  #coldOffset = -1
   #users = 0
   #unfinished = 0
   #isWriting = false
@@ -89,7 +92,9 @@ export class Queue implements Sleeper, LetterSource {
     this.#key = { groupId: group.id, topicId: partition.topicId, partition: partition.index }
     this.#term = partition.leaderEpoch
     partition.watch(this.offer)
-    this.loading = this.#load()
+    const loading = this.#load()
+    // The start offset for a time may need the bucket, and the other partitions of a fetch wait for this.
+    this.loading = partition.tier ? Promise.race([loading, this.#rest(BUCKET_WAIT_MS)]) : loading
   }
 
   get groupId(): string {
@@ -109,6 +114,7 @@ export class Queue implements Sleeper, LetterSource {
     return (
       this.core !== undefined &&
       !this.#isStalled &&
+      this.core.nextOffset !== this.#coldOffset &&
       this.core.nextOffset < limitOf(this.partition, this.settings)
     )
   }
@@ -144,6 +150,15 @@ export class Queue implements Sleeper, LetterSource {
   /** Wakes the first waiting fetch if there are records. That fetch calls this again when it is done. */
   readonly offer = (): void => {
     if (this.#waiters.size > 0 && this.hasRecords) this.#waiters.values().next().value!()
+  }
+
+  /** Lets fetches wait, or serve their other partitions, until the batch at an offset has arrived. */
+  awaitBucket(offset: number, loading: Promise<void>): void {
+    this.#coldOffset = offset
+    void loading.then(() => {
+      if (this.#coldOffset === offset) this.#coldOffset = -1
+      this.offer()
+    })
   }
 
   /** Changes the state, and begins all that follows from the change. Throws if there is no state. */

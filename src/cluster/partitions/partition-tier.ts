@@ -10,16 +10,27 @@
  * - A new leader catches up with the metadata before it serves its history. Otherwise deleted records could
  *   return for a moment. Records on its own disk need no controller.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, withinTime } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { LogSlice } from '../../storage/log/log-reader.ts'
+import { type EpochEnd, LeaderEpochs } from '../../storage/log/leader-epochs.ts'
 import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
+import type { ReadBounds } from '../../storage/remote/chunks.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import { skipOffsets } from './offset-jump.ts'
-import type { TieredReplica, TierRecords } from './tier-records.ts'
+import {
+  emptySlice,
+  type PartitionSlice,
+  type Pending,
+  type RemoteReader,
+  type TieredReplica,
+} from './remote-reader.ts'
+import type { TierRecords } from './tier-records.ts'
+
+/** The time for which a request waits for the epochs in the manifest. */
+const EPOCHS_WAIT_MS = 1_000
 
 export class PartitionTier {
-  readonly #partition: TieredReplica
+  readonly partition: TieredReplica
   readonly #records: TierRecords
   readonly #clock: Clock
   /** The last term in which this replica has caught up as the leader. */
@@ -32,14 +43,14 @@ export class PartitionTier {
   isVerified = false
 
   constructor(partition: TieredReplica, records: TierRecords, clock: Clock) {
-    this.#partition = partition
+    this.partition = partition
     this.#records = records
     this.#clock = clock
     records.onUsed.notify()
   }
 
   get record(): TierRecord {
-    return this.#records.find(this.#partition.topicId, this.#partition.index)
+    return this.#records.find(this.partition.topicId, this.partition.index)
   }
 
   /** The first offset of the partition. Until `catchUp` has resolved, it may be too low. */
@@ -50,7 +61,7 @@ export class PartitionTier {
   /** The first offset that is read from this broker's disk. */
   get localStart(): number {
     const { startOffset, endOffset } = this.record
-    return Math.max(startOffset, this.#partition.log.startOffset, this.#isLogBehind ? endOffset : 0)
+    return Math.max(startOffset, this.partition.log.startOffset, this.#isLogBehind ? endOffset : 0)
   }
 
   /** The first offset that is neither uploaded nor deleted. */
@@ -76,7 +87,7 @@ export class PartitionTier {
    * rejects with REQUEST_TIMED_OUT without a controller.
    */
   catchUp(): Promise<void> | undefined {
-    const { replica, log } = this.#partition
+    const { replica, log } = this.partition
     const isSound = log.startOffset <= this.uploadStart && !this.#isLogBehind
     if (isSound && this.#caughtUpTerm === replica.term) return undefined
     this.#catchingUp ??= this.#catchUp().finally(() => {
@@ -95,7 +106,7 @@ export class PartitionTier {
    * Asks the controller to put `record` in the place of `base`. Afterwards `this.record` tells who has won.
    */
   propose(base: TierRecord, record: TierRecord): Promise<void> {
-    const { topicId, index } = this.#partition
+    const { topicId, index } = this.partition
     return this.#records.propose({ topicId, index, baseVersion: base.version, record })
   }
 
@@ -104,31 +115,85 @@ export class PartitionTier {
     return this.#records.propose()
   }
 
-  /** Reads from an offset below `localStart`. The slice is empty while this broker's record is too old. */
-  async read(offset: number, bytesMax: number, needsOne: boolean): Promise<LogSlice> {
-    if (offset >= this.startOffset && this.#partition.replica.isServing) await this.catchUp()
+  /** Throws for a moment after the first tiered partition has come to a broker that has no store. */
+  get reader(): RemoteReader {
+    if (this.#records.reader) return this.#records.reader
+    throw new KafkaError('OFFSET_NOT_AVAILABLE', 'tiered storage is still loading')
+  }
+
+  /** Reads from an offset below `localStart`, and does not wait for the store. */
+  async read(offset: number, bounds: ReadBounds): Promise<PartitionSlice> {
     if (offset < this.startOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE')
-    const { reader } = this.#records
-    if (!reader || offset >= this.record.endOffset)
-      return { parts: [], refs: [], bytes: 0, nextOffset: offset }
-    return reader.read(this.#partition, offset, bytesMax, needsOne)
+    if (bounds.bytesMax <= 0 && !bounds.needsOne) return emptySlice(offset)
+    return this.reader.read(this, offset, bounds)
+  }
+
+  /** Returns the leader epoch of the record at an offset, or −1 if the manifest has it and is not at hand. */
+  epochAt(offset: number): number {
+    const epochs = this.#isRemote(offset) ? this.#allEpochs() : this.partition.log.epochs
+    return 'retry' in epochs ? -1 : epochs.epochAt(offset)
+  }
+
+  /** Waits a moment for the manifest, if `epochAt` needs it. */
+  async awaitEpochOf(offset: number): Promise<void> {
+    const epochs = this.#isRemote(offset) && this.#allEpochs()
+    if (epochs && 'retry' in epochs) await this.awaitEpochs(epochs).catch(() => {})
+  }
+
+  /** Waits a moment for the manifest. Rejects with an error on which clients ask again. */
+  async awaitEpochs({ retry, error }: Pending): Promise<void> {
+    if (error) throw error
+    const late = () => new KafkaError('OFFSET_NOT_AVAILABLE', 'the object store has not responded yet')
+    await withinTime(this.#clock, EPOCHS_WAIT_MS, retry, late, 'remote-epochs')
+  }
+
+  /**
+   * Returns the greatest epoch that is not above `epoch`, and its end. The log has forgotten the old ones.
+   */
+  endOffsetForEpoch(epoch: number): EpochEnd | Pending {
+    const { log } = this.partition
+    const { record } = this
+    // After a restore or a mount, the log has other epochs for the bucket's offsets.
+    const isForeign = log.settings.tier?.source !== undefined || this.#lacksLastEpoch
+    const isOld = epoch < (log.epochs.entries[0]?.epoch ?? Infinity) || (isForeign && epoch <= record.epoch)
+    const epochs = epoch >= 0 && isOld && this.#isRemote(record.startOffset) ? this.#allEpochs() : log.epochs
+    return 'retry' in epochs ? epochs : epochs.endOffsetFor(epoch, log.committedEnd)
+  }
+
+  #isRemote(offset: number): boolean {
+    return offset < Math.min(this.localStart, this.record.endOffset)
+  }
+
+  /** Returns the epochs of the manifest, followed by the later ones of the log. */
+  #allEpochs(): LeaderEpochs | Pending {
+    const remote = this.reader.epochs(this)
+    if ('retry' in remote) return remote
+    const epochs = LeaderEpochs.of(remote)
+    for (const { epoch, startOffset } of this.partition.log.epochs.entries)
+      if (epoch > epochs.latestEpoch) epochs.assign(epoch, Math.max(startOffset, this.record.endOffset))
+    return epochs
+  }
+
+  get #lacksLastEpoch(): boolean {
+    const { endOffset, epoch } = this.record
+    return this.partition.log.epochs.epochAt(endOffset - 1) !== epoch
   }
 
   /** Whether the log lacks offsets that the record covers. As in Raft, the epoch tells equal records. */
   get #isLogBehind(): boolean {
-    const { log } = this.#partition
-    const { endOffset, epoch } = this.record
+    const { log } = this.partition
+    const { endOffset } = this.record
     if (log.committedEnd < this.uploadStart) return true
     if (log.startOffset >= endOffset) return false
-    return log.settings.tier?.source !== undefined || log.epochs.epochAt(endOffset - 1) !== epoch
+    return log.settings.tier?.source !== undefined || this.#lacksLastEpoch
   }
 
   async #catchUp(): Promise<void> {
-    const { replica } = this.#partition
+    const { replica } = this.partition
     const { term } = replica
     await this.refresh()
     const { record, uploadStart } = this
-    const { log } = this.#partition
+    const { log } = this.partition
     if (log.startOffset > uploadStart) {
       // This needs a version: if the record is stale after all, the offsets are in the bucket.
       await this.propose(record, { ...record, version: record.version + 1, startOffset: log.startOffset })

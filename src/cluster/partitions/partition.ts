@@ -29,20 +29,18 @@ import {
 import { checkBatch } from '../../protocol/record-batch-check.ts'
 import { buildEndTransactionMarker, type TransactionEnd } from '../../protocol/record-control.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { LogSlice } from '../../storage/log/log-reader.ts'
+import type { EpochEnd } from '../../storage/log/leader-epochs.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
-import {
-  findLargestTimestamp,
-  findOffsetAtTimestamp,
-  type TimestampedOffset,
-} from '../../storage/log/timestamp-search.ts'
+import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, type StorageRules } from './batch-validator.ts'
 import { skipLostOffsets } from './offset-jump.ts'
+import { LATEST, lookUpOffset } from './offset-lookup.ts'
 import type { PartitionTier } from './partition-tier.ts'
 import { PostponedBatches } from './postponed-batches.ts'
+import { type PartitionSlice, type Pending, untilLoaded } from './remote-reader.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 import { TransactionVerifier } from './transaction-verifier.ts'
 
@@ -72,21 +70,11 @@ export function requireIsolationLevel(level: number): void {
   throw new KafkaError('INVALID_REQUEST', `unknown isolation level ${level}`)
 }
 
-/** Timestamps with a special meaning in ListOffsets. */
-const LATEST = -1
-const EARLIEST = -2
-const LARGEST_TIMESTAMP = -3
-const EARLIEST_LOCAL = -4
-const LATEST_TIERED = -5
-const EARLIEST_PENDING_UPLOAD = -6
-
 /** The value of `acks` with which a producer waits until its records are committed. */
 const ALL = -1
 
 /** In a DeleteRecords request, this offset means the high watermark. */
 const HIGH_WATERMARK = -1
-
-const NO_OFFSET: TimestampedOffset = { offset: -1, timestamp: -1, leaderEpoch: -1 }
 
 const READY = Promise.resolve()
 
@@ -466,20 +454,37 @@ export class Partition {
   /**
    * Returns whole batches, beginning with the batch that contains `offset`. Leaves out batches that the
    * isolation level hides. With `needsOne`, the first batch is returned even if it is larger than `bytesMax`.
+   *
+   * If compaction has left nothing in the bucket, the slice is empty, and its `nextOffset` is the local
+   * start.
    */
-  read(offset: number, bytesMax: number, isolation: number, needsOne: boolean): LogSlice | Promise<LogSlice> {
+  read(offset: number, bytesMax: number, isolation: number, needsOne: boolean): Promise<PartitionSlice> {
+    return untilLoaded(() => this.tryRead(offset, bytesMax, isolation, needsOne))
+  }
+
+  /** Reads like `read`, but never waits for the bucket. Returns a promise only if a file must be read. */
+  tryRead(
+    offset: number,
+    bytesMax: number,
+    isolation: number,
+    needsOne: boolean,
+  ): PartitionSlice | Promise<PartitionSlice> {
     const { log, tier } = this
-    if (tier && offset < tier.localStart) return tier.read(offset, bytesMax, needsOne)
+    const limit = this.#readLimit(isolation)
+    if (tier && offset < tier.localStart) {
+      const listsAborted = isolation === IsolationLevel.READ_COMMITTED
+      return tier.read(offset, { bytesMax, limit, needsOne, listsAborted })
+    }
     // After a change of the leader, the high watermark may be lower than the offset that a consumer has
     // reached. Such a consumer gets an empty answer. An error would make it begin again at the first or the
     // last record.
     if (offset < log.startOffset || offset > log.endOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE')
-    const slice = log.read(offset, bytesMax, this.#readLimit(isolation), needsOne)
+    const slice = log.read(offset, bytesMax, limit, needsOne)
     if (!isPromise(slice)) return slice
     return slice.catch(error => {
       // During the read, the partition may have moved, or the records may have left for the bucket.
       if (this.log === log && !(this.tier && offset < log.startOffset)) throw error
-      return this.read(offset, bytesMax, isolation, needsOne)
+      return this.tryRead(offset, bytesMax, isolation, needsOne)
     })
   }
 
@@ -541,28 +546,13 @@ export class Partition {
    */
   async offsetAt(timestamp: number, isolation: number): Promise<TimestampedOffset> {
     if (this.tier && timestamp !== LATEST) await this.tier.catchUp()
-    const { log, tier } = this
-    const limit = this.#readLimit(isolation)
-    switch (timestamp) {
-      case LATEST:
-        return { offset: limit, timestamp: -1, leaderEpoch: this.leaderEpoch }
-      case EARLIEST:
-        return this.#withEpoch(this.logStartOffset)
-      case EARLIEST_LOCAL:
-        return this.#withEpoch(tier?.localStart ?? log.startOffset)
-      case LARGEST_TIMESTAMP:
-        return (await findLargestTimestamp(log, limit)) ?? NO_OFFSET
-      case LATEST_TIERED:
-        return tier?.lastUploaded ?? NO_OFFSET
-      case EARLIEST_PENDING_UPLOAD:
-        return tier ? this.#withEpoch(tier.uploadStart) : NO_OFFSET
-    }
-    if (timestamp < 0) throw new KafkaError('INVALID_REQUEST', `${timestamp} is not a timestamp`)
-    return (await findOffsetAtTimestamp(log, timestamp, limit)) ?? NO_OFFSET
+    const read = (offset: number, bytesMax: number) => this.read(offset, bytesMax, isolation, true)
+    return lookUpOffset(this, timestamp, this.#readLimit(isolation), read)
   }
 
   /** Returns the greatest epoch that is not above `epoch`, and its end offset (OffsetForLeaderEpoch). */
-  endOffsetForEpoch(epoch: number): { epoch: number; endOffset: number } {
+  endOffsetForEpoch(epoch: number): EpochEnd | Pending {
+    if (this.tier) return this.tier.endOffsetForEpoch(epoch)
     return this.log.epochs.endOffsetFor(epoch, this.log.committedEnd)
   }
 
@@ -587,16 +577,6 @@ export class Partition {
     this.log.onAdvance = () => {
       for (const notify of this.#watchers) notify()
     }
-  }
-
-  /**
-   * Adds the leader epoch of the record at an offset. For the end of the log, this is the epoch that the
-   * next record will get.
-   */
-  #withEpoch(offset: number): TimestampedOffset {
-    const epoch = this.log.epochs.epochAt(offset)
-    const leaderEpoch = epoch < 0 && offset === this.log.endOffset ? this.leaderEpoch : epoch
-    return { offset, timestamp: -1, leaderEpoch }
   }
 
   #readLimit(isolation: number): number {

@@ -9,8 +9,6 @@ import { type Clock, withinTime } from '../../base/clock.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { LogSlice } from '../../storage/log/log-reader.ts'
-import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { acceptProposals, type TierProposal } from '../controller/tier-changes.ts'
 import { ProposeTiers } from '../links/peer-messages.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
@@ -18,21 +16,7 @@ import type { Peers } from '../links/peers.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Purge, TierRecord } from '../metadata/tier-table.ts'
-import type { Replica } from '../replica/replica.ts'
-
-/** The members of `Partition` that its tier uses. */
-export interface TieredReplica {
-  readonly topic: string
-  readonly topicId: string
-  readonly index: number
-  readonly replica: Replica
-  readonly log: PartitionLog
-}
-
-/** Reads the part of a partition that is in the bucket. */
-export interface RemoteReader {
-  read(partition: TieredReplica, offset: number, bytesMax: number, needsOne: boolean): Promise<LogSlice>
-}
+import type { RemoteReader } from './remote-reader.ts'
 
 export interface TierRecordsOptions {
   metadata: Metadata

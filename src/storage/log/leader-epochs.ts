@@ -30,6 +30,13 @@ const EPOCH_MAX = 0x7fff_ffff
 export class LeaderEpochs {
   #starts: EpochStart[] = []
 
+  /** `starts` must strictly increase. */
+  static of(starts: readonly EpochStart[]): LeaderEpochs {
+    const epochs = new LeaderEpochs()
+    epochs.#starts = [...starts]
+    return epochs
+  }
+
   static parse(bytes: Buffer, file: string): LeaderEpochs {
     const epochs = new LeaderEpochs()
     epochs.#starts = parseCheckpoint(bytes, file, fields => {

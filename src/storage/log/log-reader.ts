@@ -113,7 +113,7 @@ function readTail(
  * first batch that would exceed `bytesMax` or `limit`, or that is incomplete. Returns the position in the
  * buffer where it stopped.
  */
-function addBatches(
+export function addBatches(
   slice: LogSlice,
   buffer: Buffer,
   offset: number,

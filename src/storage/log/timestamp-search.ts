@@ -17,6 +17,9 @@ export interface TimestampedOffset {
   leaderEpoch: number
 }
 
+/** The batches that a search reads: those of a log, or those of both tiers of a partition. */
+export type RecordSource = Pick<PartitionLog, 'startOffset' | 'inflateLimits' | 'read'>
+
 const CHUNK_BYTES = 1 << 20
 
 /**
@@ -27,8 +30,9 @@ export function findOffsetAtTimestamp(
   log: PartitionLog,
   timestamp: number,
   limit: number,
+  records: RecordSource = log,
 ): Promise<TimestampedOffset | undefined> {
-  return onWholeLog(log, () => findAt(log, timestamp, limit))
+  return onWholeLog(log, () => findAt(log, timestamp, limit, records))
 }
 
 /**
@@ -38,8 +42,9 @@ export function findOffsetAtTimestamp(
 export function findLargestTimestamp(
   log: PartitionLog,
   limit: number,
+  records: RecordSource = log,
 ): Promise<TimestampedOffset | undefined> {
-  return onWholeLog(log, () => findLargest(log, limit))
+  return onWholeLog(log, () => findLargest(log, limit, records))
 }
 
 /** Runs a search, and repeats it if compaction or retention removes a segment in the meantime. */
@@ -59,13 +64,14 @@ async function findAt(
   log: PartitionLog,
   timestamp: number,
   limit: number,
+  records: RecordSource,
 ): Promise<TimestampedOffset | undefined> {
   for (const segment of [...log.segments]) {
     if (segment.baseOffset >= limit) continue
     const largest = await segment.largestTimestamp()
     if (largest.timestamp < timestamp) continue
     const from = Math.max(await segment.offsetBeforeTimestamp(timestamp), log.startOffset)
-    const found = await searchFrom(log, from, limit, time => time >= timestamp)
+    const found = await searchFrom(records, from, limit, time => time >= timestamp)
     if (found) return found
   }
   return undefined
@@ -76,7 +82,11 @@ async function findAt(
  * start, removed by compaction, or not readable yet. In these cases, the largest timestamp of the other
  * records is not known, so the whole segment is read.
  */
-async function findLargest(log: PartitionLog, limit: number): Promise<TimestampedOffset | undefined> {
+async function findLargest(
+  log: PartitionLog,
+  limit: number,
+  records: RecordSource,
+): Promise<TimestampedOffset | undefined> {
   const candidates: { segment: Segment; timestamp: number }[] = []
   for (const segment of [...log.segments]) {
     const { timestamp } = await segment.largestTimestamp()
@@ -89,15 +99,15 @@ async function findLargest(log: PartitionLog, limit: number): Promise<Timestampe
     const end = Math.min(segment.endOffset ?? limit, limit)
     const from = await segment.offsetBeforeTimestamp(timestamp)
     const found =
-      (await searchFrom(log, from, end, time => time >= timestamp)) ??
-      (await scanLargest(log, segment.baseOffset, end))
+      (await searchFrom(records, from, end, time => time >= timestamp)) ??
+      (await scanLargest(records, segment.baseOffset, end))
     if (found && (!best || isAhead(found, best))) best = found
   }
   return best
 }
 
 /** Whether `a` has a later timestamp than `b`, or the same timestamp and a lower offset. */
-function isAhead(a: TimestampedOffset, b: TimestampedOffset): boolean {
+export function isAhead(a: TimestampedOffset, b: TimestampedOffset): boolean {
   return a.timestamp > b.timestamp || (a.timestamp === b.timestamp && a.offset < b.offset)
 }
 
@@ -105,8 +115,8 @@ function isAhead(a: TimestampedOffset, b: TimestampedOffset): boolean {
  * Returns the first matching record. Searches the whole batch that contains `from`, including the records
  * before `from`. This is necessary because an entry of the time index has only the last offset of its batch.
  */
-async function searchFrom(
-  log: PartitionLog,
+export async function searchFrom(
+  log: RecordSource,
   from: number,
   limit: number,
   matches: (timestamp: number) => boolean,
@@ -117,8 +127,9 @@ async function searchFrom(
   return undefined
 }
 
-async function scanLargest(
-  log: PartitionLog,
+/** Reads all records in a range, and returns the first one with the largest timestamp. */
+export async function scanLargest(
+  log: RecordSource,
   from: number,
   limit: number,
 ): Promise<TimestampedOffset | undefined> {
@@ -134,7 +145,7 @@ async function scanLargest(
  * Yields the log's bytes piece by piece. The caller must not use a piece after it has requested the next one,
  * because the memory is then released.
  */
-async function* partsOf(log: PartitionLog, from: number, limit: number): AsyncGenerator<readonly Buffer[]> {
+async function* partsOf(log: RecordSource, from: number, limit: number): AsyncGenerator<readonly Buffer[]> {
   for (let offset = from; offset < limit; ) {
     const slice = await log.read(offset, CHUNK_BYTES, limit, true)
     try {
@@ -149,7 +160,7 @@ async function* partsOf(log: PartitionLog, from: number, limit: number): AsyncGe
 
 function* matchesIn(
   parts: readonly Buffer[],
-  log: PartitionLog,
+  log: RecordSource,
   limit: number,
   matches: (timestamp: number) => boolean,
 ): Generator<TimestampedOffset> {

@@ -44,8 +44,14 @@ export class ArchiveCache {
     return loading.finally(() => this.#loading.delete(url))
   }
 
+  peek(url: string): object | undefined {
+    return this.#parsed.get(url)
+  }
+
   set<T extends object>(url: string, parsed: T, storedBytes: number): T {
-    this.#parsed.set(url, parsed, { size: ENTRY_BYTES + storedBytes * MEMORY_FACTOR })
+    // Readers find an object only here, so even the largest one must fit.
+    const size = Math.min(ENTRY_BYTES + storedBytes * MEMORY_FACTOR, this.#parsed.maxSize >> 2)
+    this.#parsed.set(url, parsed, { size })
     return parsed
   }
 
@@ -69,6 +75,11 @@ export class Archive {
 
   urlOf(name: string): string {
     return `${this.store.url}/${this.prefix}${name}`
+  }
+
+  /** Returns a manifest, a page or an index if it is in memory. */
+  peek<T extends object>(name: string): T | undefined {
+    return this.cache.peek(this.urlOf(name)) as T | undefined
   }
 
   manifest(id: string): Promise<Manifest> {

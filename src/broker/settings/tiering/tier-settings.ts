@@ -22,6 +22,10 @@ export const tierSettings = {
     dynamic: true,
     doc: 'A segment is uploaded when its newest record has this age, or when log.remote.copy.lag.bytes follow it. 0 means no wait, and −1 means log.local.retention.ms.',
   }),
+  'loggerhead.remote.cache.bytes': long(1 << 30, {
+    min: 0,
+    doc: 'Size of the folder remote-cache in the first log directory, which keeps records that were read from the bucket. 0 means no folder.',
+  }),
   'loggerhead.remote.delete.delay.ms': long(3_600_000, {
     min: 1,
     doc: 'Time for which an object stays in the bucket after its records have expired or were replaced, for those who still read it.',
@@ -39,6 +43,21 @@ export const tierSettings = {
     min: 1,
     dynamic: true,
     doc: 'Bytes a second of new records that this broker uploads, for all its partitions together.',
+  }),
+  'remote.fetch.max.wait.ms': int(500, {
+    min: 1,
+    dynamic: true,
+    doc: 'Time for which a fetch without records waits for the bucket. The read from the bucket goes on afterwards.',
+  }),
+  'remote.list.offsets.request.timeout.ms': long(30_000, {
+    min: 1,
+    dynamic: true,
+    doc: 'Time for which ListOffsets searches a tiered partition, unless the request has its own limit.',
+  }),
+  'remote.log.manager.fetch.max.bytes.per.second': long(LONG_MAX, {
+    min: 1,
+    dynamic: true,
+    doc: 'Rate at which this broker reads records from the bucket for consumers.',
   }),
   'remote.log.manager.task.interval.ms': long(5_000, {
     min: 1,

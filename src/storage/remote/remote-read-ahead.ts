@@ -1,0 +1,86 @@
+/**
+ * Loads the chunks that sequential readers will need next. A reader is sequential if it goes on inside or at
+ * the end of what it got last. Its window then doubles with each read. A single read loads nothing in
+ * advance.
+ *
+ * Invariants:
+ * - Read-ahead never waits in line. It takes only the requests and the memory that are free.
+ * - It asks for each chunk once, and ignores errors. The reader meets them when it gets there.
+ */
+import { LRUCache } from 'lru-cache'
+import { type History, placesFrom } from './chunks.ts'
+import type { PieceCache } from './piece-cache.ts'
+
+interface Stream {
+  history: History
+  /** The offsets of the last read. */
+  from: number
+  to: number
+  windowBytes: number
+  /** The offset up to which the chunks were asked for. */
+  askedTo: number
+}
+
+const WINDOW_BYTES_MIN = 4 << 20
+const WINDOW_BYTES_MAX = 32 << 20
+/** A smaller piece takes this much of the window, so a window has at most 128 pieces. */
+const PIECE_BYTES_MIN = 256 << 10
+const REQUESTS_MAX = 16
+const PARTITIONS_MAX = 10_000
+const STREAMS_PER_PARTITION = 8
+
+export class RemoteReadAhead {
+  readonly #cache: PieceCache
+  /** The latest readers of each partition, newest first. */
+  readonly #streams = new LRUCache<string, Stream[]>({ maxSize: PARTITIONS_MAX, sizeCalculation: () => 1 })
+  readonly #requests = new Set<string>()
+
+  constructor(cache: PieceCache) {
+    this.#cache = cache
+  }
+
+  /** Notes that a reader has got the offsets from `from` to before `to`. */
+  note(history: History, from: number, to: number): void {
+    const key = history.archive.urlOf('')
+    const streams = this.#streams.get(key) ?? []
+    const known = streams.find(one => one.from <= from && from <= one.to)
+    const stream = known ?? { history, from, to, windowBytes: 0, askedTo: to }
+    if (from > stream.from)
+      stream.windowBytes = Math.min(Math.max(2 * stream.windowBytes, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX)
+    Object.assign(stream, { history, from, to })
+    this.#streams.set(key, [stream, ...streams.filter(one => one !== stream)].slice(0, STREAMS_PER_PARTITION))
+    this.#fill(stream)
+  }
+
+  #fill(stream: Stream): void {
+    const { history } = stream
+    let leftBytes = stream.windowBytes
+    let isInOrder = true
+    for (const step of placesFrom(history, stream.to, this.#cache)) {
+      if (leftBytes <= 0 || this.#requests.size >= REQUESTS_MAX) return
+      leftBytes -= Math.max(step.bytes, PIECE_BYTES_MIN)
+      if ('load' in step) {
+        // The indexes of later pieces load side by side. Their chunks wait, so that the nearest get the
+        // memory.
+        isInOrder = false
+        const url = history.archive.urlOf(step.name)
+        if (!this.#requests.has(url)) void this.#follow(stream, url, step.load())
+      } else if (isInOrder && step.endOffset > stream.askedTo) {
+        const loading = this.#cache.prefetch(step.chunk)
+        if (!loading) return
+        stream.askedTo = step.endOffset
+        if (loading !== true) void this.#follow(stream, `${step.chunk.name} ${step.chunk.position}`, loading)
+      }
+    }
+  }
+
+  async #follow(stream: Stream, key: string, request: Promise<unknown>): Promise<void> {
+    this.#requests.add(key)
+    const hasSucceeded = await request.then(
+      () => true,
+      () => false,
+    )
+    this.#requests.delete(key)
+    if (hasSucceeded) this.#fill(stream)
+  }
+}
