@@ -24,13 +24,22 @@ export const STORE_URL_FORMS = 's3://BUCKET/PREFIX or file:///FOLDER, without cr
 
 /** Returns the place that a URL names, or undefined if it is not one of `STORE_URL_FORMS`. */
 export function parseStoreUrl(url: string): StoreLocation | undefined {
-  const [, bucket, path] = /^(?:s3:\/\/(\w[\w.-]*)|file:\/\/)(\/[^?#\\]*)?$/.exec(url) ?? []
-  const parts = (path ?? '').split('/').filter(part => part !== '')
+  const [, bucket, path = ''] = /^(?:s3:\/\/(\w[\w.-]*)|file:\/\/)(\/[^?#\\]*)?$/.exec(url) ?? []
+  const parts = (bucket ? path : decoded(path)).split('/').filter(part => part !== '')
   if (parts.some(part => part === '.' || part === '..')) return undefined
   if (bucket) return { bucket, prefix: parts.join('/') }
   if (parts.length === 0) return undefined
   // On Windows, the URL is file:///C:/archive.
   return { folder: (/^[a-z]:$/i.test(parts[0]!) ? '' : '/') + parts.join('/') }
+}
+
+/** Decodes the path of a file URL. A percent sign that begins no escape stands for itself. */
+function decoded(path: string): string {
+  try {
+    return decodeURIComponent(path)
+  } catch {
+    return path
+  }
 }
 
 export function urlOf({ bucket, prefix }: BucketOptions): string {

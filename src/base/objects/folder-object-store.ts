@@ -28,6 +28,12 @@ export interface FolderOptions {
   isUnused(): boolean
 }
 
+interface Listing {
+  readonly prefix: string
+  readonly after: string
+  readonly call: StoreCall
+}
+
 export class FolderObjectStore implements ObjectStore {
   readonly url: string
   readonly #world: Pick<World, 'clock' | 'disk' | 'random'>
@@ -87,7 +93,8 @@ export class FolderObjectStore implements ObjectStore {
       const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1)
       if (folder) this.#pathOf(folder.slice(0, -1))
       const found: ListedObject[] = []
-      for await (const object of this.#walk(folder, prefix, after, call)) {
+      const entries = (await this.#entriesOf(folder.slice(0, -1))) ?? []
+      for await (const object of this.#walk(folder, entries, { prefix, after, call })) {
         if (found.push(object) >= limit) return found
       }
       await this.#requireMounted()
@@ -148,7 +155,7 @@ export class FolderObjectStore implements ObjectStore {
 
   /** Returns false if the store is new. Throws if its root is empty although it should not be. */
   async #requireMounted(): Promise<boolean> {
-    const names = (await unlessAbsent(this.#world.disk.list(this.#root))) ?? []
+    const names = (await this.#entriesOf('')) ?? []
     const isMounted = !names.every(isClutter)
     this.#wasMounted ||= isMounted
     if (isMounted || (!this.#wasMounted && this.#options.isUnused())) return isMounted
@@ -202,23 +209,28 @@ export class FolderObjectStore implements ObjectStore {
     }
   }
 
+  /** Returns the names in a folder, or undefined if there is no such folder. */
+  #entriesOf(name: string): Promise<string[] | undefined> {
+    return unlessAbsent(this.#world.disk.list(name ? `${this.#root}/${name}` : this.#root))
+  }
+
   /** Yields the objects of a listing that lie below `folder`. It reads only the folders that it reaches. */
-  async *#walk(folder: string, prefix: string, after: string, call: StoreCall): AsyncGenerator<ListedObject> {
+  async *#walk(folder: string, entries: string[], listing: Listing): AsyncGenerator<ListedObject> {
     const { disk } = this.#world
-    const isFolder = async (name: string) =>
-      (await unlessAbsent(disk.list(`${this.#root}/${name}`))) !== undefined
-    const names = ((await unlessAbsent(disk.list(`${this.#root}/${folder}`.slice(0, -1)))) ?? [])
+    const { prefix, after, call } = listing
+    const names = entries
       .filter(name => folder !== '' || (name !== UPLOADS && !isClutter(name)))
       .map(name => folder + name)
       .filter(name => name.startsWith(prefix) && (`${name}/` > after || after.startsWith(`${name}/`)))
     // S3 sorts whole names, so `a-1/x` precedes `a/x`. That matters only if a name begins the next one.
     for (const [index, name] of names.entries())
-      if (names[index + 1]?.startsWith(name) && (await isFolder(name))) names[index] = `${name}/`
+      if (names[index + 1]?.startsWith(name) && (await this.#entriesOf(name))) names[index] = `${name}/`
     for (const key of names.sort()) {
       const name = key.replace(/\/$/, '')
       call.signal.throwIfAborted()
       call.progress()
-      if (await isFolder(name)) yield* this.#walk(`${name}/`, prefix, after, call)
+      const inner = await this.#entriesOf(name)
+      if (inner) yield* this.#walk(`${name}/`, inner, listing)
       else if (name > after && !isClutter(name.slice(folder.length))) {
         const file = await unlessAbsent(disk.open(`${this.#root}/${name}`, { mode: 'read' }))
         if (file) yield { name, bytes: await file.size().finally(() => file.close()) }

@@ -1,7 +1,10 @@
+import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
+import { temporaryFolder } from '../../../test/support/live-broker.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { MemoryObjectStore } from '../../../test/support/memory-object-store.ts'
+import { createBroker } from '../../index.ts'
 import { StoreCheck } from './store-check.ts'
 
 function start(fault: MemoryObjectStore['fault'], isReadOnly = false) {
@@ -36,4 +39,13 @@ test('says nothing and sets no timer if it is closed during a probe', async () =
   store.close()
   await clock.settle()
   expect([lines, clock.timers]).toEqual([[], 0])
+})
+
+test('a broker does not start with its store inside its data folder', async () => {
+  const dataDir = await temporaryFolder()
+  const config = {
+    'remote.log.storage.system.enable': true,
+    'loggerhead.remote.url': `${pathToFileURL(dataDir)}/history`,
+  }
+  await expect(createBroker({ dataDir, config })).rejects.toThrow('inside the log directory')
 })

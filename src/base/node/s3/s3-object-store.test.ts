@@ -190,7 +190,7 @@ test('trusts a private authority only if it is named', async () => {
   expect(String(await trusting.store.get('x'))).toBe('x')
 })
 
-test('reads a key from its file, as soon as that exists', async () => {
+test('reads a key from its file, as soon as that exists, and again when the key is old', async () => {
   const file = `${await temporaryFolder()}/id`
   const credentials = { accessKeyId: { file }, secretAccessKey: 'secret' }
   const { store, requests } = await scripted([send(200, 'x')], { credentials })
@@ -201,6 +201,9 @@ test('reads a key from its file, as soon as that exists', async () => {
   writeFileSync(file, 'from-file\n')
   await store.get('x')
   expect(requests[0]!.headers.authorization).toContain('Credential=from-file/')
+  writeFileSync(file, 'rotated') // the clock of the test is years ago, so the first key has expired
+  await store.get('x')
+  expect(requests[1]!.headers.authorization).toContain('Credential=rotated/')
 })
 
 test("takes the keys of AWS's variables, reuses its connection, and lets the process end", async () => {

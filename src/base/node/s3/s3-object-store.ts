@@ -17,6 +17,7 @@ import {
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3'
+import { freeNow } from '../../buffer-pool.ts'
 import { type Clock, TurnBudget } from '../../clock.ts'
 import { type BucketOptions, type Secret, urlOf } from '../../objects/bucket.ts'
 import {
@@ -38,7 +39,7 @@ const THROTTLED_BACK_OFF_MS = 500
 const SOCKETS_MAX = 64
 const SLICE_BYTES = 256 << 10
 /** The SDK parses a listing in one turn of the event loop. */
-const PAGE_OBJECTS = 250
+const PAGE_OBJECTS = 100
 /** The SDK asks for keys again five minutes before they expire. */
 const KEYS_EXPIRE_MS = 6 * 60_000
 
@@ -217,8 +218,9 @@ async function* partOf(body: AsyncIterable<Buffer>, skip: number, length: number
   let position = -skip
   for await (const chunk of body) {
     progress()
-    yield chunk.subarray(Math.max(0, -position), Math.max(0, length - position))
+    const part = chunk.subarray(Math.max(0, -position), Math.max(0, length - position))
     position += chunk.length
+    yield part
     if (position > length) return
   }
 }
@@ -226,7 +228,11 @@ async function* partOf(body: AsyncIterable<Buffer>, skip: number, length: number
 async function readExactly(chunks: AsyncIterable<Buffer>, length: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafeSlow(length)
   let filled = 0
-  for await (const chunk of chunks) filled += chunk.copy(bytes, filled)
+  for await (const chunk of chunks) {
+    filled += chunk.copy(bytes, filled)
+    // Node allocates each chunk. Left to the garbage collector, they cause a full collection every few MB.
+    if (chunk.length === chunk.buffer.byteLength) freeNow(chunk)
+  }
   if (filled < length) throw new Error(`the response ended after ${filled} of ${length} bytes`)
   return bytes
 }

@@ -57,7 +57,7 @@ test('finds a store inside a log directory', () => {
     findStoreInLogs(load('log.dirs=data/', `loggerhead.remote.url=${url}`), path =>
       path.replace(/^(?!\/)/, '/srv/'),
     )
-  expect(find('file:///srv/data/old')).toContain('inside the log directory data/')
+  expect(find('file:///srv/d%61ta/old')).toContain('inside the log directory data/')
   expect(find('file:///srv/data-old')).toBeUndefined()
 })
 
