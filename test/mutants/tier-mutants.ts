@@ -13,4 +13,16 @@ export const tierMutants: readonly Mutant[] = [
     file: 'src/base/objects/folder-object-store.ts',
     text: ' && this.#options.isUnused()',
   },
+  {
+    breaks: 'a tombstone leaves the bucket while a disk still has an older value of its key',
+    file: 'src/storage/remote/remote-cleaner.ts',
+    text: 'spans.find(isLocal)?.startOffset ?? endOffset',
+    instead: 'endOffset',
+  },
+  {
+    breaks: 'a tombstone leaves the bucket although the pieces before it were not cleaned',
+    file: 'src/storage/remote/remote-cleaner.ts',
+    text: 'draft.piecesFrom(progress.offset)',
+    instead: 'draft.piecesFrom(Math.max(progress.offset, this.#options.dirtyFrom))',
+  },
 ]

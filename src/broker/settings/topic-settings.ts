@@ -186,11 +186,15 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
   const read = topicReader(settings, overrides)
   const isCompacted = read('cleanup.policy').includes('compact')
   const maxCompactionLagMs = read('max.compaction.lag.ms')
+  const tier = read('remote.storage.enable') ? tierSettingsOf(read) : undefined
   return {
     segmentBytes: read('segment.bytes'),
     // Compaction never touches the active segment. So the segment must be closed early enough for its records
-    // to be compacted within `max.compaction.lag.ms`.
-    segmentMs: isCompacted ? Math.min(read('segment.ms'), maxCompactionLagMs) : read('segment.ms'),
+    // to be compacted within `max.compaction.lag.ms`. A tiered one needs half of that time to leave the disk.
+    segmentMs: Math.min(
+      read('segment.ms'),
+      isCompacted ? Math.ceil(maxCompactionLagMs / (tier ? 2 : 1)) : Infinity,
+    ),
     segmentJitterMs: read('segment.jitter.ms'),
     indexBytesMax: read('segment.index.bytes'),
     indexIntervalBytes: read('index.interval.bytes'),
@@ -205,14 +209,19 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
     minCleanableDirtyRatio: read('min.cleanable.dirty.ratio'),
     deleteRetentionMs: read('delete.retention.ms'),
     fileDeleteDelayMs: read('file.delete.delay.ms'),
-    tier: read('remote.storage.enable') ? tierSettingsOf(read) : undefined,
+    tier,
   }
 }
 
 function tierSettingsOf(read: TopicReader): TierSettings {
   const limitOf = (unit: 'ms' | 'bytes') => {
     const local = read(`local.retention.${unit}`)
-    return local === -2 ? read(`retention.${unit}`) : local
+    const limit = local === -2 ? read(`retention.${unit}`) : local
+    if (!read('cleanup.policy').includes('compact')) return limit
+    // Records are compacted only when they have left the disk, and the total retention is often unlimited.
+    const ofSegment = local === -2 ? read(`segment.${unit}`) : Infinity
+    const ofLag = unit === 'ms' ? Math.floor(read('max.compaction.lag.ms') / 2) : Infinity
+    return Math.min(limit < 0 ? Infinity : limit, ofSegment, ofLag)
   }
   const local = { retentionMs: limitOf('ms'), retentionBytes: limitOf('bytes') }
   return { local, isCopyDisabled: read('remote.log.copy.disable'), copyLag: copyLagOf(read, local) }

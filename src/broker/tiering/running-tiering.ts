@@ -32,6 +32,8 @@ export class RunningTiering {
       uploadIntervalMs: config.value('loggerhead.remote.upload.interval.ms'),
       pieceBytes: config.value('loggerhead.remote.piece.bytes'),
       deleteDelayMs: config.value('loggerhead.remote.delete.delay.ms'),
+      isCleanerEnabled: config.value('log.cleaner.enable'),
+      keyBytesMax: () => context.settings.value('log.cleaner.dedupe.buffer.size'),
     }
     const store = openStore(config, world, undefined, () => !cluster.metadata.tiers.hasManifests)
     const random = world.random.fork('tiering')

@@ -18,6 +18,9 @@ export interface TieringSettings {
   readonly pieceBytes: number
   /** Time for which a dropped object stays for its readers. */
   readonly deleteDelayMs: number
+  readonly isCleanerEnabled: boolean
+  /** Returns the memory that the keys of a cleaning may take. */
+  readonly keyBytesMax: () => number
 }
 
 /** The members of `Cluster` that tiering uses. */

@@ -15,6 +15,7 @@
  * - An idle partition causes no request but its daily sweep, and keeps no manifest in memory.
  */
 import { isMissing } from '../../base/objects/object-store.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
 import { Draft, type Origin } from '../../storage/remote/draft.ts'
 import { isPage, joinSpans, type Manifest, type Span, spansOf } from '../../storage/remote/manifest.ts'
@@ -44,11 +45,15 @@ interface Summary {
   readonly nextDroppedAtMs: number
 }
 
+/** Step 1 of a round: puts pieces, and changes the draft. */
+export type Edit = (draft: Draft) => Promise<void>
+
 export class TierRound {
   readonly #context: TierContext
   readonly #partition: Partition
   readonly #tier: PartitionTier
   readonly #archive: Archive
+  readonly #oneAtATime = new Semaphore(1)
   #summary: Summary | undefined
   /** Since when decided records wait for their upload, on the monotonic clock. */
   #waitingSince: number | undefined
@@ -86,8 +91,12 @@ export class TierRound {
     return hasStartMoved || this.#isDeletable(summary.nextDroppedAtMs)
   }
 
-  /** Runs one round. If it rejects, the next one repeats what is left. */
-  async run(): Promise<void> {
+  /** Runs one round, which uploads unless it has another edit. If it rejects, the next one does the rest. */
+  run(edit: Edit = draft => this.#upload(draft)): Promise<void> {
+    return this.#oneAtATime.run(() => this.#run(edit))
+  }
+
+  async #run(edit: Edit): Promise<void> {
     await this.#tier.catchUp()
     const { record } = this.#tier
     const base = await this.#openBase(record)
@@ -100,7 +109,7 @@ export class TierRound {
     const sweepAt = this.#sweepAt
     this.#sweepAt = Math.min(sweepAt, this.#soon()) // a failure may leave orphans
     await draft.dropBelow(this.#tier.startOffset)
-    await this.#upload(draft)
+    await edit(draft)
     const manifest = draft.isChanged || this.#needsVersion ? await this.#commit(draft, record) : base
     this.#sweepAt = sweepAt
     await this.#cleanUp(manifest)

@@ -16,8 +16,9 @@ import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
 import { Purges } from './purges.ts'
+import { Rewriter } from './rewriter.ts'
 import type { TierContext } from './tier-context.ts'
-import { SupersededError, TierRound } from './tier-round.ts'
+import { type Edit, SupersededError, TierRound } from './tier-round.ts'
 
 const CONCURRENT_ROUNDS = 4
 const BACK_OFF_MS_MAX = 60_000
@@ -38,6 +39,8 @@ interface Led {
   readonly round: TierRound
   readonly looking: Task
   readonly running: Task
+  readonly rewriter: Rewriter
+  readonly rewriting: Task
 }
 
 export class Tiers {
@@ -48,6 +51,7 @@ export class Tiers {
   readonly #context: TierContext
   readonly #cache = new ArchiveCache()
   readonly #slots = new Semaphore(CONCURRENT_ROUNDS)
+  readonly #cleaning = new Semaphore(1)
   readonly #led = new Map<Partition, Led>()
   readonly #purges: Purges
   readonly #purging = new Task()
@@ -62,9 +66,9 @@ export class Tiers {
 
   /** The present problems, each with what it concerns: a partition, or the purges. */
   get problems(): { subject: string; problem: string }[] {
-    const tasks = [...this.#led].map(([{ log }, { looking, running }]) => ({
+    const tasks = [...this.#led].map(([{ log }, { looking, running, rewriting }]) => ({
       subject: log.folder,
-      problem: running.problem ?? looking.problem,
+      problem: running.problem ?? looking.problem ?? rewriting.problem,
     }))
     return [...tasks, { subject: 'purges', problem: this.#purging.problem }].flatMap(
       ({ subject, problem }) => (problem === undefined ? [] : { subject, problem }),
@@ -110,27 +114,49 @@ export class Tiers {
     const { tier, replica, log } = partition
     if (!tier || !replica.isServing || !log.isUsable || log.settings.tier?.source !== undefined)
       return undefined
-    if (!this.#led.has(partition)) {
-      const round = new TierRound(this.#context, partition, this.archiveOf(partition))
-      this.#led.set(partition, { term: replica.term, tier, round, looking: new Task(), running: new Task() })
-    }
+    if (!this.#led.has(partition)) this.#led.set(partition, this.#lead(partition, tier))
     return this.#led.get(partition)
+  }
+
+  #lead(partition: Partition, tier: PartitionTier): Led {
+    const [context, archive] = [this.#context, this.archiveOf(partition)]
+    const runRound = (edit: Edit) => this.#runRound(partition, led, edit)
+    const led: Led = {
+      term: partition.replica.term,
+      tier,
+      round: new TierRound(context, partition, archive),
+      rewriter: new Rewriter({ context, partition, archive, cleaning: this.#cleaning, runRound }),
+      looking: new Task(),
+      running: new Task(),
+      rewriting: new Task(),
+    }
+    return led
   }
 
   async #look(partition: Partition, led: Led): Promise<void> {
     // A round that has failed may have left work that a look cannot see, such as a missing mark.
     const isDue = (await led.round.look()) || led.running.failures > 0
-    if (!isDue || this.whyReadOnly()) return
+    if (this.whyReadOnly()) return
+    if (led.running.failures === 0 && led.rewriter.isDue)
+      void this.#attempt(led.rewriting, partition.log.folder, () => led.rewriter.run())
+    if (!isDue) return
     void this.#attempt(led.running, partition.log.folder, async () => {
       for (let hasMore = true; hasMore && !this.#isClosed && isCurrent(partition, led); ) {
         const { endOffset } = led.tier.record
-        await this.#slots.run(async () => !this.#isClosed && isCurrent(partition, led) && led.round.run())
-        this.counters.rounds++
+        await this.#runRound(partition, led)
         led.running.problem = undefined
         hasMore =
           led.tier.record.endOffset > endOffset && led.round.lag.bytes >= this.#context.settings.pieceBytes
       }
     })
+  }
+
+  async #runRound(partition: Partition, led: Led, edit?: Edit): Promise<void> {
+    await this.#slots.run(async () => {
+      if (this.#isClosed || !isCurrent(partition, led) || this.whyReadOnly()) throw new SupersededError()
+      await led.round.run(edit)
+    })
+    this.counters.rounds++
   }
 
   async #attempt(task: Task, subject: string, work: () => Promise<void>): Promise<void> {

@@ -74,7 +74,10 @@ async function findExpiredBelow(
     if (isActive && (segment.sizeBytes === 0 || log.committedEnd < log.endOffset)) break
     const isSurplus = surplus >= segment.sizeBytes
     const isEmpty = segment.sizeBytes === 0 // compaction removed all records of the segment
-    if (!isEmpty && !isSurplus && (await timeToExpiry(segment, log.settings, ageOf, firstSeen)) >= 0) break
+    // What was compacted before tiering began may lack the tombstone of a value that the bucket has.
+    const isCleaned = log.settings.tier !== undefined && segment.baseOffset < log.cleanedTo
+    const goesAtOnce = isEmpty || isSurplus || isCleaned
+    if (!goesAtOnce && (await timeToExpiry(segment, log.settings, ageOf, firstSeen)) >= 0) break
     if (segment.isDeleted) return { startOffset: log.startOffset, needsRoll: false } // the log began again
     surplus -= segment.sizeBytes
     const endOffset = segments[i + 1]?.baseOffset ?? log.endOffset

@@ -37,7 +37,15 @@ export type Origin = Pick<
 /** The fields that a version inherits, and that the plans change directly. */
 type Inherited = Omit<Manifest, keyof Origin | 'id' | 'writtenAtMs' | 'pages' | 'pieces' | 'dropped'>
 
-const EMPTY: Inherited = { startOffset: 0, endOffset: 0, epochs: [], largestProducerId: -1, transactions: [] }
+const EMPTY: Inherited = {
+  startOffset: 0,
+  endOffset: 0,
+  epochs: [],
+  largestProducerId: -1,
+  transactions: [],
+  cleanedTo: 0,
+  lastHorizonMs: -1,
+}
 
 export class Draft {
   readonly archive: Archive
@@ -48,6 +56,8 @@ export class Draft {
   readonly #wallMs: () => number
   readonly #base: Manifest | undefined
   readonly #dropped: Omit<Dropped, 'atMs'>[] = []
+  /** The first offsets of the pieces that this draft has written. */
+  readonly #written = new Set<number>()
   #spans: (Page | Piece)[]
 
   /** `base` is undefined for the first manifest. Its dropped objects are those that still exist. */
@@ -65,13 +75,25 @@ export class Draft {
     return this.#spans
   }
 
+  /** Yields the pieces of the base that end after `offset`, and after the draft's start. */
+  async *piecesFrom(offset: number): AsyncGenerator<Piece, undefined> {
+    if (this.#base) yield* this.archive.piecesFrom(this.#base, Math.max(offset, this.fields.startOffset))
+  }
+
   /** Writes a piece and its index. The caller then passes the result to `append` or `replace`. */
   async put(built: PieceBuilder, aborted: PieceIndex['aborted']): Promise<Piece> {
     const { startOffset, endOffset, bytes, largestTimestamp, blocks, parts } = built
     const index = formatIndex({ blocks, aborted })
     const retainedFromMs = largestTimestamp >= 0 ? largestTimestamp : Math.floor(this.#wallMs())
     const span = { startOffset, endOffset, bytes, largestTimestamp, retainedFromMs }
-    const piece = { id: this.id, ...span, indexCrc: crc32c(index, 0, index.length) }
+    const piece = {
+      id: this.id,
+      ...span,
+      oldestPartMs: retainedFromMs,
+      indexCrc: crc32c(index, 0, index.length),
+    }
+    assert(!this.#written.has(startOffset), `${pieceName(piece)} would be overwritten, and then deleted`)
+    this.#written.add(startOffset)
     await this.archive.put(pieceName(piece), parts)
     await this.archive.put(indexName(piece), [index])
     return piece

@@ -43,7 +43,8 @@ const span = {
   /** The time from which `retention.ms` counts: the largest timestamp, or else the time of the upload. */
   retainedFromMs: int64,
 }
-const piece = { id: string, ...span, indexCrc: uint32 }
+/** `oldestPartMs` is the earliest `retainedFromMs` of the uploads that were merged into the piece. */
+const piece = { id: string, ...span, oldestPartMs: int64, indexCrc: uint32 }
 const page = { id: string, ...span, pieceCount: int32 }
 const transaction = { producerId: int64, producerEpoch: int16, firstOffset: int64, isAborted: bool }
 
@@ -74,6 +75,10 @@ const ManifestBody = message('RemoteManifest', {
     largestProducerId: int64,
     /** The transactions whose markers are at `endOffset` or later, and how they ended. */
     transactions: arrayOf(transaction),
+    /** The end of the offsets that compaction has covered. */
+    cleanedTo: int64,
+    /** The time at which all tombstones below `cleanedTo` may go, or −1 if there are none. */
+    lastHorizonMs: int64,
     /** Objects that readers of earlier versions may still need, oldest first. A page may take its pieces. */
     dropped: arrayOf({ name: string, atMs: int64, takesPieces: bool }),
   },

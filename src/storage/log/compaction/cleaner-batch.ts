@@ -150,7 +150,10 @@ class KeptRecords {
  * horizon is too early if it was computed while the clock was wrong. Therefore, `delete.retention.ms` must
  * also have passed since the horizon was set.
  */
-function isPast(horizonMs: number, { ageOf, deleteRetentionMs }: CleaningRules): boolean {
+export function isPast(
+  horizonMs: number,
+  { ageOf, deleteRetentionMs }: Pick<CleaningRules, 'ageOf' | 'deleteRetentionMs'>,
+): boolean {
   return ageOf(horizonMs) >= 0 && ageOf(horizonMs - deleteRetentionMs) >= deleteRetentionMs
 }
 
@@ -182,7 +185,8 @@ function rebuild(buffer: Buffer, at: number, kept: KeptRecords, newHorizon: numb
   })
 }
 
-function emptyBatch(buffer: Buffer, at: number): Buffer {
+/** Returns the batch without its records. */
+export function emptyBatch(buffer: Buffer, at: number): Buffer {
   return buildBatch([], { ...identityOf(buffer, at), maxTimestamp: maxTimestampOf(buffer, at) })
 }
 

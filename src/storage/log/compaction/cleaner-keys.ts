@@ -15,6 +15,10 @@
  */
 import type * as Crypto from 'node:crypto'
 import { assert } from '../../../base/assert.ts'
+import type { InflateLimits } from '../../../protocol/compression.ts'
+import { openRecords } from '../../../protocol/record.ts'
+import { isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
+import type { CleanerTransactions } from './cleaner-transactions.ts'
 
 const ENTRY_BYTES = 24
 const HASH_WORDS = 4
@@ -110,6 +114,35 @@ export class CleanerKeys {
     }
     return true
   }
+}
+
+interface KeyReading {
+  keys: CleanerKeys
+  transactions: CleanerTransactions
+  inflateLimits: InflateLimits
+}
+
+/**
+ * Adds the keys of a batch that come after `latestOffset`, unless its transaction was aborted. Returns false
+ * if the table has no room for all of them.
+ */
+export function readKeys(
+  buffer: Buffer,
+  at: number,
+  { keys, transactions, inflateLimits }: KeyReading,
+): boolean {
+  const lastOffset = lastOffsetOf(buffer, at)
+  if (lastOffset <= keys.latestOffset) return true
+  if (!isControl(buffer, at) && !transactions.readBatch(buffer, at)) {
+    const { cursor, count, baseOffset } = openRecords(buffer, at, inflateLimits)
+    for (let i = 0; i < count; i++) {
+      cursor.next()
+      const offset = baseOffset + cursor.offsetDelta
+      if (offset > keys.latestOffset && cursor.keyBytes >= 0 && !keys.put(cursor.key!, offset)) return false
+    }
+  }
+  keys.latestOffset = lastOffset
+  return true
 }
 
 let crypto: typeof Crypto | undefined

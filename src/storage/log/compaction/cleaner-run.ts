@@ -12,8 +12,7 @@
  */
 import { CorruptionError, type File, removeIfExists } from '../../../base/disk.ts'
 import type { AgeOf } from '../../../base/retention-clock.ts'
-import { openRecords } from '../../../protocol/record.ts'
-import { baseOffsetOf, batchBytesOf, isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { findDamage } from '../../../protocol/record-batch-check.ts'
 import { findAborted } from '../aborted-index.ts'
 import { GuardBuilder } from '../guard.ts'
@@ -24,7 +23,7 @@ import { Segment } from '../segment.ts'
 import { SEGMENT_SUFFIXES, segmentName } from '../segment-names.ts'
 import { findWrongEpoch, type WalkedBatch } from '../segment-walk.ts'
 import { type CleaningRules, cleanBatch } from './cleaner-batch.ts'
-import type { CleanerKeys } from './cleaner-keys.ts'
+import { type CleanerKeys, readKeys } from './cleaner-keys.ts'
 import { commitSwap, finishSwap } from './cleaner-swap.ts'
 import { CleanerTransactions } from './cleaner-transactions.ts'
 import { type CleaningPlan, groupSegments } from './compaction.ts'
@@ -119,27 +118,13 @@ class CleaningRound {
    */
   async #readKeys(segments: readonly Segment[]): Promise<boolean> {
     const { plan, keys } = this.#options
-    const transactions = new CleanerTransactions(this.#aborted)
+    const { inflateLimits } = this.#environment
+    const reading = { keys, inflateLimits, transactions: new CleanerTransactions(this.#aborted) }
+    keys.latestOffset = plan.dirtyFrom - 1
     for (const segment of segments) {
       if ((segment.endOffset ?? 0) <= plan.dirtyFrom) continue
-      for await (const { buffer, at } of this.#batchesOf(segment)) {
-        if (lastOffsetOf(buffer, at) < plan.dirtyFrom) continue
-        const hasRecords = !isControl(buffer, at) && !transactions.readBatch(buffer, at)
-        if (hasRecords && !this.#readKeysOf(buffer, at)) return false
-        keys.latestOffset = Math.max(keys.latestOffset, lastOffsetOf(buffer, at))
-      }
-    }
-    return true
-  }
-
-  #readKeysOf(buffer: Buffer, at: number): boolean {
-    const { plan, keys } = this.#options
-    const { cursor, count, baseOffset } = openRecords(buffer, at, this.#environment.inflateLimits)
-    for (let i = 0; i < count; i++) {
-      cursor.next()
-      const offset = baseOffset + cursor.offsetDelta
-      if (offset < plan.dirtyFrom || cursor.keyBytes < 0) continue
-      if (!keys.put(cursor.key!, offset)) return false
+      for await (const { buffer, at } of this.#batchesOf(segment))
+        if (!readKeys(buffer, at, reading)) return false
     }
     return true
   }

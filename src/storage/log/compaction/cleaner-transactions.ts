@@ -12,11 +12,15 @@ export class CleanerTransactions {
   /** The aborted transactions of each producer that end after the last batch read, newest first. */
   readonly #aborted = new Map<number, AbortedTransaction[]>()
   /** Producers whose open transaction has batches. */
-  readonly #withBatches = new Set<number>()
+  readonly #withBatches: Set<number>
   #ended: AbortedTransaction[] = []
 
-  /** `aborted` has all aborted transactions among the batches, in the order of their markers. */
-  constructor(aborted: readonly AbortedTransaction[]) {
+  /**
+   * `aborted` has all aborted transactions among the batches, in the order of their markers. A pass that
+   * learns of them part by part has one instance for each part, and hands the same `withBatches` to all.
+   */
+  constructor(aborted: readonly AbortedTransaction[], withBatches = new Set<number>()) {
+    this.#withBatches = withBatches
     for (const transaction of aborted.toReversed()) {
       const ofProducer = this.#aborted.get(transaction.producerId)
       if (ofProducer) ofProducer.push(transaction)
