@@ -12,6 +12,7 @@ import { rightOf } from '../src/broker/requests/rights.ts'
 import type { TableEntry } from '../src/broker/settings/broker-settings.ts'
 import { clientMetricsSettings } from '../src/broker/settings/client-metrics-settings.ts'
 import { findGroupDefault, groupSettings } from '../src/broker/settings/group-settings.ts'
+import { sourceSettings } from '../src/broker/settings/tiering/source-settings.ts'
 import { findTopicSetting, topicSettings, whyIgnored } from '../src/broker/settings/topic-settings.ts'
 import { schemaSettings } from '../src/broker/settings/topics/schema-settings.ts'
 import { apis } from '../src/protocol/messages/index.ts'
@@ -195,13 +196,15 @@ function settingTable(entries: readonly TableEntry[]): string {
 }
 
 function topicRows(): string[] {
-  return [...Object.keys(topicSettings), ...Object.keys(schemaSettings)].map(name => {
-    const { broker, setting } = findTopicSetting(name)!
-    const source = broker === null ? code(setting.default) : code(broker)
-    const ignored = whyIgnored(name)
-    const note = ignored ? { planned: 'no effect yet', unneeded: 'no effect' }[ignored] : ''
-    return `| \`${name}\` | ${setting.type} | ${cell(setting.allowed)} | ${source} | ${note} |`
-  })
+  return [...Object.keys(topicSettings), ...Object.keys({ ...schemaSettings, ...sourceSettings })].map(
+    name => {
+      const { broker, setting } = findTopicSetting(name)!
+      const source = broker === null ? code(setting.default) : code(broker)
+      const ignored = whyIgnored(name)
+      const note = ignored ? { planned: 'no effect yet', unneeded: 'no effect' }[ignored] : ''
+      return `| \`${name}\` | ${setting.type} | ${cell(setting.allowed)} | ${source} | ${note} |`
+    },
+  )
 }
 
 function groupRows(): string[] {

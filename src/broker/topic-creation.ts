@@ -1,4 +1,5 @@
 /** Creates topics for clients, and checks the settings that clients request for them. */
+
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Charge, NewTopic } from '../cluster/controller/controller.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
@@ -7,6 +8,7 @@ import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
+import { isSourceSetting } from './settings/tiering/source-settings.ts'
 import { requireTierRules } from './settings/tiering/topic-rules.ts'
 import { parseTopicSettings, type TopicOverrides } from './settings/topic-settings.ts'
 import { requireEnforceable } from './settings/topics/schema-settings.ts'
@@ -71,6 +73,9 @@ export class TopicCreation {
    */
   async createOnUse(name: string, options: Partial<WantedTopic> = {}): Promise<TopicImage> {
     const wanted = { partitions: -1, replicationFactor: -1, assignments: [], configs: [], ...options, name }
+    // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
+    const source = wanted.configs.find(one => isSourceSetting(one.name))
+    if (source) throw new KafkaError('INVALID_CONFIG', `only CreateTopics may set ${source.name}`)
     const create = () =>
       this.#cluster.isController
         ? this.create([wanted], false).then(([topic]) => topic!)

@@ -171,6 +171,11 @@ export class Cluster {
     return this.#options.clusterId.value
   }
 
+  /** Tells clusters with the same id apart. Undefined below feature level 6. */
+  get clusterUuid(): string | undefined {
+    return this.#options.clusterId.uuid
+  }
+
   /** The metadata log, for metrics and DescribeQuorum. */
   get metadataLog(): MetadataLog {
     return this.#log

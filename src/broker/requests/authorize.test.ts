@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { JoinGroup } from '../../protocol/messages/join-group.ts'
 import { Operation } from '../../security/acl.ts'
 import type { AnyBody, RequestContext } from '../context.ts'
@@ -25,3 +26,19 @@ test('a member that loses its right while it waits for the others learns nothing
   expect(refused.errorCode).toBe(ErrorCode.GROUP_AUTHORIZATION_FAILED)
   expect(refused.members ?? []).toEqual([])
 })
+
+test.each(['loggerhead.remote.source', 'loggerhead.remote.restore.source'])(
+  'a new topic with %s needs the right to alter the cluster',
+  async name => {
+    let operations = ~(1 << Operation.ALTER)
+    const authorizer = { operationsOn: () => operations, noteRefusal: () => {} }
+    const broker = { authorizer, internalTopics: { find: () => undefined } }
+    const context = { version: 7, session: { isInternal: false }, broker } as unknown as RequestContext
+    const request = { topics: [{ name: 'view', configs: [{ name, value: '' }] }] }
+    const create = async () =>
+      authorize(CreateTopics, request, context, () => ({ topics: [{ errorCode: 0 }] }))
+    expect(await create()).toMatchObject({ topics: [{ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }] })
+    operations = -1
+    expect(await create()).toMatchObject({ topics: [{ errorCode: 0 }] })
+  },
+)

@@ -7,10 +7,12 @@
 
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { CreatableTopic } from '../../protocol/messages/create-topics.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
 import type { AnyBody, PendingResponse, RequestContext } from '../context.ts'
-import { isGranted, mayCreateTopic } from './access.ts'
+import { isSourceSetting } from '../settings/tiering/source-settings.ts'
+import { isGranted, isGrantedOnCluster, mayCreateTopic } from './access.ts'
 import { putIn } from './refusal.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
 import { topicOf } from './response-shape.ts'
@@ -51,6 +53,8 @@ export function authorize(
   for (const entry of entries) {
     const resource = resourceOf(right, entry, context)
     if (resource && !mayUse(resource, operation, context)) refused.set(entry, errors[resource.type]!)
+    else if (operation === Operation.CREATE && !mayUseSource(entry as CreatableTopic, context))
+      refused.set(entry, 'CLUSTER_AUTHORIZATION_FAILED')
   }
   if (refused.size === 0) return handle(request)
   return serveRest(api, request, context, { list: list!, refused, handle })
@@ -71,6 +75,11 @@ async function serveWaiting(
 function mayUse({ type, name }: Resource, operation: number, context: RequestContext): boolean {
   if (type === ResourceType.TOPIC && operation === Operation.CREATE) return mayCreateTopic(context, name)
   return isGranted(context, operation, type, name)
+}
+
+/** With a source, a new topic can show any topic in any store that the brokers reach. */
+function mayUseSource({ configs }: CreatableTopic, context: RequestContext): boolean {
+  return !configs.some(({ name }) => isSourceSetting(name)) || isGrantedOnCluster(context, Operation.ALTER)
 }
 
 /** Serves the entries of a request that are not refused, and adds the errors of the others. */

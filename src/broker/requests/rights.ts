@@ -61,7 +61,8 @@ const rights = {
   CreateTopics: {
     topics: CREATE,
     clusterSuffices: CREATE,
-    notes: 'DESCRIBE_CONFIGS on the topic, to see its settings in the response',
+    notes:
+      'DESCRIBE_CONFIGS on the topic, to see its settings in the response; ALTER on the cluster, to mount or restore a topic',
   },
   DeleteAcls: { cluster: ALTER, inHandler: true },
   DeleteGroups: { groups: DELETE },

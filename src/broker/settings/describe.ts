@@ -7,6 +7,7 @@ import { clientMetricsSettings } from './client-metrics-settings.ts'
 import { findGroupDefault, groupDefaultText, groupSettings } from './group-settings.ts'
 import { findDynamicSetting, isDynamic, type SettingsInForce } from './in-force.ts'
 import { type Setting, typeCodes } from './setting.ts'
+import { isSourceSetting } from './tiering/source-settings.ts'
 import { findTopicSetting, type TopicOverrides, topicDefaultText, topicSettings } from './topic-settings.ts'
 import { isSchemaSetting } from './topics/schema-settings.ts'
 
@@ -68,7 +69,8 @@ export function describeAllBrokers(settings: SettingsInForce): DescribedConfig[]
 }
 
 export function describeTopic(settings: SettingsInForce, overrides: TopicOverrides): DescribedConfig[] {
-  return [...Object.keys(topicSettings), ...[...overrides.keys()].filter(isSchemaSetting)].map(name => {
+  const beyondKafka = [...overrides.keys()].filter(name => isSchemaSetting(name) || isSourceSetting(name))
+  return [...Object.keys(topicSettings), ...beyondKafka].map(name => {
     const topic = findTopicSetting(name)!
     const fallback = topicDefaultText(settings, topic)
     const inherited = topic.broker === null ? [] : brokerSynonyms(settings, topic.broker)

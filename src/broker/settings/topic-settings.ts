@@ -6,6 +6,7 @@
  * setting is used, or else Kafka's default. Some broker settings exist in several units (`log.retention.ms`,
  * `.minutes`, `.hours`). If several of them are set, the one with the highest precedence is used.
  */
+import { MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionRules } from '../../cluster/partitions/partition.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -20,6 +21,7 @@ import {
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { boolean, LONG_MAX, list, long, refusalOf, type Setting } from './setting.ts'
+import { isSourceSetting, sourceSettings } from './tiering/source-settings.ts'
 import { isSchemaSetting, schemaSettings } from './topics/schema-settings.ts'
 
 export interface TopicSetting<T = unknown> {
@@ -96,6 +98,7 @@ function topic<T>(broker: keyof BrokerSettings | null, setting: Setting<T>): Top
 
 export function findTopicSetting(name: string): TopicSetting | undefined {
   if (isSchemaSetting(name)) return topic<unknown>(null, schemaSettings[name])
+  if (isSourceSetting(name)) return topic(null, sourceSettings[name])
   return Object.hasOwn(topicSettings, name) ? topicSettings[name as TopicSettingName] : undefined
 }
 
@@ -111,7 +114,7 @@ const ownSettings = [
 
 /** Returns the reason why a topic setting has no effect. Returns undefined if it has an effect. */
 export function whyIgnored(name: string): TableEntry['ignored'] {
-  if (ownSettings.includes(name) || isSchemaSetting(name)) return undefined
+  if (ownSettings.includes(name) || isSchemaSetting(name) || isSourceSetting(name)) return undefined
   const broker = findTopicSetting(name)?.broker
   return broker ? settingsTable.get(broker)!.ignored : 'planned'
 }
@@ -186,7 +189,7 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
   const read = topicReader(settings, overrides)
   const isCompacted = read('cleanup.policy').includes('compact')
   const maxCompactionLagMs = read('max.compaction.lag.ms')
-  const tier = read('remote.storage.enable') ? tierSettingsOf(read) : undefined
+  const tier = read('remote.storage.enable') ? tierSettingsOf(read, overrides) : undefined
   return {
     segmentBytes: read('segment.bytes'),
     // Compaction never touches the active segment. So the segment must be closed early enough for its records
@@ -213,7 +216,7 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
   }
 }
 
-function tierSettingsOf(read: TopicReader): TierSettings {
+function tierSettingsOf(read: TopicReader, overrides: TopicOverrides): TierSettings {
   const limitOf = (unit: 'ms' | 'bytes') => {
     const local = read(`local.retention.${unit}`)
     const limit = local === -2 ? read(`retention.${unit}`) : local
@@ -224,7 +227,13 @@ function tierSettingsOf(read: TopicReader): TierSettings {
     return Math.min(limit < 0 ? Infinity : limit, ofSegment, ofLag)
   }
   const local = { retentionMs: limitOf('ms'), retentionBytes: limitOf('bytes') }
-  return { local, isCopyDisabled: read('remote.log.copy.disable'), copyLag: copyLagOf(read, local) }
+  return {
+    local,
+    isCopyDisabled: read('remote.log.copy.disable'),
+    copyLag: copyLagOf(read, local),
+    source: overrides.get(MOUNT_SOURCE),
+    isRestoring: overrides.has(RESTORE_SOURCE),
+  }
 }
 
 function copyLagOf(read: TopicReader, local: TierSettings['local']): TierSettings['copyLag'] {

@@ -3,13 +3,17 @@ import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { World } from '../../base/world.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { MOUNT_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import { BucketReader } from '../../cluster/tier/bucket-reader.ts'
 import { Tiers } from '../../cluster/tier/tiers.ts'
 import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
 import { PieceCache } from '../../storage/remote/piece-cache.ts'
 import type { BrokerContext } from '../context.ts'
 import type { HealthCheck } from '../metrics/health.ts'
+import { Leaders } from '../sharing/leaders.ts'
 import { openStore } from './open-store.ts'
+import { Snapshots } from './snapshots.ts'
 import { StoreCheck } from './store-check.ts'
 
 export interface TieringOptions {
@@ -17,6 +21,8 @@ export interface TieringOptions {
   time: RetentionClock
   pool: BufferPool
   context: BrokerContext
+  /** Serves a request of Kafka's protocol that this broker sends to itself. */
+  serveOwn: (frame: Buffer) => Promise<Buffer>
 }
 
 export class RunningTiering {
@@ -24,8 +30,9 @@ export class RunningTiering {
   readonly tiers: Tiers
   readonly #check: StoreCheck
   readonly reader: BucketReader
+  readonly #snapshots: Snapshots
 
-  constructor({ world, time, pool, context }: TieringOptions) {
+  constructor({ world, time, pool, context, serveOwn }: TieringOptions) {
     const { config, cluster, clock, logger, turnBudget: turns } = context
     const settings = {
       taskIntervalMs: config.value('remote.log.manager.task.interval.ms'),
@@ -35,19 +42,31 @@ export class RunningTiering {
       isCleanerEnabled: config.value('log.cleaner.enable'),
       keyBytesMax: () => context.settings.value('log.cleaner.dedupe.buffer.size'),
     }
-    const store = openStore(config, world, undefined, () => !cluster.metadata.tiers.hasManifests)
+    const { metadata } = cluster
+    const isOwn = (topicId: string) =>
+      !metadata.configsOf(ConfigResource.TOPIC, metadata.findTopicById(topicId)?.name ?? '').has(MOUNT_SOURCE)
+    const store = openStore(config, world, undefined, () => !metadata.tiers.hasManifests(isOwn))
+    const openSource = (url: string) => openStore(config, world, url, () => false)
     const random = world.random.fork('tiering')
     const quota = new UploadQuota(clock, () =>
       context.settings.value('remote.log.manager.copy.max.bytes.per.second'),
     )
     this.store = store
-    this.tiers = new Tiers({ cluster, store, quota, settings, clock, time, turns, random, logger })
+    const parts = { cluster, store, openSource, quota }
+    this.tiers = new Tiers({ ...parts, settings, clock, time, turns, random, logger })
     const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
     const isReadOnly = () => this.tiers.whyReadOnly() !== undefined
     this.#check = new StoreCheck({ store, name, clock, logger, isReadOnly })
     const cache = openCache(world, pool, context)
     this.reader = new BucketReader({ cache, clock, logger, archiveOf: one => this.tiers.archiveOf(one) })
     cluster.tierRecords.reader = this.reader
+    const writableStore = () =>
+      config.value('remote.log.storage.system.enable') && !isReadOnly() ? store : undefined
+    this.#snapshots = new Snapshots({
+      broker: context,
+      leaders: new Leaders(cluster, serveOwn),
+      writableStore,
+    })
   }
 
   /** A problem with the store does not make the broker unready: it serves producers and the tail. */
@@ -61,6 +80,7 @@ export class RunningTiering {
 
   async close(): Promise<void> {
     this.#check.close()
+    this.#snapshots.close()
     this.tiers.close()
     const closing = this.reader.close()
     this.store.close()

@@ -24,7 +24,7 @@ const CONFIGS_LENGTH_MAX = 256 << 10
  * are lost, but no id is used twice.
  */
 export const PRODUCER_ID_BLOCK = 1_000
-const PRODUCER_IDS_PER_SECOND = 100_000
+export const PRODUCER_IDS_PER_SECOND = 100_000
 
 export interface NewTopic {
   name: string
@@ -222,6 +222,11 @@ export class Controller {
   allocateProducerIds(highestUsed: number): { first: number; changes: MetadataChange[] } {
     const first = Math.max(this.#metadata.nextProducerId, highestUsed + 1)
     return { first, changes: [{ type: 'producerIds', nextProducerId: first + PRODUCER_ID_BLOCK }] }
+  }
+
+  /** Returns whether a block that ends at `end` is the last one, and no ids were skipped after it. */
+  isLastBlock(end: number): boolean {
+    return end >= this.#metadata.nextProducerId
   }
 
   /** Skips the producer ids that lost records of the metadata may have reserved. */

@@ -6,8 +6,16 @@
  * - The start of a partition only grows. It moves without a new version, and so without the store.
  * - Versions go on counting when tiering is switched off. So a late purge cannot hit a later upload.
  */
+
 import { ConfigResource, type Metadata, type TopicImage } from '../metadata/metadata.ts'
-import { isTiered, NO_TIER, type TierChange, type TierRecord } from '../metadata/tier-table.ts'
+import type { MetadataChange } from '../metadata/metadata-records.ts'
+import {
+  isTiered,
+  NO_TIER,
+  RESTORE_SOURCE,
+  type TierChange,
+  type TierRecord,
+} from '../metadata/tier-table.ts'
 
 /** A leader's wish. If `record` has the version `baseVersion`, only its start counts. */
 export interface TierProposal {
@@ -15,14 +23,21 @@ export interface TierProposal {
   readonly index: number
   readonly baseVersion: number
   readonly record: TierRecord
+  /** From 0 on, the record is that of a restore, and new producers must get at least this id. */
+  readonly nextProducerId?: number
 }
 
 /** Returns the changes for the proposals that are accepted. A leader reads its record to see who has won. */
-export function acceptProposals(metadata: Metadata, proposals: readonly TierProposal[]): TierChange[] {
+export function acceptProposals(metadata: Metadata, proposals: readonly TierProposal[]): MetadataChange[] {
   const changes = new Map<string, TierChange & { type: 'tier' }>()
-  for (const { topicId, index, baseVersion, record } of proposals) {
+  let producerId = metadata.nextProducerId
+  for (const { topicId, index, baseVersion, record, nextProducerId = -1 } of proposals) {
     const topic = metadata.findTopicById(topicId)
     if (!topic?.partitions[index] || !hasTiering(metadata, topic)) continue
+    // Once the restore was ended, the partition may have records that this one would hide.
+    if (nextProducerId >= 0 && !metadata.configsOf(ConfigResource.TOPIC, topic.name).has(RESTORE_SOURCE))
+      continue
+    producerId = Math.max(producerId, nextProducerId)
     const key = `${topicId} ${index}`
     const present = changes.get(key)?.value ?? metadata.tiers.find(topicId, index)
     const isNewVersion = record.version > baseVersion
@@ -31,7 +46,8 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
     const value = { ...(isNewVersion ? record : present), startOffset }
     changes.set(key, { type: 'tier', topicId, index, value })
   }
-  return [...changes.values()]
+  if (producerId === metadata.nextProducerId) return [...changes.values()]
+  return [...changes.values(), { type: 'producerIds', nextProducerId: producerId }]
 }
 
 /** Returns the changes that go with new settings of a topic. Switching tiering off gives up its history. */

@@ -262,6 +262,7 @@ export const ProposeTiers = message('ProposeTiers', {
       index: int32,
       baseVersion: int64,
       record: struct(TierMetadataValue.fields),
+      nextProducerId: int64.default(-1),
     }),
   },
 })

@@ -38,6 +38,11 @@ export const NO_TIER: TierRecord = {
   retainedFromMs: -1,
 }
 
+/** The setting of a mount: the URL of the topic whose records it shows. */
+export const MOUNT_SOURCE = 'loggerhead.remote.source'
+/** The setting of a topic until its restore is complete: the URL of the topic that is being copied. */
+export const RESTORE_SOURCE = 'loggerhead.remote.restore.source'
+
 /** Returns whether a topic with these settings of its own has its history in the bucket. */
 export function isTiered(configs: ReadonlyMap<string, string>): boolean {
   return configs.get('remote.storage.enable') === 'true'
@@ -53,10 +58,10 @@ export class TierTable {
     return this.#purges
   }
 
-  /** Whether any partition has objects in the bucket. */
-  get hasManifests(): boolean {
-    for (const records of this.#byTopic.values())
-      for (const { manifest } of records.values()) if (manifest !== '') return true
+  /** Returns whether any partition of the chosen topics has objects in the bucket. */
+  hasManifests(isChosen: (topicId: string) => boolean): boolean {
+    for (const [topicId, records] of this.#byTopic)
+      for (const { manifest } of isChosen(topicId) ? records.values() : []) if (manifest !== '') return true
     return false
   }
 

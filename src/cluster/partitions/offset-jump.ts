@@ -15,6 +15,11 @@ const BATCH_OFFSETS_MAX = 2 ** 31 - 1
 export function skipLostOffsets(replica: Replica, clock: Clock): void {
   const { log, jump } = replica
   if (!jump) return
+  // Such a partition has no records of its own to lose, and must keep the offsets of its source.
+  if (log.settings.tier?.source || log.settings.tier?.isRestoring) {
+    replica.endJump()
+    return
+  }
   skipOffsets(replica, jump.offset, clock)
   log.whenCommitted(jump.offset).then(
     () => replica.jump === jump && replica.endJump(),
@@ -42,7 +47,7 @@ export function trySkippingLostOffsets(replica: Replica, clock: Clock): void {
  * them, and is a transaction marker without a producer. All clients read past a marker, and hide it. Some
  * would stay at a batch without records forever.
  */
-function buildSkipBatch(offsets: number, timestamp: number): Buffer {
+export function buildSkipBatch(offsets: number, timestamp: number): Buffer {
   const key = Buffer.alloc(4)
   key.writeInt16BE(ControlType.COMMIT, 2)
   const offset = Math.min(offsets, BATCH_OFFSETS_MAX) - 1

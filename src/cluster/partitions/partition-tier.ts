@@ -53,6 +53,35 @@ export class PartitionTier {
     return this.#records.find(this.partition.topicId, this.partition.index)
   }
 
+  /** Whether the partition shows the records of another topic. */
+  get isMounted(): boolean {
+    return this.partition.log.settings.tier?.source !== undefined
+  }
+
+  get isRestoring(): boolean {
+    return this.partition.log.settings.tier?.isRestoring === true
+  }
+
+  get isReadOnly(): boolean {
+    return this.isMounted || this.isRestoring
+  }
+
+  /** Throws if clients must not change the partition. Producers wait for the end of a restore. */
+  requireWritable(): void {
+    const { topic, log } = this.partition
+    if (this.isMounted)
+      throw new KafkaError(
+        'POLICY_VIOLATION',
+        `${topic} is read-only, because it has loggerhead.remote.source`,
+      )
+    // A record below the end of the bucket would be skipped with the offsets that the log lacks.
+    if (this.isRestoring || log.endOffset < this.uploadStart)
+      throw new KafkaError(
+        'LEADER_NOT_AVAILABLE',
+        `${topic} is being restored; see loggerhead remote restore`,
+      )
+  }
+
   /** The first offset of the partition. Until `catchUp` has resolved, it may be too low. */
   get startOffset(): number {
     return this.record.startOffset
@@ -104,10 +133,11 @@ export class PartitionTier {
 
   /**
    * Asks the controller to put `record` in the place of `base`. Afterwards `this.record` tells who has won.
+   * Only a restore has a `nextProducerId`.
    */
-  propose(base: TierRecord, record: TierRecord): Promise<void> {
+  propose(base: TierRecord, record: TierRecord, nextProducerId = -1): Promise<void> {
     const { topicId, index } = this.partition
-    return this.#records.propose({ topicId, index, baseVersion: base.version, record })
+    return this.#records.propose({ topicId, index, baseVersion: base.version, record, nextProducerId })
   }
 
   /** Resolves when this broker knows every record that the controller had accepted before the call. */
@@ -154,7 +184,7 @@ export class PartitionTier {
     const { log } = this.partition
     const { record } = this
     // After a restore or a mount, the log has other epochs for the bucket's offsets.
-    const isForeign = log.settings.tier?.source !== undefined || this.#lacksLastEpoch
+    const isForeign = this.isMounted || this.#lacksLastEpoch
     const isOld = epoch < (log.epochs.entries[0]?.epoch ?? Infinity) || (isForeign && epoch <= record.epoch)
     const epochs = epoch >= 0 && isOld && this.#isRemote(record.startOffset) ? this.#allEpochs() : log.epochs
     return 'retry' in epochs ? epochs : epochs.endOffsetFor(epoch, log.committedEnd)
@@ -185,7 +215,7 @@ export class PartitionTier {
     const { endOffset } = this.record
     if (log.committedEnd < this.uploadStart) return true
     if (log.startOffset >= endOffset) return false
-    return log.settings.tier?.source !== undefined || this.#lacksLastEpoch
+    return this.isMounted || this.#lacksLastEpoch
   }
 
   async #catchUp(): Promise<void> {

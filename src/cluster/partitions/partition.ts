@@ -227,6 +227,7 @@ export class Partition {
   append(records: Buffer, ref: BufferRef | null, acks = ALL): AppendResponse | Promise<AppendResponse> {
     const { rules, log } = this
     log.requireUsable()
+    this.tier?.requireWritable()
     if (acks === ALL && this.replica.isReplicated) {
       this.replica.requireServing()
       this.replica.followers?.requireInSync(rules.minInsyncReplicas)
@@ -377,6 +378,8 @@ export class Partition {
    * undefined if the same marker is already there. With `term`, this broker must lead in that term.
    */
   async endTransaction(end: TransactionEnd, term?: number): Promise<number | undefined> {
+    // The transaction has no records here, and a marker would take the offset of one that is still to come.
+    if (this.tier?.isReadOnly) return undefined
     const append = () => {
       this.#requireTerm(term)
       this.replica.requireServing()
@@ -475,6 +478,8 @@ export class Partition {
       const listsAborted = isolation === IsolationLevel.READ_COMMITTED
       return tier.read(offset, { bytesMax, limit, needsOne, listsAborted })
     }
+    // In a restore or a mount, the offset of a consumer may arrive before its records do.
+    if (offset > log.endOffset && tier?.isReadOnly) throw new KafkaError('OFFSET_NOT_AVAILABLE')
     // After a change of the leader, the high watermark may be lower than the offset that a consumer has
     // reached. Such a consumer gets an empty answer. An error would make it begin again at the first or the
     // last record.
@@ -518,6 +523,7 @@ export class Partition {
     const { log } = this
     this.replica.requireServing()
     log.requireUsable()
+    if (!ignoresPolicy) this.tier?.requireWritable()
     if (!log.settings.isDeleted && !ignoresPolicy) {
       throw new KafkaError(
         'POLICY_VIOLATION',

@@ -2,8 +2,10 @@
  * Hands out ids for idempotent producers. The metadata log reserves them in blocks, so that most producers
  * need no write, and no id is ever used twice.
  */
+
 import type { Clock } from '../../base/clock.ts'
-import { type Controller, PRODUCER_ID_BLOCK } from '../controller/controller.ts'
+import { jumpFrom } from '../../base/counter-jump.ts'
+import { type Controller, PRODUCER_ID_BLOCK, PRODUCER_IDS_PER_SECOND } from '../controller/controller.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Partition } from './partition.ts'
 
@@ -12,6 +14,14 @@ import type { Partition } from './partition.ts'
  * write batches with any id. The broker must not run out of ids because of them.
  */
 const INVENTED_PRODUCER_IDS = 2 ** 52
+
+/**
+ * Returns an id above those of a lost cluster. Its producers may still run, also those that are in no
+ * uploaded record. `largestSeen` is the largest id that is in one.
+ */
+export function producerIdAfterLoss(largestSeen: number, wallMs: number): number {
+  return jumpFrom(largestSeen < INVENTED_PRODUCER_IDS ? largestSeen : 0, wallMs, PRODUCER_IDS_PER_SECOND)
+}
 
 export class ProducerIds {
   readonly #partitions: Iterable<Partition>
@@ -30,6 +40,7 @@ export class ProducerIds {
   }
 
   async take(): Promise<number> {
+    if (!this.#reserving && !this.#controller.isLastBlock(this.#end)) this.#next = this.#end
     while (this.#next >= this.#end) {
       this.#reserving ??= this.#reserveBlock().finally(() => {
         this.#reserving = undefined

@@ -271,6 +271,12 @@ export class Replica {
     this.#step(() => this.#group.resign())
   }
 
+  /** Gives up the present term, and tries to lead in one after `term`. */
+  raiseTerm(term: number): void {
+    this.#step(() => this.#group.skipToTerm(term))
+    this.campaign()
+  }
+
   /** Notes that the leader cannot be reached. */
   loseLeader(): void {
     this.#group.loseLeader()

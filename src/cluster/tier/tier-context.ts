@@ -36,6 +36,8 @@ export interface TierContext {
   readonly cluster: TieredCluster
   readonly store: ObjectStore
   readonly quota: UploadQuota
+  /** Opens the store from which a topic is mounted. */
+  readonly openSource: (url: string) => ObjectStore
   readonly settings: TieringSettings
   readonly clock: Clock
   readonly time: RetentionClock

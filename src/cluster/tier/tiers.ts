@@ -7,6 +7,7 @@
  * - Total retention does not wait for rounds, so it goes on while the store hangs.
  * - After a failure, a partition waits twice as long as before, up to a minute.
  */
+
 import type { Timer } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -17,10 +18,14 @@ import type { PartitionTier } from '../partitions/partition-tier.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
 import { Purges } from './purges.ts'
 import { Rewriter } from './rewriter.ts'
+import { SourceStores } from './source-stores.ts'
+import { takeOver } from './take-over.ts'
 import type { TierContext } from './tier-context.ts'
 import { type Edit, SupersededError, TierRound } from './tier-round.ts'
 
 const CONCURRENT_ROUNDS = 4
+const CONCURRENT_TAKE_OVERS = 16
+const MOUNT_INTERVAL_MS = 10_000
 const BACK_OFF_MS_MAX = 60_000
 
 /** Work that is tried again and again, one attempt at a time. */
@@ -52,6 +57,9 @@ export class Tiers {
   readonly #cache = new ArchiveCache()
   readonly #slots = new Semaphore(CONCURRENT_ROUNDS)
   readonly #cleaning = new Semaphore(1)
+  /** Mounts have slots of their own, so that a source that hangs holds up no uploads. */
+  readonly #takeOvers = new Semaphore(CONCURRENT_TAKE_OVERS)
+  readonly #sources: SourceStores
   readonly #led = new Map<Partition, Led>()
   readonly #purges: Purges
   readonly #purging = new Task()
@@ -60,6 +68,7 @@ export class Tiers {
 
   constructor(context: TierContext) {
     this.#context = context
+    this.#sources = new SourceStores(context.openSource)
     this.#purges = new Purges(context)
     this.#schedule(0)
   }
@@ -80,8 +89,12 @@ export class Tiers {
     return this.#led.get(partition)?.round
   }
 
-  archiveOf({ topic, topicId, index }: TieredReplica): Archive {
-    return new Archive(this.#context.store, topicPrefix(topic, topicId), index, this.#cache)
+  archiveOf({ topic, topicId, index, log }: TieredReplica): Archive {
+    const source = log.settings.tier?.source
+    const { store, prefix } = source
+      ? this.#sources.find(source)
+      : { store: this.#context.store, prefix: topicPrefix(topic, topicId) }
+    return new Archive(store, prefix, index, this.#cache)
   }
 
   /** Begins no further work. Work under way fails when the store and the logs are closed. */
@@ -89,6 +102,7 @@ export class Tiers {
     this.#isClosed = true
     this.#timer?.cancel()
     this.#context.quota.close()
+    this.#sources.keepOnly([])
   }
 
   #schedule(delayMs: number): void {
@@ -103,7 +117,9 @@ export class Tiers {
     for (const [partition, led] of this.#led) if (!isCurrent(partition, led)) this.#led.delete(partition)
     if (!cluster.isController) this.#purging.problem = undefined
     else if (!this.whyReadOnly()) void this.#attempt(this.#purging, 'purges', () => this.#purges.run())
-    for (const partition of [...cluster.partitions].filter(({ tier }) => tier)) {
+    const tiered = [...cluster.partitions].filter(({ tier }) => tier)
+    this.#sources.keepOnly(tiered.flatMap(({ log }) => log.settings.tier?.source ?? []))
+    for (const partition of tiered) {
       const led = this.#ledOf(partition)
       if (led) void this.#attempt(led.looking, partition.log.folder, () => this.#look(partition, led))
       await turns.pause()
@@ -112,8 +128,7 @@ export class Tiers {
 
   #ledOf(partition: Partition): Led | undefined {
     const { tier, replica, log } = partition
-    if (!tier || !replica.isServing || !log.isUsable || log.settings.tier?.source !== undefined)
-      return undefined
+    if (!tier || !replica.isServing || !log.isUsable) return undefined
     if (!this.#led.has(partition)) this.#led.set(partition, this.#lead(partition, tier))
     return this.#led.get(partition)
   }
@@ -133,7 +148,19 @@ export class Tiers {
     return led
   }
 
+  async #takeOver(partition: Partition, led: Led): Promise<void> {
+    const { clock, settings } = this.#context
+    const beganAt = clock.mono()
+    await this.#takeOvers.run(async () => {
+      if (!this.#isClosed && isCurrent(partition, led))
+        await takeOver(partition, this.archiveOf(partition), clock)
+    })
+    // The look that is nearest to the end of the interval is the next one.
+    if (led.tier.isMounted) led.looking.retryAt = beganAt + MOUNT_INTERVAL_MS - settings.taskIntervalMs / 2
+  }
+
   async #look(partition: Partition, led: Led): Promise<void> {
+    if (led.tier.isReadOnly) return this.#takeOver(partition, led)
     // A round that has failed may have left work that a look cannot see, such as a missing mark.
     const isDue = (await led.round.look()) || led.running.failures > 0
     if (this.whyReadOnly()) return

@@ -42,6 +42,8 @@ export interface TierSettings {
   copyLag?: { ms: number; bytes: number } | undefined
   /** The URL of another cluster's topic, if this one is a read-only mount of it. */
   source?: string | undefined
+  /** Whether a restore is still filling the topic. */
+  isRestoring?: boolean
 }
 
 export const DEFAULT_LOG_SETTINGS: LogSettings = {

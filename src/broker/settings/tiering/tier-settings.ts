@@ -1,5 +1,5 @@
 /** The broker settings that say when records go to the bucket, and when they leave the disk (KIP-405). */
-import { int, LONG_MAX, long } from '../setting.ts'
+import { boolean, int, LONG_MAX, long } from '../setting.ts'
 
 export const tierSettings = {
   'log.local.retention.bytes': long(-2, {
@@ -26,6 +26,9 @@ export const tierSettings = {
     min: 0,
     doc: 'Size of the folder remote-cache in the first log directory, which keeps records that were read from the bucket. 0 means no folder.',
   }),
+  'loggerhead.remote.copy.secrets': boolean(false, {
+    doc: 'Whether the snapshots in the store also have the users with their hashed passwords, the access rules and the key-value store.',
+  }),
   'loggerhead.remote.delete.delay.ms': long(3_600_000, {
     min: 1,
     doc: 'Time for which an object stays in the bucket after its records have expired or were replaced, for those who still read it.',
@@ -34,6 +37,10 @@ export const tierSettings = {
     min: 1_024,
     max: 256 << 20,
     doc: 'Size at which records leave for the bucket as one object. The broker holds up to four such objects in memory.',
+  }),
+  'loggerhead.remote.snapshot.interval.ms': long(600_000, {
+    min: 0,
+    doc: 'Time between two snapshots of the topics, group offsets and schemas, which a restore needs. 0 means no snapshots.',
   }),
   'loggerhead.remote.upload.interval.ms': long(300_000, {
     min: 0,

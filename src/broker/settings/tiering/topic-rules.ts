@@ -5,11 +5,13 @@
  * Kafka does not tier compacted topics. Two more rules protect them: such a topic can neither switch tiering
  * off nor stop its uploads.
  */
+
 import { FeatureLevel } from '../../../cluster/metadata/feature-level.ts'
 import type { Metadata } from '../../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { SettingsReader } from '../broker-settings.ts'
 import { type TopicOverrides, type TopicReader, topicReader } from '../topic-settings.ts'
+import { findSourceProblem } from './source-settings.ts'
 
 const SYSTEM = 'remote.log.storage.system.enable'
 const UNITS = ['bytes', 'ms'] as const
@@ -27,11 +29,12 @@ export interface TopicChange {
 
 /** Throws if the rules of tiered storage do not allow a change. The error is usually INVALID_CONFIG. */
 export function requireTierRules(
-  { name, present = new Map(), wanted }: TopicChange,
+  { name, present, wanted }: TopicChange,
   settings: SettingsReader,
   metadata: Pick<Metadata, 'requireLevel'>,
 ): void {
-  const [before, after] = [topicReader(settings, present), topicReader(settings, wanted)]
+  refuse(findSourceProblem(present, wanted))
+  const [before, after] = [topicReader(settings, present ?? new Map()), topicReader(settings, wanted)]
   if (!after('remote.storage.enable')) {
     if (before('remote.storage.enable')) refuse(findSwitchOffProblem(before, after))
     return

@@ -1,0 +1,133 @@
+/**
+ * Lets the controller write snapshots of the cluster and of its key-value store to the remote store.
+ *
+ * Invariants:
+ * - A snapshot that equals the one before is not written, nor is the first one of an empty cluster.
+ * - Older snapshots go only after a newer one is complete, and only if they have this cluster's UUID.
+ */
+import type { Timer } from '../../base/clock.ts'
+import type { ObjectStore } from '../../base/objects/object-store.ts'
+import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import {
+  encodeSnapshot,
+  kvPartName,
+  listSnapshots,
+  type SnapshotObject,
+  snapshotFolder,
+  snapshotName,
+} from '../../storage/remote/cluster-snapshot.ts'
+import type { BrokerContext } from '../context.ts'
+import type { Leaders } from '../sharing/leaders.ts'
+import { takeSnapshot } from './take-snapshot.ts'
+
+const SNAPSHOTS_KEPT = 6
+const KV_PART_BYTES = 8 << 20
+/** Time before the first snapshot, and after a failure. A new controller also notices its duty within it. */
+const CHECK_MS = 30_000
+
+export interface SnapshotsOptions {
+  readonly broker: BrokerContext
+  readonly leaders: Leaders
+  /** Returns the store, or undefined while this cluster must not write to it. */
+  readonly writableStore: () => ObjectStore | undefined
+}
+
+export class Snapshots {
+  readonly #options: SnapshotsOptions
+  readonly #closing = new AbortController()
+  #timer: Timer | undefined
+  #dueAt = 0
+  /** The revision of the key-value store that this broker has written last. */
+  #kvRevision = -1
+
+  constructor(options: SnapshotsOptions) {
+    this.#options = options
+    this.#schedule()
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#timer?.cancel()
+  }
+
+  #schedule(): void {
+    const { clock, config } = this.#options.broker
+    const intervalMs = config.value('loggerhead.remote.snapshot.interval.ms')
+    if (intervalMs === 0 || this.#closing.signal.aborted) return
+    const check = () => void this.#check(intervalMs).then(() => this.#schedule())
+    this.#timer = clock.after(Math.min(intervalMs, CHECK_MS), check, 'cluster-snapshot')
+  }
+
+  async #check(intervalMs: number): Promise<void> {
+    const { cluster, clock, logger } = this.#options.broker
+    const beganAt = clock.mono()
+    if (!cluster.isController || beganAt < this.#dueAt) return
+    try {
+      const store = this.#options.writableStore()
+      if (!store || cluster.clusterUuid === undefined) return
+      await this.#writeCluster(store)
+      await this.#writeKv(store)
+      this.#dueAt = beganAt + intervalMs
+    } catch (error) {
+      if (this.#closing.signal.aborted) return
+      const text = `could not write a snapshot of the cluster, and will try again: ${(error as Error).message}`
+      logger.limited('snapshot-failed', { event: 'cluster-snapshot-failed' }, text)
+    }
+  }
+
+  async #writeCluster(store: ObjectStore): Promise<void> {
+    const { broker, leaders } = this.#options
+    const snapshot = await takeSnapshot(broker, leaders)
+    // A deposed controller would put old facts under the newest name.
+    if (broker.cluster.hasOthers) await broker.cluster.confirmController()
+    const own = await this.#listOwn(store, 'cluster')
+    if (own.length === 0 && Object.values(snapshot).every(entries => entries.length === 0)) return
+    const file = await encodeSnapshot(snapshot, broker.turnBudget)
+    if (own[0] && file.equals(await store.get(own[0].name))) return
+    await store.put(this.#nameAfter(own), [file])
+    for (const { name } of own.slice(SNAPSHOTS_KEPT - 1)) await store.delete(name)
+  }
+
+  async #writeKv(store: ObjectStore): Promise<void> {
+    const { config, cluster, store: keys } = this.#options.broker
+    if (!config.value('loggerhead.remote.copy.secrets') || !cluster.metadata.findTopic(KV_TOPIC)) return
+    const replica = await (await keys.node()).open()
+    await replica.store.whenCurrent()
+    const { revision } = replica.store
+    if (revision === this.#kvRevision) return
+    const own = await this.#listOwn(store, 'kv', 'kv part')
+    const name = `${this.#nameAfter(own)}.kv`
+    const last = own.find(({ kind }) => kind === 'kv')
+    // This comes first, so that the parts of attempts that keep failing do not pile up.
+    for (const old of own) if (old.timeMs !== last?.timeMs) await store.delete(old.name)
+    const { sendSnapshot } = await import('../../kv/backup/store-moment.ts')
+    let [blobs, bytes, parts] = [[] as Buffer[], 0, 0]
+    const putPart = async () => {
+      await store.put(kvPartName(name, parts++), blobs)
+      blobs = []
+      bytes = 0
+    }
+    const send = async (blob: Buffer) => {
+      if (bytes >= KV_PART_BYTES) await putPart()
+      blobs.push(blob)
+      bytes += blob.length
+    }
+    await sendSnapshot(replica.store, { term: replica.term, signal: this.#closing.signal, send })
+    await putPart()
+    await store.put(name, [])
+    this.#kvRevision = revision
+  }
+
+  async #listOwn(store: ObjectStore, ...kinds: SnapshotObject['kind'][]): Promise<SnapshotObject[]> {
+    const { clusterId, clusterUuid } = this.#options.broker.cluster
+    const all = await listSnapshots(store, snapshotFolder(clusterId))
+    return all.filter(one => one.clusterUuid === clusterUuid && kinds.includes(one.kind))
+  }
+
+  /** Returns a name that is newer than all of these, even if the clock has gone back. */
+  #nameAfter([newest]: readonly SnapshotObject[]): string {
+    const { cluster, clock } = this.#options.broker
+    const timeMs = Math.max(clock.wall(), (newest?.timeMs ?? 0) + 1_000)
+    return snapshotName(cluster.clusterId, cluster.clusterUuid!, timeMs)
+  }
+}
