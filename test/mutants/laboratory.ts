@@ -156,6 +156,8 @@ const testsByFolder = {
     'src/storage/log/restart.test.ts',
     'test/storage-crash.test.ts',
   ],
+  'src/cli/restore/': ['src/cli/restore'],
+  'src/cluster/tier/take-over.ts': ['src/cluster/tier/take-over.test.ts'],
   'src/cluster/raft/': ['src/cluster/raft'],
   'src/cluster/gossip/': ['src/cluster/gossip'],
   'src/cluster/partitions/partition-replicated-log.ts': ['src/broker/kv'],

@@ -25,4 +25,15 @@ export const tierMutants: readonly Mutant[] = [
     text: 'draft.piecesFrom(progress.offset)',
     instead: 'draft.piecesFrom(Math.max(progress.offset, this.#options.dirtyFrom))',
   },
+  {
+    breaks: 'a restore takes a piece whose copy has no index for a complete one',
+    file: 'src/cli/restore/copy-partition.ts',
+    text: 'if (!present.has(indexName(piece)))',
+    instead: 'if (!present.has(indexName(piece)) && !present.has(pieceName(piece)))',
+  },
+  {
+    breaks: 'a mount has a lower leader epoch than its records',
+    file: 'src/cluster/tier/take-over.ts',
+    text: 'if (replica.term <= epoch) return replica.raiseTerm(epoch + 1)',
+  },
 ]

@@ -1,7 +1,10 @@
 /** `loggerhead remote …`: works with the bucket of tiered storage. The verbs are in `remote/`. */
+
 import type { Command } from 'commander'
 import type { Terminal } from '../terminal.ts'
 import { registerList } from './remote/list.ts'
+import { registerMount } from './remote/mount.ts'
+import { registerRestore } from './remote/restore.ts'
 
 const examples = `
 Credentials come from the usual sources of AWS, such as AWS_ACCESS_KEY_ID and
@@ -17,4 +20,6 @@ export function register(program: Command, terminal: Terminal): void {
     .description('list, check, read and restore the topics in a bucket')
     .addHelpText('after', examples)
   registerList(remote, terminal)
+  registerMount(remote, terminal)
+  registerRestore(remote, terminal)
 }

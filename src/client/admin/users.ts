@@ -42,6 +42,14 @@ export async function setPassword(
   return undefined
 }
 
+/** Sets what the broker stores of a password. `keys` are the stored key and the server key. */
+export function setCredential(
+  client: KafkaClient,
+  credential: { name: string; mechanism: number; iterations: number; salt: Buffer; keys: Buffer },
+): Promise<KafkaError | undefined> {
+  return alter(client, { deletions: [], upsertions: [{ ...credential, saltedPassword: Buffer.alloc(0) }] })
+}
+
 /** Deletes all passwords of a user, and thereby the user. Returns the error, if any. */
 export async function deleteUser(
   client: KafkaClient,

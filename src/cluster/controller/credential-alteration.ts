@@ -9,6 +9,7 @@ import {
   credentialFrom,
   DECOY_SECRET,
   SCRAM_ITERATIONS,
+  type ScramCredential,
   ScramMechanism,
 } from '../../security/credentials.ts'
 import type { AccessChange } from '../metadata/access-records.ts'
@@ -29,6 +30,8 @@ export interface CredentialUpsertion extends CredentialDeletion {
   readonly iterations: number
   readonly salt: Buffer
   readonly saltedPassword: Buffer
+  /** The stored key and the server key. A restore sends them, because it has no password. */
+  readonly keys?: Buffer | null
 }
 
 export interface CredentialAlterations {
@@ -72,7 +75,7 @@ export function alterCredentials(
       checkPassword(upsertion)
       if (!credentials.credentialsOf(user) && ++count > USERS_MAX)
         throw new KafkaError('POLICY_VIOLATION', `there are ${USERS_MAX} users already, which is the limit`)
-      return { type: 'scramCredential', user, mechanism, value: credentialFrom(mechanism, upsertion) }
+      return { type: 'scramCredential', user, mechanism, value: credentialOf(upsertion) }
     })
   }
   const result = Array.from(decided, ([user, one]) => ({
@@ -108,7 +111,14 @@ function checkNames(user: string, mechanism: number): void {
     throw new KafkaError('UNSUPPORTED_SASL_MECHANISM', 'Unknown SCRAM mechanism')
 }
 
-function checkPassword({ name, iterations, salt, saltedPassword }: CredentialUpsertion): void {
+function checkPassword({
+  name,
+  mechanism,
+  iterations,
+  salt,
+  saltedPassword,
+  keys,
+}: CredentialUpsertion): void {
   const refuse = (text: string) => {
     throw new KafkaError('UNACCEPTABLE_CREDENTIAL', text)
   }
@@ -116,7 +126,16 @@ function checkPassword({ name, iterations, salt, saltedPassword }: CredentialUps
   if (iterations > SCRAM_ITERATIONS.max) refuse('Too many iterations')
   if (name.length > LENGTH_MAX) refuse(`Username must have at most ${LENGTH_MAX} characters`)
   if (salt.length === 0 || salt.length > LENGTH_MAX) refuse(`The salt must have 1 to ${LENGTH_MAX} bytes`)
-  if (saltedPassword.length === 0) refuse('The password must not be empty')
+  if (!keys && saltedPassword.length === 0) refuse('The password must not be empty')
+  const keyBytes = mechanism === ScramMechanism.SHA_256 ? 32 : 64
+  if (keys && keys.length !== 2 * keyBytes) refuse(`Each key must have ${keyBytes} bytes`)
+}
+
+function credentialOf(upsertion: CredentialUpsertion): ScramCredential {
+  const { mechanism, salt, iterations, keys } = upsertion
+  if (!keys) return credentialFrom(mechanism, upsertion)
+  const half = keys.length / 2
+  return { salt, iterations, storedKey: keys.subarray(0, half), serverKey: keys.subarray(half) }
 }
 
 /** Returns the change that makes the secret of the decoys. The first password of a cluster needs it. */

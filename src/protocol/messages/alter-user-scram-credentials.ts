@@ -2,7 +2,7 @@
  * AlterUserScramCredentials: sets or removes the SCRAM credentials of users. The client sends salted
  * passwords, never the passwords themselves.
  */
-import { api, arrayOf, bytes, int8, int16, int32, string } from '../schema.ts'
+import { api, arrayOf, bytes, int8, int16, int32, OWN_TAGS, string } from '../schema.ts'
 
 export const AlterUserScramCredentials = api(51, 'AlterUserScramCredentials', {
   versions: [0, 0],
@@ -15,6 +15,8 @@ export const AlterUserScramCredentials = api(51, 'AlterUserScramCredentials', {
       iterations: int32,
       salt: bytes,
       saltedPassword: bytes,
+      /** Our own: the stored key and the server key, in place of a password that nobody knows any more. */
+      keys: bytes.nullable().default(null).tagged(OWN_TAGS),
     }),
   },
   response: {

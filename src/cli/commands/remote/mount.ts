@@ -1,0 +1,67 @@
+/** `loggerhead remote mount`: creates read-only topics that show those in another cluster's store. */
+import type { Command } from 'commander'
+import type { ObjectStore } from '../../../base/objects/object-store.ts'
+import { describeConfigs } from '../../../client/admin/configs.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { createTopics, growTopics } from '../../../client/topics.ts'
+import { MOUNT_SOURCE } from '../../../cluster/metadata/tier-table.ts'
+import { ArchiveCache } from '../../../storage/remote/archive.ts'
+import { listPartitions, newestManifest, type StoredTopic } from '../../../storage/remote/catalog.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { parseCount } from '../../numbers.ts'
+import { printOutcomes } from '../../output/outcomes.ts'
+import type { Terminal } from '../../terminal.ts'
+import { chosenTopics, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+
+interface MountOptions extends StoreOptions, ClusterOptions {
+  as?: string
+  replicas?: string
+}
+
+export function registerMount(remote: Command, terminal: Terminal): void {
+  const command = remote.command('mount').description("show topics of another cluster's store, read-only")
+  withClusterOptions(withStoreOptions(command))
+    .option('--as <name>', 'the name of the mount (default: that of the topic)')
+    .option('--replicas <count>', "the number of replicas of each partition (default: the broker's)")
+    .action((url: string | undefined, options: MountOptions) =>
+      withStore(url, options, async store => {
+        if (options.topic.length === 0) throw new UsageError('name the topics to mount with --topic')
+        const topics = await chosenTopics(store, options)
+        const twins = topics.filter(({ name }) => topics.filter(one => one.name === name).length > 1)
+        if (twins[0])
+          throw new InputError(
+            `several topics are named ${twins[0].name}; choose one by its id, as loggerhead remote list shows it`,
+          )
+        if (options.as !== undefined && topics.length > 1) throw new UsageError('--as is for one topic')
+        await withClient(options, terminal, async client => {
+          const outcomes = []
+          for (const topic of topics) outcomes.push(await mount(client, store, topic, options))
+          await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
+        })
+      }),
+    )
+}
+
+/** Creates the mount. If it exists, adds the partitions that its source has got since. */
+async function mount(client: KafkaClient, store: ObjectStore, topic: StoredTopic, options: MountOptions) {
+  let [name, partitions] = [options.as ?? topic.name, 0]
+  for (const { archive } of await listPartitions(store, topic, new ArchiveCache())) {
+    const manifest = await newestManifest(archive)
+    name = options.as ?? manifest?.topic ?? name
+    partitions = Math.max(partitions, manifest?.partitionCount ?? 0)
+  }
+  if (partitions === 0) throw new InputError(`${topic.name} has no complete upload in ${store.url}`)
+  const url = `${store.url}/${topic.prefix.slice(0, -1)}`
+  const configs = new Map([
+    ['remote.storage.enable', 'true'],
+    [MOUNT_SOURCE, url],
+  ])
+  const replicationFactor = options.replicas === undefined ? -1 : parseCount(options.replicas, '--replicas')
+  const { error } = (await createTopics(client, [{ name, partitions, replicationFactor, configs }]))[0]!
+  if (error?.error !== 'TOPIC_ALREADY_EXISTS') return { name, error }
+  const [present] = await describeConfigs(client, { type: 'topic', name }, [MOUNT_SOURCE])
+  if (present?.value !== url) return { name, error }
+  if ((await client.requireTopic(name)).partitions.length >= partitions) return { name, error: undefined }
+  return { name, error: (await growTopics(client, new Map([[name, partitions]])))[0]!.error }
+}

@@ -1,0 +1,126 @@
+/** `loggerhead remote restore`: fills a running cluster from the store of a lost one; see `cli/restore`. */
+import type { Command } from 'commander'
+import { writePrivateFile } from '../../../base/node/private-file.ts'
+import type { ObjectStore } from '../../../base/objects/object-store.ts'
+import { describeConfigs } from '../../../client/admin/configs.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { KV_TOPIC } from '../../../kv/region/region-log.ts'
+import { findKvParts } from '../../../storage/remote/cluster-snapshot.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { InputError } from '../../failure.ts'
+import { parseCount } from '../../numbers.ts'
+import { Progress } from '../../output/progress.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, timeText } from '../../output/table.ts'
+import { collect, parsePair } from '../../repeated.ts'
+import type { Report, Snapshot } from '../../restore/plan.ts'
+import { restoreCluster } from '../../restore/restore.ts'
+import type { Terminal } from '../../terminal.ts'
+import { type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+
+interface RestoreOptions extends StoreOptions, ClusterOptions {
+  snapshot?: string
+  replicas?: string
+  topicConfig: string[]
+  skipDamaged?: boolean
+  kvFile?: string
+}
+
+const HEADINGS = { restored: 'Restored:', lost: 'Lost:', notes: 'Note:', problems: 'Not restored:' }
+
+const help = `
+The command copies the objects from the URL to the store of the running cluster, so it
+must reach both. They may be the same. After a failure, run it again: it goes on.`
+
+export function registerRestore(remote: Command, terminal: Terminal): void {
+  const command = remote
+    .command('restore')
+    .description('bring the topics of a lost cluster back from its store')
+  withClusterOptions(withStoreOptions(command))
+    .option('--snapshot <name>', 'the snapshot to use, if the store has several clusters')
+    .option(
+      '--replicas <count>',
+      'the number of replicas of each partition (default: as before, if possible)',
+    )
+    .option('--topic-config <name=value>', 'a setting for all restored topics; may be repeated', collect, [])
+    .option('--skip-damaged', 'give up the records of missing or damaged objects')
+    .option('--kv-file <file>', 'save the snapshot of the key-value store here, for loggerhead kv restore')
+    .addHelpText('after', help)
+    .action((url: string | undefined, options: RestoreOptions) =>
+      withStore(url, options, source =>
+        withClient(options, terminal, async client =>
+          withStore(await storeUrlOf(client), options, target =>
+            restore({ client, source, target }, options, terminal),
+          ),
+        ),
+      ),
+    )
+}
+
+async function storeUrlOf(client: KafkaClient): Promise<string> {
+  await client.refresh([])
+  const [nodeId] = client.view.brokers.keys()
+  const names = ['loggerhead.remote.url']
+  const [setting] = await describeConfigs(client, { type: 'broker', name: String(nodeId) }, names)
+  if (setting?.value) return setting.value
+  throw new InputError(
+    'the cluster has no store: start it with remote.log.storage.system.enable=true and loggerhead.remote.url',
+  )
+}
+
+async function restore(
+  parts: { client: KafkaClient; source: ObjectStore; target: ObjectStore },
+  options: RestoreOptions,
+  terminal: Terminal,
+): Promise<void> {
+  const progress = new Progress(terminal, parts.client.clock)
+  const { snapshot, ...report } = await restoreCluster({
+    ...parts,
+    topics: options.topic,
+    snapshot: options.snapshot,
+    skipsDamage: options.skipDamaged,
+    configs: new Map(options.topicConfig.map(pair => parsePair(pair, '--topic-config'))),
+    replicationFactor:
+      options.replicas === undefined ? undefined : parseCount(options.replicas, '--replicas'),
+    onProgress: (done, total) =>
+      progress.show(() => ({ name: 'copying', done, total, amountText: bytesText })),
+  }).finally(() => progress.end())
+  await saveKv(parts.source, snapshot, options, report)
+  await printResult(terminal, options, { snapshot: snapshot?.name ?? null, ...report }, () =>
+    Object.entries(HEADINGS).flatMap(([list, heading]) => {
+      const lines = report[list as keyof Report].map(line => `  ${line}`)
+      return lines.length > 0 ? [heading, ...lines] : []
+    }),
+  )
+  if (report.problems.length > 0) terminal.exit(1)
+}
+
+async function saveKv(
+  source: ObjectStore,
+  snapshot: Snapshot | undefined,
+  { kvFile, topic }: RestoreOptions,
+  report: Report,
+): Promise<void> {
+  if (
+    kvFile === undefined &&
+    (topic.length > 0 || !snapshot?.internalTopics.some(({ name }) => name === KV_TOPIC))
+  )
+    return
+  const found = snapshot && (await findKvParts(source, snapshot))
+  if (!found) {
+    report.lost.push(
+      'the key-value store and all that is kept in it; only loggerhead.remote.copy.secrets=true copies it',
+    )
+    return
+  }
+  const what = `the key-value store of ${timeText(found.timeMs)}`
+  if (kvFile === undefined) {
+    report.notes.push(`to get ${what}, run this command again with --kv-file FILE`)
+    return
+  }
+  const contents = async function* () {
+    for (const name of found.names) yield await source.get(name)
+  }
+  await writePrivateFile(kvFile, contents())
+  report.notes.push(`${kvFile} has ${what}; to load it, run: loggerhead kv restore ${kvFile}`)
+}

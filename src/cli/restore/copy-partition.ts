@@ -1,0 +1,126 @@
+/**
+ * Copies the objects of one partition to the prefix of its new topic, and checks them on the way.
+ *
+ *     pieces, indexes and pages, under their own names ─► a manifest of the next version ─► its mark
+ *
+ * Invariants:
+ * - The source is only read.
+ * - The mark comes last. A second run skips a partition that has one, and the objects that are there.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { crc32c } from '../../base/crc32c.ts'
+import { CorruptionError } from '../../base/disk.ts'
+import type { Random } from '../../base/random.ts'
+import { forEachConcurrently, type Semaphore } from '../../base/semaphore.ts'
+import { buildSkipBatch } from '../../cluster/partitions/offset-jump.ts'
+import { stampBatch } from '../../protocol/record-batch.ts'
+import type { Archive } from '../../storage/remote/archive.ts'
+import { newestManifest } from '../../storage/remote/catalog.ts'
+import { Draft, type Origin } from '../../storage/remote/draft.ts'
+import { formatPage, type Manifest, type Page, type Piece, spansOf } from '../../storage/remote/manifest.ts'
+import { indexName, newObjectId, pageName, pieceName, versionOfId } from '../../storage/remote/names.ts'
+import { PieceBuilder, parseIndex } from '../../storage/remote/piece.ts'
+import { isDamage } from './plan.ts'
+
+export const PIECES_AT_ONCE = 4
+
+export interface PartitionCopy {
+  readonly from: Archive
+  readonly to: Archive
+  readonly manifestId: string
+  readonly origin: Origin
+  readonly skipsDamage: boolean
+  readonly world: { readonly clock: Clock; readonly random: Random }
+  /** Limits the pieces that all copies have in memory. */
+  readonly slots: Semaphore
+  readonly onCopied: (bytes: number) => Promise<void>
+}
+
+export interface Damage {
+  readonly span: Piece | Page
+  readonly error: Error
+}
+
+/** Returns the new manifest. It is undefined if there is damage, unless `skipsDamage`. */
+export async function copyPartition(
+  copy: PartitionCopy,
+): Promise<{ manifest?: Manifest; damages: Damage[] }> {
+  const { from, to, world } = copy
+  const finished = await newestManifest(to)
+  if (finished) {
+    for (const { bytes } of spansOf(finished)) await copy.onCopied(bytes)
+    return { manifest: finished, damages: [] }
+  }
+  const present = new Set((await Array.fromAsync(to.names())).flat())
+  let base = await from
+    .manifest(copy.manifestId)
+    .catch(async error => (isDamage(error) && (await newestManifest(from))) || Promise.reject(error))
+  let damages = await copySpans(copy, base, present)
+  // A source that is still alive deletes the objects that its newer manifests no longer name.
+  while (damages.length > 0) {
+    const newest = await newestManifest(from).catch(error => (isDamage(error) ? base : Promise.reject(error)))
+    if (!newest || newest.id === base.id) break
+    const before = new Set(damages.map(({ error }) => error.message))
+    base = newest
+    damages = await copySpans(copy, base, present)
+    if (damages.every(({ error }) => before.has(error.message))) break
+  }
+  if (damages.length > 0 && !copy.skipsDamage) return { damages }
+  const id = newObjectId(versionOfId(base.id) + 1, world.random)
+  const draft = new Draft(to, { ...base, dropped: [] }, id, () => world.clock.wall())
+  for (const { span } of damages) await draft.replace([await draft.put(gapOf(span, base), [])])
+  const manifest = await draft.write(copy.origin)
+  await to.putMark(id)
+  return { manifest, damages }
+}
+
+/** Copies the objects of a manifest whose names are not `present`, and adds their names. */
+async function copySpans(copy: PartitionCopy, manifest: Manifest, present: Set<string>): Promise<Damage[]> {
+  const { from, to, slots } = copy
+  const damages: Damage[] = []
+  const noting = (span: Piece | Page) => (error: unknown) => {
+    if (!isDamage(error)) throw error
+    damages.push({ span, error })
+  }
+  const copyPieces = (pieces: readonly Piece[]) =>
+    forEachConcurrently(PIECES_AT_ONCE, pieces, async piece => {
+      if (!present.has(indexName(piece)))
+        await slots
+          .run(() => copyPiece(from, to, piece))
+          .then(() => present.add(indexName(piece)), noting(piece))
+      await copy.onCopied(piece.bytes)
+    })
+  for (const page of manifest.pages) {
+    const pieces = await from.page(page).catch(noting(page))
+    if (!pieces) continue
+    await copyPieces(pieces)
+    if (!present.has(pageName(page))) await to.put(pageName(page), [formatPage(pieces)])
+    present.add(pageName(page))
+  }
+  await copyPieces(manifest.pieces)
+  return damages.sort((a, b) => a.span.startOffset - b.span.startOffset)
+}
+
+async function copyPiece(from: Archive, to: Archive, piece: Piece): Promise<void> {
+  const get = (name: string) => from.store.get(from.prefix + name)
+  const [batches, index] = await Promise.all([get(pieceName(piece)), get(indexName(piece))])
+  if (crc32c(index, 0, index.length) !== piece.indexCrc)
+    throw new CorruptionError(from.urlOf(indexName(piece)), 0, 'its checksum does not match')
+  const url = from.urlOf(pieceName(piece))
+  if (batches.length !== piece.bytes) throw new CorruptionError(url, 0, `it must have ${piece.bytes} bytes`)
+  const { blocks } = parseIndex(index, url)
+  for (const [at, { position, crc }] of blocks.entries())
+    if (crc32c(batches, position, blocks[at + 1]?.position ?? piece.bytes) !== crc)
+      throw new CorruptionError(url, position, 'its checksum does not match')
+  await to.put(pieceName(piece), [batches])
+  await to.put(indexName(piece), [index])
+}
+
+/** Returns a piece for the offsets of lost records. Its only batch leads consumers past them. */
+function gapOf({ startOffset, endOffset, retainedFromMs }: Piece | Page, { epochs }: Manifest): PieceBuilder {
+  const batch = buildSkipBatch(1, retainedFromMs)
+  stampBatch(batch, 0, endOffset - 1, epochs.findLast(one => one.startOffset < endOffset)?.epoch ?? 0)
+  const gap = new PieceBuilder(startOffset)
+  gap.add(batch)
+  return gap
+}

@@ -1,0 +1,228 @@
+/**
+ * Decides what a restore brings back: which snapshot counts, and which folder of the store has each topic.
+ *
+ * A store may have several clusters, among them the one that is being filled, and several topics with one
+ * name. Where it is not clear which is meant, the user must choose. Planning changes nothing.
+ */
+import { CorruptionError } from '../../base/disk.ts'
+import { isMissing, listPages, type ObjectStore } from '../../base/objects/object-store.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
+import { RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { type Archive, ArchiveCache } from '../../storage/remote/archive.ts'
+import { listPartitions, listTopics, newestManifest, type StoredTopic } from '../../storage/remote/catalog.ts'
+import {
+  type ClusterSnapshot,
+  listSnapshots,
+  readSnapshot,
+  type SavedTopic,
+  type SnapshotObject,
+} from '../../storage/remote/cluster-snapshot.ts'
+import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
+import { idOfMark, MARKS, topicPrefix } from '../../storage/remote/names.ts'
+import { InputError } from '../failure.ts'
+import { timeText } from '../output/table.ts'
+
+export interface PlanOptions {
+  readonly source: ObjectStore
+  /** The names or ids of the topics. Without any, the whole cluster is restored. */
+  readonly topics?: readonly string[]
+  /** The name of the snapshot. It is needed if the store has several clusters. */
+  readonly snapshot?: string | undefined
+  /** Whether records in missing or damaged objects are given up. Otherwise their topic stays unfinished. */
+  readonly skipsDamage?: boolean | undefined
+}
+
+/** The outcome of a restore, as sentences. Another run may solve `problems`; what is `lost` stays so. */
+export type Report = Record<'restored' | 'lost' | 'notes' | 'problems', string[]>
+
+export interface PlannedPartition {
+  readonly partition: number
+  readonly archive: Archive
+  readonly manifestId: string
+  readonly endOffset: number
+  readonly bytes: number
+  readonly writtenAtMs: number
+  /** The time from which the retention of its oldest records counts. */
+  readonly oldestMs: number
+}
+
+export interface PlannedTopic extends SavedTopic {
+  /** The partitions that have a manifest. */
+  readonly uploaded: readonly PlannedPartition[]
+  /** The time of the newest of them. */
+  readonly writtenAtMs: number
+}
+
+export type Snapshot = ClusterSnapshot & SnapshotObject
+
+const REQUESTS_AT_ONCE = 8
+
+/** `ownIds` are the ids of the topics in the cluster that is being filled. */
+export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<string>, report: Report) {
+  const { source, topics: words = [] } = options
+  const isNamed = ({ name, topicId }: Pick<StoredTopic, 'name' | 'topicId'>) =>
+    words.some(word => word === topicId || topicPrefix(word, topicId) === topicPrefix(name, topicId))
+  const isWanted = (topic: SavedTopic) => words.length === 0 || isNamed(topic)
+  const clusters = await findClusters(options, ownIds, report)
+  const snapshot = chooseSnapshot(
+    clusters.filter(one => words.length === 0 || one.topics.some(isNamed)),
+    options,
+  )
+  const saved = new Map(snapshot?.topics.filter(isWanted).map(topic => [topic.topicId, topic]))
+  const foreignIds = new Set(clusters.flatMap(one => (one === snapshot ? [] : idsOf(one))))
+  const found = new Map<string, PlannedTopic>()
+  for (const topic of saved.values()) found.set(topic.topicId, { ...topic, uploaded: [], writtenAtMs: 0 })
+  const cache = new ArchiveCache()
+  for (const stored of await listTopics(source)) {
+    const { topicId } = stored
+    const isLeftOut = ownIds.has(topicId) || foreignIds.has(topicId) || (words.length > 0 && !isNamed(stored))
+    if (isLeftOut && !saved.has(topicId) && !words.includes(topicId)) continue
+    const topic = await readTopic(
+      stored,
+      { ...options, cache, saved: saved.get(topicId), savedAtMs: snapshot?.timeMs ?? 0 },
+      report,
+    )
+    if (!topic) continue
+    if (saved.has(topicId) || words.includes(topicId) || topic.writtenAtMs >= (snapshot?.timeMs ?? 0))
+      found.set(topicId, topic)
+    else
+      report.notes.push(
+        `an older ${topic.name} is not in the snapshot, and was left out; to get it, add --topic ${topicId}`,
+      )
+  }
+  const unknown = words.find(
+    word => ![...found.values()].some(one => word === one.name || word === one.topicId),
+  )
+  if (unknown)
+    throw new InputError(`${source.url} has no topic ${unknown} to restore; see loggerhead remote list`)
+  const topics = [...Map.groupBy(found.values(), one => one.name).values()].flatMap(same =>
+    chooseTopic(same, report),
+  )
+  return { snapshot, topics }
+}
+
+/** Returns the newest snapshot of each other cluster, or for one of them the snapshot that the user names. */
+async function findClusters(
+  { source, snapshot: wanted }: PlanOptions,
+  ownIds: ReadonlySet<string>,
+  report: Report,
+) {
+  const all = (await listSnapshots(source)).filter(({ kind }) => kind === 'cluster')
+  const named = all.find(({ name }) => name === wanted)
+  if (wanted !== undefined && !named) throw new InputError(`${source.url} has no snapshot ${wanted}`)
+  const clusters: Snapshot[] = []
+  const seen = new Set(ownIds)
+  for (const object of named ? [named, ...all] : all) {
+    if (seen.has(object.clusterUuid)) continue
+    try {
+      const snapshot = { ...(await readSnapshot(source, object.name)), ...object }
+      // Growing from one broker and a forced recovery give a cluster a new UUID, but keep its topic ids.
+      if (object === named || !idsOf(snapshot).some(id => seen.has(id))) clusters.push(snapshot)
+      for (const id of [object.clusterUuid, ...idsOf(snapshot)]) seen.add(id)
+    } catch (error) {
+      if (!isDamage(error) || object === named) throw error
+      report.notes.push(`a snapshot was passed over: ${error.message}`)
+    }
+  }
+  return clusters
+}
+
+function idsOf({ topics, internalTopics }: ClusterSnapshot): string[] {
+  return [...topics, ...internalTopics].map(({ topicId }) => topicId)
+}
+
+function chooseSnapshot(
+  clusters: readonly Snapshot[],
+  { source, snapshot: wanted }: PlanOptions,
+): Snapshot | undefined {
+  if (wanted !== undefined) return clusters.find(({ name }) => name === wanted)
+  if (clusters.length <= 1) return clusters[0]
+  const lines = clusters.map(
+    one => `\n  --snapshot ${one.name}  (${timeText(one.timeMs)}, topics: ${one.topics.length})`,
+  )
+  throw new InputError(`${source.url} has several clusters; choose one:${lines.join('')}`)
+}
+
+function chooseTopic(same: readonly PlannedTopic[], report: Report): PlannedTopic[] {
+  const uploaded = same.filter(one => one.uploaded.length > 0)
+  const topic = uploaded[0] ?? same[0]!
+  const origin = topic.configs[RESTORE_SOURCE]
+  if (uploaded.length > 1) {
+    const choices = uploaded.map(one => `--topic ${one.topicId} (written ${timeText(one.writtenAtMs)})`)
+    report.problems.push(`the store has several topics named ${topic.name}; choose ${choices.join(' or ')}`)
+  } else if (origin) report.problems.push(`${topic.name} was itself being restored; take it from ${origin}`)
+  else return [topic]
+  return []
+}
+
+/** Returns undefined if no partition has a manifest. The newest description of the topic counts. */
+async function readTopic(
+  stored: StoredTopic,
+  options: PlanOptions & { cache: ArchiveCache; saved: SavedTopic | undefined; savedAtMs: number },
+  report: Report,
+): Promise<PlannedTopic | undefined> {
+  const { source, cache, saved, savedAtMs } = options
+  const uploaded: PlannedPartition[] = []
+  let newest: Manifest | undefined
+  await forEachConcurrently(
+    REQUESTS_AT_ONCE,
+    await listPartitions(source, stored, cache),
+    async ({ partition, archive }) => {
+      const manifest = await newestManifest(archive).catch(error => {
+        if (!isDamage(error)) throw error
+        if (!options.skipsDamage)
+          throw new InputError(`${error.message}; to use an older manifest, add --skip-damaged`)
+        report.lost.push(`the last uploads of ${stored.name}-${partition}: ${error.message}`)
+        return newestIntact(archive)
+      })
+      if (!manifest) return
+      const { id: manifestId, writtenAtMs } = manifest
+      const spans = spansOf(manifest)
+      const [endOffset, oldestMs] = [endOf(manifest), spans[0]?.retainedFromMs ?? Infinity]
+      uploaded.push({
+        partition,
+        archive,
+        manifestId,
+        endOffset,
+        bytes: joinSpans(spans).bytes,
+        writtenAtMs,
+        oldestMs,
+      })
+      if (writtenAtMs >= (newest?.writtenAtMs ?? 0)) newest = manifest
+    },
+  )
+  if (!newest) return undefined
+  const { topic: name, writtenAtMs, partitionCount } = newest
+  const own = Object.fromEntries(newest.configs.map(({ name, value }) => [name, value]))
+  const isSavedNewer = saved && (savedAtMs > writtenAtMs || RESTORE_SOURCE in saved.configs)
+  return {
+    name,
+    topicId: stored.topicId,
+    partitions: Math.max(partitionCount, saved?.partitions ?? 0),
+    replicationFactor: saved?.replicationFactor ?? -1,
+    configs: { ...(isSavedNewer ? saved.configs : own), 'remote.storage.enable': 'true' },
+    uploaded: uploaded.sort((a, b) => a.partition - b.partition),
+    writtenAtMs,
+  }
+}
+
+async function newestIntact(archive: Archive): Promise<Manifest | undefined> {
+  for await (const marks of listPages(archive.store, archive.prefix + MARKS)) {
+    for (const id of marks.flatMap(({ name }) => idOfMark(name.slice(archive.prefix.length)) ?? [])) {
+      const manifest = await archive
+        .manifest(id)
+        .catch(error => (isDamage(error) ? undefined : Promise.reject(error)))
+      if (manifest) return manifest
+    }
+  }
+  return undefined
+}
+
+/** Returns the offset after the uploaded and the deleted records. */
+export function endOf({ startOffset, endOffset }: Manifest): number {
+  return Math.max(startOffset, endOffset)
+}
+
+export function isDamage(error: unknown): error is Error {
+  return isMissing(error) || error instanceof CorruptionError
+}

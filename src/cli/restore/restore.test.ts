@@ -1,0 +1,254 @@
+/**
+ * Loses whole clusters in virtual time, and restores them from their bucket.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { TierScene } from '../../../test/support/tier-scene.ts'
+import { createAcls } from '../../client/admin/acls.ts'
+import { describeConfigs } from '../../client/admin/configs.ts'
+import { setPassword } from '../../client/admin/users.ts'
+import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
+import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
+import { createTopics, deleteTopics } from '../../client/topics.ts'
+import { isPasswordOf } from '../../security/credentials.ts'
+import { findKvParts, listSnapshots } from '../../storage/remote/cluster-snapshot.ts'
+import { type RestoreOptions, restoreCluster } from './restore.ts'
+
+const settings = {
+  'loggerhead.remote.snapshot.interval.ms': 2_000,
+  'offsets.topic.num.partitions': 3,
+  'transaction.state.log.num.partitions': 1,
+}
+const play = (story: (scene: TierScene) => Promise<void>, brokers = 1, more = {}) =>
+  TierScene.play(story, { brokers, settings: { ...settings, ...more } })
+const storeOf = ({ bucket }: TierScene) => bucket.open({ prefix: 'history' })
+const brokerOf = ({ cluster }: TierScene) => cluster.brokers.get(1)!.context
+const piecesOf = ({ bucket }: TierScene) =>
+  [...bucket.objects.keys()].filter(name => name.endsWith('.log')).sort()
+const snapshotsOf = async (scene: TierScene) => (await listSnapshots(storeOf(scene))).map(({ name }) => name)
+
+function restore(scene: TierScene, options: Partial<RestoreOptions> = {}) {
+  return restoreCluster({
+    client: scene.cluster.client,
+    source: storeOf(scene),
+    target: storeOf(scene),
+    ...options,
+  })
+}
+
+/** Waits for a snapshot, and then replaces the cluster with an empty one that has the same prefix. */
+async function loseAllDisks({ cluster }: TierScene, waitMs = 2_500): Promise<void> {
+  await cluster.pause(waitMs)
+  for (const host of cluster.hosts.values()) host.loseDisk()
+  await Promise.all(cluster.nodes.map(nodeId => cluster.start(nodeId)))
+  await cluster.pause(1_000)
+}
+
+/** Uploads each value as a piece of its own. */
+async function upload(scene: TierScene, topic: string, ...values: string[]): Promise<void> {
+  for (const value of values) {
+    await scene.produce(topic, [value])
+    await scene.untilRemote(topic)
+  }
+}
+
+async function createPlain({ cluster }: TierScene, name: string, configs = new Map<string, string>()) {
+  await createTopics(cluster.client, [{ name, partitions: 1, replicationFactor: 1, configs }])
+}
+
+test.each([1, 3])('%i brokers get back topics, settings and offsets, and go on from there', brokers =>
+  play(async scene => {
+    const { client } = scene.cluster
+    await scene.createTopic('orders', { 'max.message.bytes': 5_000 }, 2)
+    await createPlain(scene, 'plain')
+    await scene.produce('orders', ['a'])
+    scene.leader('orders').replica.raiseTerm(40)
+    await upload(scene, 'orders', 'b', 'c')
+    await commitOffsets(client, 'slow', [{ topic: 'orders', partition: 0, offset: 1, metadata: 'm' }])
+    await commitOffsets(client, 'fast', [{ topic: 'orders', partition: 0, offset: 9 }])
+    await loseAllDisks(scene)
+    const before = new Map(scene.bucket.objects)
+    const report = await restore(scene)
+    expect(report.problems).toEqual([])
+    expect(report.lost.join('\n')).toMatch(
+      /orders-0 from offset 3 on.*\n.*orders-1 .*no upload\n.*of plain, because it was not tiered/,
+    )
+    expect(await fetchCommitted(client, 'slow')).toMatchObject([{ offset: 1, metadata: 'm' }])
+    expect(await fetchCommitted(client, 'fast')).toMatchObject([{ offset: 3 }])
+    expect(
+      await describeConfigs(client, { type: 'topic', name: 'orders' }, ['max.message.bytes']),
+    ).toMatchObject([{ value: '5000' }])
+    expect(scene.replicas('orders')).toHaveLength(brokers)
+    expect(scene.leader('orders').leaderEpoch).toBeGreaterThan(41)
+    await upload(scene, 'orders', 'd')
+    await scene.cluster.pause(20_000)
+    expect(await scene.consume('orders')).toEqual(['a', 'b', 'c', 'd'])
+    expect(scene.problemOf()).toBeUndefined()
+    // The new cluster has written snapshots and swept since, and has touched nothing of the old one.
+    expect([...before.keys()].filter(name => !scene.bucket.objects.has(name))).toEqual([])
+    expect(scene.bucket.overwritten).toEqual([])
+    expect((await restore(scene)).notes).toContain('orders exists already, and was left as it is')
+  }, brokers),
+)
+
+test('a transaction across the end gets its marker, and no new producer gets an old id', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    const { client } = scene.cluster
+    await client.requireTopic('orders')
+    const begin = async (transactionalId: string) => {
+      const producer = await TransactionalProducer.open(client, { transactionalId, timeoutMs: 600_000 })
+      await producer.send('orders', {
+        key: null,
+        value: Buffer.from(transactionalId),
+        headers: [],
+        timestamp: client.clock.wall(),
+      })
+      await producer.flush()
+      return producer
+    }
+    const [aborted, committed] = [await begin('aborted'), await begin('committed'), await begin('open')]
+    await aborted.abort()
+    await committed.commit()
+    await scene.cluster.until(() => scene.leader('orders').tier!.record.endOffset === 2)
+    await loseAllDisks(scene)
+    await brokerOf(scene).cluster.admin.takeProducerId()
+    await restore(scene)
+    expect(scene.leader('orders').highWatermark).toBe(4)
+    expect(await brokerOf(scene).cluster.admin.takeProducerId()).toBeGreaterThan(1e12)
+    await scene.produce('orders', ['new'])
+    expect(await scene.consume('orders', 0, 0, { isolation: 'read-committed' })).toEqual(['committed', 'new'])
+    expect(await scene.consume('orders')).toEqual(['aborted', 'committed', 'new'])
+  }))
+
+test('a restore goes on after a failure at each of its writes, and after crashes of the broker', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await upload(scene, 'orders', 'a', 'b')
+    await loseAllDisks(scene)
+    const target = storeOf(scene)
+    let runs = 0
+    const put: typeof target.put = async (name, parts) => {
+      await target.put(name, parts)
+      if (puts++ >= runs) throw new Error('crash')
+    }
+    let puts = 0
+    while (
+      !(await restore(scene, { target: { ...target, put } }).catch(
+        error => void expect(error.message).toBe('crash'),
+      ))
+    ) {
+      expect(() => scene.leader('orders').append(Buffer.alloc(0), null)).toThrow('being restored')
+      await expect(async () => scene.leader('orders').read(9, 100, 0, true)).rejects.toThrow(
+        'OFFSET_NOT_AVAILABLE',
+      )
+      scene.cluster.hosts.get(1)!.cutPower()
+      await scene.cluster.start(1)
+      await scene.cluster.pause(1_000)
+      ;[runs, puts] = [runs + 1, 0]
+    }
+    expect(runs).toBeGreaterThan(1)
+    await scene.produce('orders', ['c'])
+    expect(await scene.consume('orders')).toEqual(['a', 'b', 'c'])
+  }))
+
+test('a damaged or missing piece keeps its topic closed, until the user gives up its records', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await upload(scene, 'orders', 'a', 'b', 'c', 'd')
+    await loseAllDisks(scene)
+    const [, second, , last] = piecesOf(scene)
+    scene.bucket.objects.get(second!)![30]! ^= 1
+    scene.bucket.objects.delete(last!)
+    expect((await restore(scene)).problems).toEqual([
+      expect.stringMatching(/offset 1 to 1.*checksum/),
+      expect.stringContaining('offset 3 to 3'),
+    ])
+    expect(scene.leader('orders').tier!.isRestoring).toBe(true)
+    expect((await restore(scene, { skipsDamage: true })).lost).toContainEqual(
+      expect.stringContaining('offset 1 to 1'),
+    )
+    await scene.produce('orders', ['e'])
+    expect(await scene.consume('orders')).toEqual(['a', 'c', 'e'])
+  }, 1))
+
+test('without a snapshot the manifests describe the topic, and a topic in the way is reported', () =>
+  play(
+    async scene => {
+      await scene.createTopic('orders', { 'retention.ms': 60_000 }, 3)
+      await upload(scene, 'orders', 'a')
+      await loseAllDisks(scene, 0)
+      await scene.cluster.pause(60_000)
+      await createPlain(scene, 'orders')
+      expect((await restore(scene)).problems).toEqual([expect.stringContaining('in the way')])
+      await deleteTopics(scene.cluster.client, ['orders'])
+      const { notes, lost } = await restore(scene)
+      expect(notes).toEqual([expect.stringContaining('expire now')])
+      expect(lost).toContainEqual(expect.stringContaining('no snapshot'))
+      expect(scene.replicas('orders', 2)).toHaveLength(1)
+    },
+    1,
+    { 'loggerhead.remote.snapshot.interval.ms': 0 },
+  ))
+
+test('the user chooses between several lost clusters', () =>
+  play(async scene => {
+    for (const value of ['first', 'second']) {
+      await scene.createTopic('orders')
+      await upload(scene, 'orders', value)
+      await loseAllDisks(scene)
+    }
+    await expect(restore(scene)).rejects.toThrow('several clusters')
+    await restore(scene, { snapshot: (await snapshotsOf(scene)).at(-1) })
+    expect(await scene.consume('orders')).toEqual(['first'])
+  }))
+
+test('a snapshot is written only after a change, and a cluster keeps six', () =>
+  play(async scene => {
+    await scene.cluster.pause(5_000)
+    expect(await snapshotsOf(scene)).toEqual([])
+    for (let count = 1; count <= 8; count++) {
+      await createPlain(scene, `topic-${count}`)
+      await scene.cluster.pause(7_000)
+      expect(await snapshotsOf(scene)).toHaveLength(Math.min(count, 6))
+    }
+  }))
+
+test.each([false, true])(
+  'users, rules and keys are in the store only with copy.secrets=true: %s',
+  copiesSecrets =>
+    play(
+      async scene => {
+        const { client } = scene.cluster
+        const rule = {
+          resourceType: 2,
+          resourceName: 'x',
+          patternType: 3,
+          principal: 'User:ann',
+          host: '*',
+          operation: 3,
+          permission: 3,
+        }
+        await setPassword(client, 'ann', 'secret', client.random)
+        await createAcls(client, [rule])
+        await brokerOf(scene).store.open()
+        await loseAllDisks(scene, 5_000)
+        const { snapshot, lost } = await restore(scene)
+        const { credentials, acls } = brokerOf(scene).cluster.metadata
+        const credential = credentials.credentialsOf('ann')?.get(2)
+        expect(credential !== undefined && (await isPasswordOf(credential, 2, 'secret'))).toBe(copiesSecrets)
+        expect(acls.all).toEqual(copiesSecrets ? [rule] : [])
+        expect((await findKvParts(storeOf(scene), snapshot!))?.names.length).toBe(
+          copiesSecrets ? 1 : undefined,
+        )
+        expect(lost.some(line => line.includes('copy.secrets'))).toBe(!copiesSecrets)
+      },
+      1,
+      {
+        'loggerhead.remote.copy.secrets': copiesSecrets,
+        'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+        'super.users': 'User:ANONYMOUS',
+      },
+    ),
+)

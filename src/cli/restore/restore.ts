@@ -1,0 +1,291 @@
+/**
+ * Restores the topics of a lost cluster from its store, into a cluster that runs.
+ *
+ *     1. create the topics, with `loggerhead.remote.restore.source`       producers wait from here …
+ *     2. schemas, and the offsets of groups
+ *     3. copy the objects to the prefixes of the new topics (`copy-partition`)
+ *     4. wait until the leaders have taken them over (`cluster/tier/take-over`)
+ *     5. remove the setting                                               … to here
+ *     6. users and access rules
+ *
+ * Invariants:
+ * - The cluster and its store say how far an earlier run has come, so the next one goes on from there.
+ * - A topic that exists without this setting is never changed, and neither is the source.
+ */
+import { pause } from '../../base/clock.ts'
+import type { ObjectStore } from '../../base/objects/object-store.ts'
+import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
+import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
+import type { KafkaClient } from '../../client/kafka-client.ts'
+import { findOffsets, Place } from '../../client/offsets.ts'
+import { createTopics, settle } from '../../client/topics.ts'
+import { isTiered, MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { Archive } from '../../storage/remote/archive.ts'
+import { SCHEMAS_TOPIC } from '../../storage/remote/cluster-snapshot.ts'
+import { topicPrefix } from '../../storage/remote/names.ts'
+import { InputError } from '../failure.ts'
+import { bytesText, namesText, partitionsText, timeText } from '../output/table.ts'
+import { copyPartition, PIECES_AT_ONCE } from './copy-partition.ts'
+import {
+  endOf,
+  type PlannedTopic,
+  type PlanOptions,
+  planRestore,
+  type Report,
+  type Snapshot,
+} from './plan.ts'
+import { restoreAccess, restoreOffsets, restoreSchemas } from './restore-state.ts'
+
+export interface RestoreOptions extends PlanOptions {
+  readonly client: KafkaClient
+  /** The store of the cluster that is being filled. It may be the same as `source`. */
+  readonly target: ObjectStore
+  /** Settings that the topics get in place of their own. */
+  readonly configs?: ReadonlyMap<string, string>
+  readonly replicationFactor?: number | undefined
+  readonly onProgress?: (copiedBytes: number, totalBytes: number) => void
+}
+
+/** A topic that this run has created or goes on with. */
+interface Filled extends PlannedTopic {
+  readonly newId: string
+  /** The end that each copied partition has once its leader is ready. */
+  readonly ends: Map<number, number>
+}
+
+/** The internal topics whose records no snapshot has, and what they stand for. */
+const NOT_SAVED: Readonly<Record<string, string>> = {
+  __transaction_state: 'transactional ids. A transaction near the end may be there only in some partitions',
+  __share_group_state: 'the positions of share groups',
+  __push_state: 'the subscriptions of the event bus',
+}
+/** They name the brokers of the lost cluster. */
+const THROTTLES = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
+const REQUESTS_AT_ONCE = 8
+const POLL_MS = 500
+/** Longer than a leader's longest back-off, and the election after it. */
+const TAKE_OVER_MS = 90_000
+const TOPIC_CHECK_MS = 10_000
+
+export async function restoreCluster(
+  options: RestoreOptions,
+): Promise<Report & { snapshot: Snapshot | undefined }> {
+  const { client, source, topics: words = [] } = options
+  const report: Report = { restored: [], lost: [], notes: [], problems: [] }
+  const own = new Map((await client.refresh(null)).map(({ name, topicId }) => [name, topicId]))
+  const { snapshot, topics } = await planRestore(options, new Set(own.values()), report)
+  if (!snapshot && topics.length + report.problems.length === 0)
+    throw new InputError(`${source.url} has nothing of another cluster; see loggerhead remote list`)
+  const filled: Filled[] = []
+  await forEachConcurrently(REQUESTS_AT_ONCE, topics, async topic => {
+    const newId = await (own.has(topic.name) ? resumeTopic : createTopic)(topic, options, report)
+    if (newId !== undefined) filled.push({ ...topic, newId, ends: new Map() })
+  })
+  filled.sort((a, b) => (a.name < b.name ? -1 : 1))
+  if (snapshot?.schemas.length) {
+    if (topics.some(({ name }) => name === SCHEMAS_TOPIC)) await restoreSchemas(client, snapshot, report)
+    else report.notes.push(`records may need the schemas; to get these, add --topic ${SCHEMAS_TOPIC}`)
+  }
+  await restoreOffsets(client, offsetsOf(snapshot, filled, report), report)
+  await copyTopics(filled, options, report)
+  const complete = filled.filter(({ ends, uploaded }) => ends.size === uploaded.length)
+  await awaitLeaders(complete, options)
+  for (const topic of complete) await finishTopic(topic, client, report)
+  if (snapshot && words.length === 0) await restoreAccess(client, snapshot, report)
+  report.lost.push(...lossesOf(snapshot, words.length === 0))
+  return { ...report, snapshot }
+}
+
+/** Returns the id of a topic that exists, if an earlier run has left it unfinished. */
+async function resumeTopic(
+  { name, topicId, uploaded }: PlannedTopic,
+  { client }: RestoreOptions,
+  report: Report,
+) {
+  const pending = await settingOf(client, name, RESTORE_SOURCE)
+  if (pending?.endsWith(topicId)) return (await client.requireTopic(name)).topicId
+  if (pending || !(await hasReached(client, name, uploaded)))
+    report.problems.push(
+      `another topic ${name} is in the way, perhaps one that a client has created; delete it`,
+    )
+  else if (name !== SCHEMAS_TOPIC) report.notes.push(`${name} exists already, and was left as it is`)
+  return undefined
+}
+
+/** Returns the id of the new topic, or undefined if the cluster refuses it. */
+async function createTopic(topic: PlannedTopic, options: RestoreOptions, report: Report) {
+  const { client, source } = options
+  const { name, topicId, partitions, uploaded } = topic
+  const configs = new Map([
+    ...Object.entries(topic.configs),
+    ...(name === SCHEMAS_TOPIC ? [] : (options.configs ?? [])),
+  ])
+  for (const throttle of THROTTLES) configs.delete(throttle)
+  if (uploaded.length > 0)
+    configs.set(RESTORE_SOURCE, `${source.url}/${topicPrefix(name, topicId).slice(0, -1)}`)
+  const replicationFactor =
+    options.replicationFactor ?? Math.min(topic.replicationFactor, client.view.brokers.size)
+  const [created] = await createTopics(client, [{ name, partitions, replicationFactor, configs }])
+  if (created!.error) {
+    report.problems.push(`${name} could not be created: ${created!.error.message}`)
+    return undefined
+  }
+  if (created!.replicationFactor < topic.replicationFactor)
+    report.notes.push(
+      `${name} had ${topic.replicationFactor} replicas, and now has ${created!.replicationFactor}`,
+    )
+  await settle(client, [name], ({ errorCode }) => errorCode === 0)
+  return (await client.requireTopic(name)).topicId
+}
+
+async function settingOf(client: KafkaClient, topic: string, name: string): Promise<string | undefined> {
+  const found = await client.retry(() => describeConfigs(client, { type: 'topic', name: topic }, [name]))
+  return found[0]?.value ?? undefined
+}
+
+async function hasReached(
+  client: KafkaClient,
+  topic: string,
+  ends: readonly { partition: number; endOffset: number }[],
+): Promise<boolean> {
+  const found = await findOffsets(
+    client,
+    ends.map(({ partition }) => ({ topic, partition, timestamp: Place.END })),
+  )
+  return found.every((end, at) => typeof end === 'number' && end >= ends[at]!.endOffset)
+}
+
+/** Returns the offsets of groups in these topics. A group that had read lost records goes on at the end. */
+function offsetsOf(snapshot: Snapshot | undefined, topics: readonly Filled[], report: Report) {
+  const endsOf = ({ uploaded }: Filled) => new Map(uploaded.map(one => [one.partition, one.endOffset]))
+  const ends = new Map(
+    topics.map(topic => [topic.name, MOUNT_SOURCE in topic.configs ? 'mounted' : endsOf(topic)] as const),
+  )
+  const savedIds = new Set(snapshot?.topics.map(({ topicId }) => topicId))
+  for (const { name, topicId } of topics) if (!savedIds.has(topicId)) ends.delete(name)
+  const ahead = new Set<string>()
+  const offsets = (snapshot?.offsets ?? []).flatMap(saved => {
+    const ofTopic = ends.get(saved.topic)
+    if (!ofTopic) return []
+    const offset =
+      ofTopic === 'mounted' ? saved.offset : Math.min(saved.offset, ofTopic.get(saved.partition) ?? 0)
+    if (offset < saved.offset) ahead.add(saved.group)
+    return { ...saved, offset }
+  })
+  if (ahead.size > 0)
+    report.notes.push(`these groups had read lost records, and go on at the end: ${namesText([...ahead])}`)
+  return offsets
+}
+
+async function copyTopics(topics: readonly Filled[], options: RestoreOptions, report: Report): Promise<void> {
+  const { client, target, skipsDamage = false } = options
+  const all = topics.flatMap(topic => topic.uploaded.map(part => ({ topic, ...part })))
+  const totalBytes = all.reduce((sum, { bytes }) => sum + bytes, 0)
+  const slots = new Semaphore(PIECES_AT_ONCE)
+  let copiedBytes = 0
+  await forEachConcurrently(PIECES_AT_ONCE, all, async ({ topic, partition, archive: from, manifestId }) => {
+    const { name, newId: topicId, partitions: partitionCount } = topic
+    let checkAt = 0
+    // Nobody would remove what is written long after the deletion of a topic.
+    const requireTopic = async () => {
+      checkAt = client.clock.mono() + TOPIC_CHECK_MS
+      if ((await client.refresh([name]))[0]?.topicId !== topicId)
+        throw new InputError(`${name} was deleted during its restore`)
+    }
+    const onCopied = async (bytes: number) => {
+      copiedBytes += bytes
+      options.onProgress?.(copiedBytes, totalBytes)
+      if (client.clock.mono() >= checkAt) await requireTopic()
+    }
+    const configs = Object.entries(topic.configs).map(([name, value]) => ({ name, value }))
+    const origin = {
+      clusterId: client.view.clusterId ?? '',
+      topic: name,
+      topicId,
+      partition,
+      partitionCount,
+      configs,
+    }
+    const to = new Archive(target, topicPrefix(name, topicId), partition, from.cache)
+    const { manifest, damages } = await copyPartition({
+      from,
+      to,
+      manifestId,
+      origin,
+      skipsDamage,
+      world: client,
+      slots,
+      onCopied,
+    })
+    if (manifest) topic.ends.set(partition, endOf(manifest) + manifest.transactions.length)
+    for (const { span, error } of damages) {
+      const text = `${name}-${partition} from offset ${span.startOffset} to ${span.endOffset - 1}: ${error.message}`
+      if (manifest) report.lost.push(text)
+      else
+        report.problems.push(
+          `${name} stays closed, since it lacks ${text}; to do without these records, add --skip-damaged`,
+        )
+    }
+  })
+}
+
+async function awaitLeaders(topics: readonly Filled[], { client, target }: RestoreOptions): Promise<void> {
+  for (const { name, ends } of topics) {
+    const wanted = Array.from(ends, ([partition, endOffset]) => ({ partition, endOffset }))
+    for (const deadline = client.clock.mono() + TAKE_OVER_MS; !(await hasReached(client, name, wanted)); ) {
+      if (client.clock.mono() > deadline)
+        throw new InputError(
+          `the brokers have not taken over the copy of ${name} in ${target.url}; see their logs and health, and run this command again`,
+        )
+      await pause(client.clock, POLL_MS, 'await-take-over')
+    }
+  }
+}
+
+/** Opens a topic for producers, and reports what it has and lacks. */
+async function finishTopic(topic: Filled, client: KafkaClient, report: Report): Promise<void> {
+  const { name, partitions, uploaded, configs } = topic
+  if (name === SCHEMAS_TOPIC) return
+  if (uploaded.length === 0) {
+    const why = isTiered(new Map(Object.entries(configs))) ? 'none had been uploaded' : 'it was not tiered'
+    if (MOUNT_SOURCE in configs) report.restored.push(`the mount ${name}`)
+    else report.lost.push(`all records of ${name}, because ${why}; the topic is back, and empty`)
+    return
+  }
+  const retentionMs = Number(await settingOf(client, name, 'retention.ms'))
+  const expires = retentionMs >= 0 && (await settingOf(client, name, 'cleanup.policy'))?.includes('delete')
+  if (expires && uploaded.some(({ oldestMs }) => oldestMs + retentionMs < client.clock.wall()))
+    report.notes.push(
+      `${name} has records that are older than retention.ms=${retentionMs}, and expire now; to keep them, delete it, and restore it with --topic-config retention.ms=-1`,
+    )
+  const end = [{ operation: 'delete', name: RESTORE_SOURCE, value: null }] as const
+  await client.retry(async () => {
+    const error = await alterConfigs(client, { type: 'topic', name }, end)
+    if (error) throw error
+  })
+  const bytes = uploaded.reduce((sum, one) => sum + one.bytes, 0)
+  report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(bytes)}`)
+  const byIndex = new Map(uploaded.map(one => [one.partition, one]))
+  for (let index = 0; index < partitions; index++) {
+    const one = byIndex.get(index)
+    const place = one
+      ? `from offset ${one.endOffset} on; its last upload was at ${timeText(one.writtenAtMs)}`
+      : 'at all, because it has no upload'
+    report.lost.push(`any records of ${name}-${index} ${place}`)
+  }
+}
+
+function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
+  if (!snapshot)
+    return ['group offsets, schemas, users and topics without tiering, because no snapshot was found']
+  const changes = `changes to group offsets, schemas and topics since ${timeText(snapshot.timeMs)}`
+  const internal = snapshot.internalTopics.flatMap(({ name }) => NOT_SAVED[name] ?? [])
+  return isWhole
+    ? [
+        changes,
+        ...snapshot.leftOut,
+        ...internal,
+        'any quotas, delegation tokens, and settings of brokers and groups',
+      ]
+    : [changes]
+}
