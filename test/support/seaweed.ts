@@ -80,14 +80,16 @@ export async function startSeaweed(parent = tmpdir()) {
   }
 }
 
-/** Creates the bucket, and waits until it takes an object. That object is outside of the brokers' prefix. */
+/** Creates the bucket, and waits until it takes objects. These are outside of the brokers' prefix. */
 async function createBucket(endpoint: string, isRunning: () => boolean): Promise<void> {
   const options = { endpoint, region: 'us-east-1', forcePathStyle: true, maxAttempts: 1 }
   const client = new S3Client({ ...options, credentials: { ...credentials } })
   for (const deadline = performance.now() + 60_000; ; await sleep(100)) {
     try {
       await client.send(new CreateBucketCommand({ Bucket: BUCKET })).catch(() => {})
-      await client.send(new PutObjectCommand({ Bucket: BUCKET, Key: 'ready', Body: 'yes' }))
+      // SeaweedFS takes one object, and then holds all others until it has run for 15 s.
+      for (const Key of ['first', 'second'])
+        await client.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body: 'ready' }))
       return client.destroy()
     } catch (error) {
       if (!isRunning() || performance.now() > deadline) throw error
