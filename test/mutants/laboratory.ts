@@ -142,6 +142,7 @@ const REGION_RULES = ['src/kv/regions/rules.test.ts']
 const testsByFolder = {
   'src/storage/lsm/': ['src/storage/lsm'],
   'src/storage/btree/': ['src/storage/btree'],
+  'src/storage/remote/remote-cleaner.ts': ['src/storage/remote/remote-cleaner.test.ts'],
   'src/storage/log/producers/': ['src/storage/log/producers'],
   'src/storage/log/recovery/recovery.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/storage/log/segment.ts': ['src/storage/directory/cleaner.test.ts'],

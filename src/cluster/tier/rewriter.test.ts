@@ -141,6 +141,7 @@ describe('rewriting', { tags: 'system' }, () => {
         await cluster.pause(20_000)
         const kept = (await piecesOf(scene)).join(' ').split(' ').filter(Boolean)
         expect(kept).toEqual([...Array.from({ length: 30 }, (_, i) => `k${i}=1`), 'z=1'])
+        expect(await scene.consume('prices')).toEqual(kept.map(() => '1'))
       },
       { brokers: 3, settings: { 'loggerhead.remote.piece.bytes': 1_024 } },
     ))

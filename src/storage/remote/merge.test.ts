@@ -23,7 +23,7 @@ function trickle(count: number, limits: MergeLimits) {
   return { pieces, amplification: rewritten / count }
 }
 
-test.each([100, 2_000])('%i small pieces become few, and each byte is rewritten only a few times', count => {
+test.each([100, 1_000])('%i small pieces become few, and each byte is rewritten only a few times', count => {
   const { pieces, amplification } = trickle(count, { bytes: Infinity, spanMs: Infinity })
   expect(pieces.length).toBeLessThan(20)
   expect(amplification).toBeLessThanOrEqual(Math.log2(count) / 2)

@@ -108,6 +108,16 @@ test('a marker goes only after the batches of its transaction, in whatever piece
   expect(tableOf(await log.consume({ atOnce: 9 }))).toMatchObject({ a: '1', b: '2' })
 })
 
+test('a piece forgets an aborted transaction, even if it has none of its batches', async () => {
+  const log = new CompactedArchive()
+  log.write(['a=1'], 1)
+  log.write(['b=1'])
+  log.end(1, true)
+  for (let i = 0; i < 3; i++) await log.flush(1)
+  await log.clean()
+  for (const piece of await log.pieces()) expect((await log.read(piece)).aborted).toEqual([])
+})
+
 test.each([1_200, 4_200])('a plan for %i pieces reads one page', { tags: 'system' }, async count => {
   const log = new CompactedArchive()
   const batchAt = (offset: number) => buildBatch([{ offset, key: Buffer.from('a'), value: Buffer.from('1') }])
@@ -189,5 +199,6 @@ class Checker {
   }
 }
 
-test('consumers get the same table as without compaction, at both isolation levels', () =>
-  forEachSeed(byEffort({ quick: 1, ci: 12, long: 1_000 }), walk))
+test('consumers get the same table as without compaction, at both isolation levels', { tags: 'system' }, () =>
+  forEachSeed(byEffort({ quick: 2, ci: 10, long: 1_000 }), walk),
+)

@@ -5,12 +5,12 @@ export const tierSettings = {
   'log.local.retention.bytes': long(-2, {
     min: -2,
     dynamic: true,
-    doc: 'Size of a tiered partition on the disk, above which uploaded segments are deleted there. −2 means log.retention.bytes.',
+    doc: 'Size of a tiered partition on the disk, above which uploaded segments are deleted there. −2 means log.retention.bytes, and for a compacted topic at most the size of a segment.',
   }),
   'log.local.retention.ms': long(-2, {
     min: -2,
     dynamic: true,
-    doc: 'Age at which the uploaded segments of a tiered partition are deleted from the disk. −2 means log.retention.ms.',
+    doc: 'Age at which the uploaded segments of a tiered partition are deleted from the disk. −2 means log.retention.ms, and for a compacted topic at most the time of a segment.',
   }),
   'log.remote.copy.lag.bytes': long(-1, {
     min: -1,
