@@ -7,9 +7,12 @@ import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
+import type { StoreTraffic } from '../base/objects/metered-store.ts'
 import type { Random } from '../base/random.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
+import type { BucketReader } from '../cluster/tier/bucket-reader.ts'
+import type { Tiers } from '../cluster/tier/tiers.ts'
 import type { GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import type { TransactionCoordinator } from '../coordinator/transaction-coordinator.ts'
 import type { ApiVersion } from '../protocol/messages/api-versions.ts'
@@ -87,11 +90,22 @@ export interface BrokerContext {
   readonly ackDeadlines: AckDeadlines
   readonly traces: AppendTraces
   readonly responses: ResponseMemory
+  /** Undefined until tiered storage is loaded. */
+  remote: RemoteStorage | undefined
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
   interceptor: Interceptor | undefined
   consumerObserver: ConsumerObserver | undefined
   /** Records that fetches skip. An embedded broker has them, for the consumers that outlive a reset. */
   gaps: { skip(partition: Partition, fetchOffset: number): number } | undefined
+}
+
+/** The parts of tiered storage that handlers, metrics and views use. */
+export interface RemoteStorage {
+  readonly tiers: Tiers
+  readonly reader: BucketReader
+  readonly traffic: StoreTraffic
+  /** The text of the health check, if something is wrong. */
+  readonly problem: string | undefined
 }
 
 /** The user name of all clients that have not logged in. */

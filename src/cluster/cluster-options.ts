@@ -62,6 +62,8 @@ export interface ClusterOptions {
   onJoining?: (reason: () => string) => void
   /** Returns whether a log directory accepts no new replicas (`cordoned.log.dirs`). */
   isCordoned?: (directory: LogDirectory) => boolean
+  /** Whether the broker has an object store for tiered topics. */
+  hasStore?: boolean
   /** The names of the topics whose partitions all brokers need. */
   everywhereTopics?: readonly string[]
   /** Returns the value of `loggerhead.metadata.voters`. */

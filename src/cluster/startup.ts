@@ -23,8 +23,8 @@ import { METADATA_LOG, METADATA_TOPIC, type Replay } from './metadata/metadata-l
 import { hasRole, NodeRole } from './metadata/metadata-records.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
+import { forgetCopy, protectOriginal } from './repair/copied-cluster.ts'
 import { forgiveLosses, type LostReplicas } from './repair/lost-replicas.ts'
-import type { MetadataRepair } from './repair/metadata-repair.ts'
 import { type OpenMetadata, openMetadata } from './repair/metadata-start.ts'
 import { fateOf, fateOfUnknown } from './repair/replica-fate.ts'
 import type { Replica } from './replica/replica.ts'
@@ -70,7 +70,7 @@ export async function startNode(node: StartingNode): Promise<void> {
     logger,
     onFailure,
     replay: node.replay,
-    onReplaced: next => watchMetadata(node, next, opened.repair!),
+    onReplaced: next => watchMetadata(node, next, opened),
   })
   node.onMetadataOpen(opened)
   const { replica } = opened.log
@@ -93,8 +93,9 @@ export async function startNode(node: StartingNode): Promise<void> {
   await startAll(holder, directories, isNew)
   await leading
   if (!isLate) beginFollowing(node)
-  if (!quorum) await node.producerIds.skipLost()
+  if (!quorum) await Promise.all([protectOriginal(options, opened), node.producerIds.skipLost()])
   await (quorum ? join(node, quorum, opened, replica) : node.registration.registerAlone())
+  await forgetCopy(directories)
   if (isLate) await openLate(node, holder)
   await node.lostReplicas?.start()
 }
@@ -143,9 +144,10 @@ function beginFollowing({ onFollowing, assignments }: StartingNode): void {
 async function join(
   node: StartingNode,
   quorum: Quorum,
-  { log: metadataLog, holder, repair, knownTopics }: OpenMetadata,
+  opened: OpenMetadata,
   replica: Replica,
 ): Promise<void> {
+  const { log: metadataLog, holder, knownTopics } = opened
   const { options, registration, partitions, firstLeaders } = node
   const { leaders } = quorum.replicas
   leaders.onChange.subscribe((topicId, index, _, leader) => {
@@ -154,7 +156,7 @@ async function join(
   quorum.events.isListed = ({ topicId, partition }) =>
     options.metadata.findTopicById(topicId.toString('base64url'))?.partitions[partition] !== undefined
   quorum.onIntroduced.subscribe(() => registration.registerAll())
-  watchMetadata(node, replica, repair!)
+  watchMetadata(node, replica, opened)
   await quorum.rollbacks.open(holder)
   await quorum.open(replica, registration.image, !knownTopics)
   await registration.done
@@ -165,15 +167,16 @@ async function join(
 }
 
 /** Connects the node with its replica of the metadata log. Called again if that replica is replaced. */
-function watchMetadata(node: StartingNode, replica: Replica, repair: MetadataRepair): void {
+function watchMetadata(node: StartingNode, replica: Replica, opened: OpenMetadata): void {
   replica.onServing = isServing => {
     if (!isServing) return
     node.quorum!.events.leads()
+    protectOriginal(node.options, opened).catch(() => {}) // the registrations then fail too
     node.producerIds.skipLost().catch(() => {}) // the next reservation tries again
     node.registration.registerAll()
   }
   node.assignments.join(replica)
-  repair.watch(replica)
+  opened.repair!.watch(replica)
 }
 
 /**

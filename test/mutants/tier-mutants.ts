@@ -36,4 +36,16 @@ export const tierMutants: readonly Mutant[] = [
     file: 'src/cluster/tier/take-over.ts',
     text: 'if (replica.term <= epoch) return replica.raiseTerm(epoch + 1)',
   },
+  {
+    breaks: 'a restored backup writes to the bucket of its original',
+    file: 'src/broker/tiering/running-tiering.ts',
+    text: 'context.settings.value(REMOTE_READ_ONLY)',
+    instead: 'config.value(REMOTE_READ_ONLY)',
+  },
+  {
+    breaks: 'an adoption drops the records of a copy without a word',
+    file: 'src/cluster/tier/adoption.ts',
+    text: 'losses.length > 0 && !isForced',
+    instead: 'false',
+  },
 ]

@@ -6,9 +6,13 @@
  * best copy then goes on alone, and may lack acknowledged records. If a majority can be reached, it elects a
  * leader that has all of them. Type 100 is our own: it also begins a partition again that has no copy left.
  *
+ * Types 101 and 102 are our own too. The leader of a tiered partition takes over from the leader in another
+ * cluster that has last written to the bucket (`cluster/tier/adoption`). With 102, records may be lost.
+ *
  * If a client requests an election for all partitions (null), the response omits those that need none, as in
  * Kafka.
  */
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
@@ -21,6 +25,9 @@ import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 const PREFERRED = 0
 const UNCLEAN = 1
 const UNCLEAN_OR_EMPTY = 100
+const ADOPT = 101
+const ADOPT_BY_FORCE = 102
+const CONCURRENT_ADOPTIONS = 16
 
 export const electLeaders = handler(ElectLeaders, {
   versions: [0, 2],
@@ -28,6 +35,8 @@ export const electLeaders = handler(ElectLeaders, {
     'An unclean election lets the best remaining copy go on alone after a majority was lost. There is none if a majority can be reached.',
   isForController: ({ electionType }) => electionType === UNCLEAN || electionType === UNCLEAN_OR_EMPTY,
   async handle({ electionType, topicPartitions }, { broker }) {
+    if (electionType === ADOPT || electionType === ADOPT_BY_FORCE)
+      return adoptAll(topicPartitions ?? [], electionType === ADOPT_BY_FORCE, broker)
     if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].includes(electionType)) {
       const errorMessage = `Unknown election type ${electionType}`
       const refusal = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
@@ -74,6 +83,26 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
     await turnBudget.pause()
   }
   return topics
+}
+
+async function adoptAll(topics: Topics, isForced: boolean, broker: BrokerContext) {
+  const results: WireError[] = []
+  const wanted = topics.flatMap(({ topic, partitions }) => partitions.map(index => ({ topic, index })))
+  await forEachConcurrently(CONCURRENT_ADOPTIONS, wanted.entries(), async ([at, { topic, index }]) => {
+    try {
+      const partition = broker.cluster.partitions.require(topic, index)
+      partition.replica.requireServing()
+      const errorMessage = (await broker.remote?.tiers.adopt(partition, isForced)) ?? null
+      results[at] = { errorCode: ErrorCode.NONE, errorMessage }
+    } catch (error) {
+      const failure =
+        error instanceof KafkaError ? error : new KafkaError('KAFKA_STORAGE_ERROR', String(error))
+      results[at] = wireErrorOf(failure, broker)
+    }
+    await broker.turnBudget.pause()
+  })
+  let next = 0
+  return answer(topics, () => results[next++]!)
 }
 
 function answer(topics: Topics, nextResult: () => WireError) {

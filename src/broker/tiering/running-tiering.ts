@@ -1,10 +1,10 @@
 /** Connects the parts of tiered storage with each other, with the store and with the broker's settings. */
 import type { BufferPool } from '../../base/buffer-pool.ts'
-import type { ObjectStore } from '../../base/objects/object-store.ts'
+import { MeteredStore, type StoreTraffic } from '../../base/objects/metered-store.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { World } from '../../base/world.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
-import { MOUNT_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { MOUNT_SOURCE, REMOTE_READ_ONLY } from '../../cluster/metadata/tier-table.ts'
 import { BucketReader } from '../../cluster/tier/bucket-reader.ts'
 import { Tiers } from '../../cluster/tier/tiers.ts'
 import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
@@ -25,8 +25,11 @@ export interface TieringOptions {
   serveOwn: (frame: Buffer) => Promise<Buffer>
 }
 
+const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. If the original is gone for good, run: loggerhead remote adopt`
+
 export class RunningTiering {
-  readonly store: ObjectStore
+  readonly store: MeteredStore
+  readonly traffic: StoreTraffic
   readonly tiers: Tiers
   readonly #check: StoreCheck
   readonly reader: BucketReader
@@ -45,20 +48,31 @@ export class RunningTiering {
     const { metadata } = cluster
     const isOwn = (topicId: string) =>
       !metadata.configsOf(ConfigResource.TOPIC, metadata.findTopicById(topicId)?.name ?? '').has(MOUNT_SOURCE)
-    const store = openStore(config, world, undefined, () => !metadata.tiers.hasManifests(isOwn))
+    const store = new MeteredStore(
+      openStore(config, world, undefined, () => !metadata.tiers.hasManifests(isOwn)),
+    )
     const openSource = (url: string) => openStore(config, world, url, () => false)
     const random = world.random.fork('tiering')
     const quota = new UploadQuota(clock, () =>
       context.settings.value('remote.log.manager.copy.max.bytes.per.second'),
     )
     this.store = store
+    this.traffic = store.traffic
     const parts = { cluster, store, openSource, quota }
     this.tiers = new Tiers({ ...parts, settings, clock, time, turns, random, logger })
+    this.tiers.whyReadOnly = () => (context.settings.value(REMOTE_READ_ONLY) ? READ_ONLY : undefined)
+    context.remote = this
     const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
     const isReadOnly = () => this.tiers.whyReadOnly() !== undefined
     this.#check = new StoreCheck({ store, name, clock, logger, isReadOnly })
     const cache = openCache(world, pool, context)
-    this.reader = new BucketReader({ cache, clock, logger, archiveOf: one => this.tiers.archiveOf(one) })
+    this.reader = new BucketReader({
+      cache,
+      clock,
+      logger,
+      isReadOnly,
+      archiveOf: one => this.tiers.archiveOf(one),
+    })
     cluster.tierRecords.reader = this.reader
     const writableStore = () =>
       config.value('remote.log.storage.system.enable') && !isReadOnly() ? store : undefined
@@ -69,13 +83,18 @@ export class RunningTiering {
     })
   }
 
+  get problem(): string | undefined {
+    const [first, ...others] = [...this.reader.problems, ...this.tiers.problems]
+    const more = others.length > 0 ? ` and ${others.length} more` : ''
+    return (
+      this.tiers.whyReadOnly() ?? (first ? `${first.subject}${more}: ${first.problem}` : this.#check.problem)
+    )
+  }
+
   /** A problem with the store does not make the broker unready: it serves producers and the tail. */
   health(): HealthCheck[] {
-    const [first, ...others] = [...this.reader.problems, ...this.tiers.problems]
-    const reason = this.#check.problem
-    if (!first) return [{ name: 'remote storage', ok: true, ...(reason && { reason }) }]
-    const more = others.length > 0 ? ` and ${others.length} more` : ''
-    return [{ name: 'remote storage', ok: true, reason: `${first.subject}${more}: ${first.problem}` }]
+    const reason = this.problem
+    return [{ name: 'remote storage', ok: true, ...(reason && { reason }) }]
   }
 
   async close(): Promise<void> {

@@ -14,6 +14,9 @@ export const ElectionType = {
    * Loggerhead's own: as `UNCLEAN`, but a partition of which no copy is left begins again without records.
    */
   UNCLEAN_OR_EMPTY: 100,
+  /** Loggerhead's own: the leader takes over from the one that has last written to the bucket. */
+  ADOPT: 101,
+  ADOPT_BY_FORCE: 102,
 } as const
 
 /** Elects the leaders of some partitions, or of all (null). Returns the result for each partition. */

@@ -3,7 +3,8 @@
  *
  * Invariants:
  * - A new version is accepted only on top of the present one. Of two leaders that upload, one wins.
- * - The start of a partition only grows. It moves without a new version, and so without the store.
+ * - The start of a partition only grows, except in an adoption. It moves without a new version, and so
+ *   without the store.
  * - Versions go on counting when tiering is switched off. So a late purge cannot hit a later upload.
  */
 
@@ -25,13 +26,15 @@ export interface TierProposal {
   readonly record: TierRecord
   /** From 0 on, the record is that of a restore, and new producers must get at least this id. */
   readonly nextProducerId?: number
+  /** Set by an adoption that finds the history of which the metadata had lost the record. */
+  readonly lowersStart?: boolean
 }
 
 /** Returns the changes for the proposals that are accepted. A leader reads its record to see who has won. */
 export function acceptProposals(metadata: Metadata, proposals: readonly TierProposal[]): MetadataChange[] {
   const changes = new Map<string, TierChange & { type: 'tier' }>()
   let producerId = metadata.nextProducerId
-  for (const { topicId, index, baseVersion, record, nextProducerId = -1 } of proposals) {
+  for (const { topicId, index, baseVersion, record, lowersStart, nextProducerId = -1 } of proposals) {
     const topic = metadata.findTopicById(topicId)
     if (!topic?.partitions[index] || !hasTiering(metadata, topic)) continue
     // Once the restore was ended, the partition may have records that this one would hide.
@@ -42,7 +45,7 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
     const present = changes.get(key)?.value ?? metadata.tiers.find(topicId, index)
     const isNewVersion = record.version > baseVersion
     if (isNewVersion ? baseVersion !== present.version : record.startOffset <= present.startOffset) continue
-    const startOffset = Math.max(present.startOffset, record.startOffset)
+    const startOffset = Math.max(lowersStart ? 0 : present.startOffset, record.startOffset)
     const value = { ...(isNewVersion ? record : present), startOffset }
     changes.set(key, { type: 'tier', topicId, index, value })
   }

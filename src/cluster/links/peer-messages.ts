@@ -263,6 +263,7 @@ export const ProposeTiers = message('ProposeTiers', {
       baseVersion: int64,
       record: struct(TierMetadataValue.fields),
       nextProducerId: int64.default(-1),
+      lowersStart: bool.default(false),
     }),
   },
 })

@@ -132,8 +132,11 @@ function changeQuorum(
     // If the power fails in between, no broker may have the old UUID and vote alone, and no follower may have
     // the new UUID and campaign.
     const leads = voters.members.includes(own)
-    if (leads) await directory.catalogue.changeJump(METADATA_LOG, { lostSinceMs: folder.clock.wall() })
-    else await storeVoters()
+    if (leads) {
+      directory.rollback.isCopy = true // the majority may not be as lost as it seems
+      await directory.checkpoint()
+      await directory.catalogue.changeJump(METADATA_LOG, { lostSinceMs: folder.clock.wall() })
+    } else await storeVoters()
     // The other folders of the broker get the UUID at its next start.
     identity.formerUuid ??= identity.clusterUuid
     identity.clusterUuid = point.clusterUuid

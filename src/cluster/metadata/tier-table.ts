@@ -42,6 +42,8 @@ export const NO_TIER: TierRecord = {
 export const MOUNT_SOURCE = 'loggerhead.remote.source'
 /** The setting of a topic until its restore is complete: the URL of the topic that is being copied. */
 export const RESTORE_SOURCE = 'loggerhead.remote.restore.source'
+/** The setting of all brokers that keeps a copy of a cluster from writing to the bucket. */
+export const REMOTE_READ_ONLY = 'loggerhead.remote.read.only'
 
 /** Returns whether a topic with these settings of its own has its history in the bucket. */
 export function isTiered(configs: ReadonlyMap<string, string>): boolean {
@@ -63,6 +65,10 @@ export class TierTable {
     for (const [topicId, records] of this.#byTopic)
       for (const { manifest } of isChosen(topicId) ? records.values() : []) if (manifest !== '') return true
     return false
+  }
+
+  get isEmpty(): boolean {
+    return this.#byTopic.size === 0 && this.#purges.size === 0
   }
 
   find(topicId: string, index: number): TierRecord {

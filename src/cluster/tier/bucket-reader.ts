@@ -17,6 +17,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RecordSource, TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
+import { newestManifest } from '../../storage/remote/catalog.ts'
 import {
   type History,
   isIntact,
@@ -43,6 +44,8 @@ export interface BucketReaderOptions {
   readonly clock: Clock
   readonly logger: Logger
   archiveOf(partition: TieredReplica): Archive
+  /** Returns whether another cluster may own the bucket. */
+  isReadOnly(): boolean
 }
 
 interface Problem {
@@ -73,6 +76,8 @@ export class BucketReader implements RemoteReader {
   readonly #loads = new Map<string, Pending>()
   readonly #backOffs = new Set<Timer>()
   readonly #problems = new Map<ReadableTier, Problem>()
+  /** The manifests that a copy of a cluster reads, because the original has replaced those of its records. */
+  readonly #successors = new WeakMap<object, string>()
   #searches = 0
   #isClosed = false
 
@@ -136,7 +141,14 @@ export class BucketReader implements RemoteReader {
 
   #historyOf({ partition, record, localStart }: ReadableTier): History {
     const endOffset = Math.min(localStart, record.endOffset)
-    return { archive: this.#options.archiveOf(partition), manifest: record.manifest, endOffset }
+    const manifest = this.#successors.get(record) ?? record.manifest
+    return { archive: this.#options.archiveOf(partition), manifest, endOffset }
+  }
+
+  /** Lets a copy read the newest manifest of its original. The part below its own end is the same. */
+  async #followOriginal({ partition, record }: ReadableTier): Promise<void> {
+    const newest = await newestManifest(this.#options.archiveOf(partition))
+    if (newest && newest.endOffset >= record.endOffset) this.#successors.set(record, newest.id)
   }
 
   /** Loads the objects that lead to the batch at an offset, and the chunk that has it. */
@@ -210,14 +222,15 @@ export class BucketReader implements RemoteReader {
   /** Runs work that needs the store, and again if an old tier record has made it fail. */
   async #attempt<T>(tier: ReadableTier, key: string, work: () => Promise<T>): Promise<T> {
     for (;;) {
-      const { manifest, startOffset } = tier.record
+      const [{ manifest }, { startOffset }] = [this.#historyOf(tier), tier.record]
       try {
         const result = await work()
         if ((this.#problems.get(tier)?.key ?? key) === key) this.#problems.delete(tier)
         return result
       } catch (error) {
         if (isMissing(error)) await tier.refresh().catch(() => {})
-        const isStale = tier.record.manifest !== manifest || tier.record.startOffset !== startOffset
+        if (isMissing(error) && this.#options.isReadOnly()) await this.#followOriginal(tier).catch(() => {})
+        const isStale = this.#historyOf(tier).manifest !== manifest || tier.record.startOffset !== startOffset
         if (!isMissing(error) || !isStale) throw this.#report(tier, key, error as Error)
       }
     }

@@ -19,7 +19,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
 import { Draft, type Origin } from '../../storage/remote/draft.ts'
 import { isPage, joinSpans, type Manifest, type Span, spansOf } from '../../storage/remote/manifest.ts'
-import { manifestName, newObjectId, versionOfId } from '../../storage/remote/names.ts'
+import { newObjectId, versionOfId } from '../../storage/remote/names.ts'
 import { deleteDropped, sweepOrphans } from '../../storage/remote/sweep.ts'
 import { bytesFrom, copyLagLimit, uploadPiece } from '../../storage/remote/upload.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
@@ -86,7 +86,7 @@ export class TierRound {
     await this.#expire(record, summary?.parts ?? [record])
     const hasUploads = (await this.#uploadLimit(tier.uploadStart)) > tier.uploadStart
     if (hasUploads || this.#needsVersion || this.#context.clock.mono() >= this.#sweepAt) return true
-    if (!summary) return record.manifest !== ''
+    if (!summary || !tier.isVerified) return record.manifest !== ''
     const hasStartMoved = summary.parts.length > 0 && tier.startOffset > summary.startOffset
     return hasStartMoved || this.#isDeletable(summary.nextDroppedAtMs)
   }
@@ -121,7 +121,7 @@ export class TierRound {
     const newest = await archive.newestMark()
     if (newest !== record.manifest) {
       await this.#requireOwn(newest, record)
-      archive.cache.delete(archive.urlOf(manifestName(record.manifest))) // the store may have lost it
+      archive.forgetManifest(record.manifest)
     }
     if (record.manifest === '') return undefined
     try {

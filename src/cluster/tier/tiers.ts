@@ -16,6 +16,7 @@ import { topicPrefix } from '../../storage/remote/names.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
+import { adopt } from './adoption.ts'
 import { Purges } from './purges.ts'
 import { Rewriter } from './rewriter.ts'
 import { SourceStores } from './source-stores.ts'
@@ -75,9 +76,9 @@ export class Tiers {
 
   /** The present problems, each with what it concerns: a partition, or the purges. */
   get problems(): { subject: string; problem: string }[] {
-    const tasks = [...this.#led].map(([{ log }, { looking, running, rewriting }]) => ({
-      subject: log.folder,
-      problem: running.problem ?? looking.problem ?? rewriting.problem,
+    const tasks = [...this.#led.keys()].map(one => ({
+      subject: one.log.folder,
+      problem: this.problemOf(one),
     }))
     return [...tasks, { subject: 'purges', problem: this.#purging.problem }].flatMap(
       ({ subject, problem }) => (problem === undefined ? [] : { subject, problem }),
@@ -87,6 +88,26 @@ export class Tiers {
   /** Returns the work on a partition that this broker leads. */
   roundOf(partition: Partition): TierRound | undefined {
     return this.#led.get(partition)?.round
+  }
+
+  /** Lets a partition that this broker leads continue what the bucket has; see `adoption`. */
+  async adopt(partition: Partition, isForced: boolean): Promise<string> {
+    partition.log.requireUsable()
+    if (!partition.tier || partition.tier.isReadOnly) return 'it does not upload'
+    const outcome = await adopt(this.#context, partition, this.archiveOf(partition), isForced)
+    this.#led.delete(partition) // its problem and its back-off are over
+    const { folder } = partition.log
+    this.#context.logger.info(
+      { event: 'remote-adopted', partition: folder },
+      `${folder} is adopted: ${outcome}`,
+    )
+    return outcome
+  }
+
+  /** Returns why the last attempt has failed for a partition that this broker leads. */
+  problemOf(partition: Partition): string | undefined {
+    const led = this.#led.get(partition)
+    return led?.running.problem ?? led?.looking.problem ?? led?.rewriting.problem
   }
 
   archiveOf({ topic, topicId, index, log }: TieredReplica): Archive {
@@ -163,6 +184,8 @@ export class Tiers {
     if (led.tier.isReadOnly) return this.#takeOver(partition, led)
     // A round that has failed may have left work that a look cannot see, such as a missing mark.
     const isDue = (await led.round.look()) || led.running.failures > 0
+    // The owner of the bucket may delete what it has, so local retention must not rely on it.
+    if (this.whyReadOnly()) led.tier.isVerified = false
     if (this.whyReadOnly()) return
     if (led.running.failures === 0 && led.rewriter.isDue)
       void this.#attempt(led.rewriting, partition.log.folder, () => led.rewriter.run())

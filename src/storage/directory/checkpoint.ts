@@ -14,8 +14,10 @@ export const CHECKPOINT_FILE = 'loggerhead-checkpoint'
 const MAGIC = 'LHCP'
 const VERSION = 1
 
-/** The rollbacks of a directory in a cluster. All fields are missing until it has gone back. */
+/** The rollbacks of a directory. All fields are missing until it has gone back, or was copied. */
 export interface RollbackState {
+  /** True if another folder may go on with the same history, and no broker has started on this one since. */
+  isCopy?: boolean | undefined
   /** True if the directory may lack replicas altogether, because it is older than what it has confirmed. */
   isPending?: boolean | undefined
   /** Grows with each rollback that was noticed, so that other brokers do not report the same one again. */
@@ -105,7 +107,10 @@ export async function readCheckpoint(disk: Disk, root: string): Promise<Director
   const parsed = JSON.parse(body.toString()) as Omit<DirectoryCheckpoint, 'replicas'> & {
     replicas: ReplicaJson[]
   }
-  return { ...parsed, replicas: parsed.replicas.map(fromJson) }
+  // The next checkpoint has its own creation time, so it must inherit what this one has shown.
+  const isCopy = parsed.birth !== undefined && ((await disk.birthOf(path)) ?? parsed.birth) !== parsed.birth
+  const rollback = isCopy && { rollback: { ...parsed.rollback, isCopy } }
+  return { ...parsed, ...rollback, replicas: parsed.replicas.map(fromJson) }
 }
 
 type ReplicaJson = Omit<ReplicaCheckpoint, 'topicId'> & { topicId: string }

@@ -125,6 +125,7 @@ export async function restoreCopy(
       logs.push(await directory.openLog(identity, topic, DEFAULT_LOG_SETTINGS))
     }
     directory.rollback.isPending = true
+    directory.rollback.isCopy = true
     await directory.start()
     return Promise.all(
       logs.map(async log => {

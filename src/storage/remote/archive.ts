@@ -90,6 +90,11 @@ export class Archive {
     })
   }
 
+  /** Lets the next read of a manifest ask the store, which may have lost it. */
+  forgetManifest(id: string): void {
+    this.cache.delete(this.urlOf(manifestName(id)))
+  }
+
   async page(page: Page): Promise<readonly Piece[]> {
     const pieces = await this.pageNamed(pageName(page))
     if (pieces[0]?.startOffset === page.startOffset && pieces.at(-1)!.endOffset === page.endOffset)

@@ -2,7 +2,10 @@
  * Finds the topics and partitions of a store without a broker. A listing skips the rest of each prefix that
  * it has met, so the number of requests grows with the partitions, and not with their pieces.
  */
+
+import { CorruptionError } from '../../base/disk.ts'
 import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
+import { UnknownVersionError } from '../sealed-file.ts'
 import { Archive, type ArchiveCache } from './archive.ts'
 import type { Manifest } from './manifest.ts'
 import { TOPICS } from './names.ts'
@@ -25,7 +28,7 @@ const LISTED_OBJECTS = 100
 
 /** Returns the topics, sorted by their prefixes. */
 export async function listTopics(store: ObjectStore): Promise<StoredTopic[]> {
-  return (await listFolders(store, TOPICS)).flatMap(folder => {
+  return (await listFolders(store, TOPICS)).sort().flatMap(folder => {
     const [, name, topicId] = /^([\w.-]+)-([\w-]{22})$/.exec(folder) ?? []
     return name && topicId ? { name, topicId, prefix: `${TOPICS}${folder}/` } : []
   })
@@ -58,6 +61,11 @@ export async function newestManifest(archive: Archive): Promise<Manifest | undef
   return undefined
 }
 
+/** Returns whether an error concerns one object, and not the whole store. */
+export function isUnreadable(error: unknown): error is Error {
+  return isMissing(error) || error instanceof CorruptionError || error instanceof UnknownVersionError
+}
+
 async function listFolders(store: ObjectStore, prefix: string): Promise<string[]> {
   const folders = new Set<string>()
   for (let after: string | undefined; ; ) {
@@ -65,8 +73,9 @@ async function listFolders(store: ObjectStore, prefix: string): Promise<string[]
     for (const { name } of objects) {
       const slash = name.indexOf('/', prefix.length)
       if (slash >= 0) folders.add(name.slice(prefix.length, slash))
-      // The character 0 follows the slash, so this name follows all names in the folder.
-      after = slash < 0 ? name : `${name.slice(0, slash)}0`
+      // Stores disagree on the order of a folder and its siblings, so the skip ends inside it.
+      const last = `${name.slice(0, slash)}/~`
+      after = slash < 0 || name > last ? name : last
     }
     if (objects.length < LISTED_OBJECTS) return [...folders]
   }

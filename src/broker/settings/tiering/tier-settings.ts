@@ -38,6 +38,10 @@ export const tierSettings = {
     max: 256 << 20,
     doc: 'Size at which records leave for the bucket as one object. The broker holds up to four such objects in memory.',
   }),
+  'loggerhead.remote.read.only': boolean(false, {
+    dynamic: true,
+    doc: 'Whether the broker only reads the bucket, and keeps all other records on its disk. A cluster that starts on a copy sets this for all its brokers, and loggerhead remote adopt removes it.',
+  }),
   'loggerhead.remote.snapshot.interval.ms': long(600_000, {
     min: 0,
     doc: 'Time between two snapshots of the topics, group offsets and schemas, which a restore needs. 0 means no snapshots.',

@@ -1,0 +1,68 @@
+/** Lets a cluster that runs on a copy take over the bucket of its original. Only Loggerhead can. */
+import { KafkaError } from '../../protocol/errors.ts'
+import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import type { BrokerConnection } from '../broker-connection.ts'
+import { partitionsOf } from '../cluster-view.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
+import type { KafkaClient } from '../kafka-client.ts'
+import { askLeaders, type Outcome } from '../leader-requests.ts'
+import { keyOf, numbersByTopic, type TopicPartition } from '../topic-partition.ts'
+import { alterConfigs, describeConfigs } from './configs.ts'
+import { ElectionType } from './elections.ts'
+
+/** Each partition costs its leader a few requests to the store, and all must fit into the timeout. */
+const PARTITIONS_PER_REQUEST = 64
+const ALL_BROKERS = { type: 'broker', name: '' } as const
+const WRITABLE = [{ operation: 'delete', name: 'loggerhead.remote.read.only', value: null }] as const
+
+export interface Adopted extends TopicPartition {
+  /** The leader's sentence about the partition, or its refusal. */
+  readonly outcome: Outcome<string>
+}
+
+/**
+ * Asks the leaders of all tiered partitions to continue what the bucket has. If all of them do, the cluster
+ * may write to the bucket again. Without `isForced`, a leader refuses if records would be lost.
+ */
+export async function adoptBucket(
+  client: KafkaClient,
+  { isForced = false, onProgress = (_done: number, _total: number) => {} } = {},
+): Promise<Adopted[]> {
+  const refusal = await alterConfigs(client, ALL_BROKERS, WRITABLE, { validateOnly: true })
+  if (refusal) throw refusal
+  const partitions = await tieredPartitions(client)
+  const electionType = isForced ? ElectionType.ADOPT_BY_FORCE : ElectionType.ADOPT
+  const adopted: Adopted[] = []
+  while (adopted.length < partitions.length) {
+    onProgress(adopted.length, partitions.length)
+    const some = partitions.slice(adopted.length, adopted.length + PARTITIONS_PER_REQUEST)
+    const outcomes = await askLeaders(client, some, (connection, led) => ask(connection, electionType, led))
+    adopted.push(...some.map(({ topic, partition }, at) => ({ topic, partition, outcome: outcomes[at]! })))
+  }
+  if (adopted.some(({ outcome }) => outcome instanceof KafkaError)) return adopted
+  const failure = await alterConfigs(client, ALL_BROKERS, WRITABLE)
+  if (failure) throw failure
+  return adopted
+}
+
+async function tieredPartitions(client: KafkaClient): Promise<TopicPartition[]> {
+  const tiered = []
+  for (const topic of await client.refresh(null)) {
+    const [setting] = await describeConfigs(client, { type: 'topic', name: topic.name }, [
+      'remote.storage.enable',
+    ])
+    if (setting?.value === 'true') tiered.push(topic)
+  }
+  return partitionsOf(tiered)
+}
+
+async function ask(connection: BrokerConnection, electionType: number, led: readonly TopicPartition[]) {
+  const topicPartitions = numbersByTopic(led).map(([topic, partitions]) => ({ topic, partitions }))
+  const response = await connection.request(ElectLeaders, { electionType, topicPartitions })
+  requireSuccess(response.errorCode)
+  const outcomes = new Map<string, Outcome<string>>()
+  for (const { topic, partitionResult } of response.replicaElectionResults)
+    for (const { partitionId: partition, errorCode, errorMessage } of partitionResult)
+      outcomes.set(keyOf({ topic, partition }), errorOf(errorCode, errorMessage) ?? errorMessage ?? '')
+  return outcomes
+}

@@ -1,0 +1,35 @@
+/**
+ * Keeps the copy of a cluster from writing to the bucket of its original. Both have the same topic ids, so
+ * the copy would delete objects that the original needs.
+ *
+ *     a copy, a restore or a forced recovery ─► the checkpoint notes `isCopy`
+ *     the broker becomes the controller      ─► it makes the store read-only, for all brokers
+ *     its start is complete                  ─► the note ends
+ *
+ * A broker that finds another controller has only moved, so nothing changes. The setting is committed before
+ * any broker is registered, and so before any of them uses the store. `tier/adoption` is the way back.
+ */
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
+import { REMOTE_READ_ONLY } from '../metadata/tier-table.ts'
+import type { OpenMetadata } from './metadata-start.ts'
+
+/** Makes the store read-only if the metadata is in a copied folder. Only the controller can. */
+export async function protectOriginal(
+  { metadata, hasStore }: { metadata: Metadata; hasStore?: boolean },
+  { log, holder }: OpenMetadata,
+): Promise<void> {
+  if (!holder.rollback.isCopy) return
+  await log.change(() => {
+    const value = new Map(metadata.configsOf(ConfigResource.BROKER, '')).set(REMOTE_READ_ONLY, 'true')
+    const change = { type: 'config' as const, resourceType: ConfigResource.BROKER, resourceName: '', value }
+    return { changes: hasStore || !metadata.tiers.isEmpty ? [change] : [], result: undefined }
+  })
+}
+
+/** Ends the note. If a checkpoint fails, the next start takes the folder for a copy again. */
+export async function forgetCopy(directories: readonly LogDirectory[]): Promise<void> {
+  const copies = directories.filter(({ rollback }) => rollback.isCopy)
+  for (const { rollback } of copies) rollback.isCopy = undefined
+  await Promise.allSettled(copies.map(directory => directory.checkpoint()))
+}

@@ -1,0 +1,231 @@
+import { expect, test } from 'vitest'
+import {
+  backUpHost,
+  type KeptBackup,
+  recoverPartitions,
+  restoreHost,
+  snapshotOf,
+} from '../../../test/support/simulated-restore.ts'
+import { TierScene } from '../../../test/support/tier-scene.ts'
+import { adoptBucket } from '../../client/admin/adoption.ts'
+import { alterConfigs } from '../../client/admin/configs.ts'
+import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
+import { ZERO_UUID } from '../../protocol/schema.ts'
+import { repairPartition } from '../../storage/directory/repair.ts'
+
+const system = { tags: 'system' }
+const ADOPT = expect.stringContaining('run: loggerhead remote adopt')
+
+async function write(scene: TierScene, ...values: string[]): Promise<void> {
+  await scene.produce('orders', values)
+  await scene.untilRemote('orders')
+}
+
+async function stop({ cluster }: TierScene, ...nodes: number[]): Promise<void> {
+  for (const nodeId of nodes) {
+    await cluster.brokers.get(nodeId)!.close()
+    cluster.brokers.delete(nodeId)
+  }
+}
+
+function backUp({ cluster }: TierScene): Promise<KeptBackup> {
+  return backUpHost(cluster.hosts.get(1)!, ['/data'])
+}
+
+/** Stops a broker, and returns a plain copy of its folder. */
+async function copyStopped(scene: TierScene, nodeId = 1): Promise<KeptBackup> {
+  await stop(scene, nodeId)
+  return snapshotOf(scene.cluster.hosts.get(nodeId)!.disk, ['/data'])
+}
+
+async function startOn(scene: TierScene, copy: KeptBackup, nodeId = 1): Promise<void> {
+  await stop(scene, ...(scene.cluster.brokers.has(nodeId) ? [nodeId] : []))
+  await restoreHost(scene.cluster.hosts.get(nodeId)!, copy)
+  await scene.cluster.start(nodeId)
+}
+
+async function adopt({ cluster }: TierScene, isForced = false): Promise<string[]> {
+  const adopted = await adoptBucket(cluster.client, { isForced })
+  return adopted.map(({ outcome }) => (outcome instanceof Error ? `refused: ${outcome.message}` : outcome))
+}
+
+test('a restored backup only reads the bucket, and has the records of both sides after the adoption', () =>
+  TierScene.play(async scene => {
+    const { cluster, bucket } = scene
+    await scene.createTopic('orders')
+    await write(scene, 'before')
+    await scene.produce('orders', ['in the tail'])
+    const backup = await backUp(scene)
+    await write(scene, 'only in the bucket')
+    await cluster.pause(7_000) // the original deletes the manifest that the backup knows
+    await startOn(scene, backup)
+    const { put, delete: deletes } = bucket.requests
+    await scene.produce('orders', ['only on the copy'])
+    await cluster.pause(3_000)
+    expect(await scene.consume('orders')).toEqual(['before', 'in the tail', 'only on the copy'])
+    expect(bucket.requests).toMatchObject({ put, delete: deletes })
+    expect(scene.problemOf()).toEqual(ADOPT)
+
+    expect(await adopt(scene)).toEqual(['the bucket ends at offset 3'])
+    await write(scene, 'after')
+    const all = ['before', 'in the tail', 'only in the bucket', 'only on the copy', 'after']
+    expect(await scene.consume('orders')).toEqual(all)
+    expect(scene.problemOf()).toBeUndefined()
+  }))
+
+test('the copy of a stopped broker purges nothing, also after a restart', system, () =>
+  TierScene.play(async scene => {
+    const { cluster } = scene
+    await scene.createTopic('orders')
+    await write(scene, 'a')
+    await startOn(scene, await copyStopped(scene))
+    const { names } = scene
+    await cluster.ask(1, DeleteTopics, { topics: [{ name: 'orders', topicId: ZERO_UUID }], timeoutMs: 5_000 })
+    await stop(scene, 1)
+    await cluster.start(1)
+    await cluster.pause(20_000)
+    expect(scene.names).toEqual(names)
+    await adopt(scene)
+    await stop(scene, 1)
+    await cluster.start(1)
+    await cluster.until(() => scene.names.length === 0)
+  }),
+)
+
+test('local retention keeps what a read-only bucket has', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders', { 'local.retention.ms': 20_000 })
+    await scene.produce('orders', ['a'])
+    await scene.cluster.until(() => scene.leader('orders').tier!.copiedEnd === 1)
+    const change = { operation: 'set', name: 'loggerhead.remote.read.only', value: 'true' } as const
+    await alterConfigs(scene.cluster.client, { type: 'broker', name: '' }, [change])
+    await scene.cluster.pause(30_000)
+    expect(scene.leader('orders').log.startOffset).toBe(0)
+    expect(await adopt(scene)).toEqual(['the bucket has nothing newer'])
+    await scene.untilRemote('orders')
+  }),
+)
+
+test('refuses to drop records that have the same offsets and epochs as others in the bucket', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders')
+    await write(scene, 'common')
+    const copy = await copyStopped(scene)
+    await scene.cluster.start(1)
+    await write(scene, 'original 1', 'original 2')
+    await startOn(scene, copy)
+    await scene.produce('orders', ['copy'])
+    expect(await adopt(scene)).toEqual([
+      'refused: the brokers and the bucket have different records among the offsets 1 to 1',
+    ])
+    expect(scene.problemOf()).toEqual(ADOPT)
+    await scene.produce('orders', ['after the refusal'])
+    expect(await scene.consume('orders', 1)).toEqual(['copy', 'after the refusal'])
+    expect(await adopt(scene, true)).toEqual([expect.stringContaining('given up: ')])
+    expect(await scene.consume('orders')).toEqual(['common', 'original 1', 'original 2', 'after the refusal'])
+  }),
+)
+
+test('a plain copy gets a leader epoch above those of its original', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders')
+    const copy = await copyStopped(scene)
+    await scene.cluster.start(1)
+    scene.leader('orders').replica.raiseTerm(50)
+    await write(scene, 'a')
+    await startOn(scene, copy)
+    expect(await adopt(scene)).toEqual(['the bucket ends at offset 1'])
+    expect(scene.leader('orders').leaderEpoch).toBeGreaterThan(50)
+    expect(await scene.consume('orders')).toEqual(['a'])
+  }),
+)
+
+test('refuses to drop records of the backup that the original has deleted', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders', { 'local.retention.ms': -2 })
+    await scene.produce('orders', ['a', 'b'])
+    await scene.cluster.pause(3_000)
+    const backup = await backUp(scene)
+    await scene.leader('orders').deleteRecordsBefore(2)
+    await scene.cluster.pause(3_000)
+    await startOn(scene, backup)
+    expect(await adopt(scene)).toEqual([
+      'refused: only the brokers have the offsets 0 to 1, which are deleted in the bucket',
+    ])
+    expect(await scene.consume('orders')).toEqual(['a', 'b'])
+  }),
+)
+
+test('a partition whose objects are lost begins again only by force', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders')
+    await write(scene, 'lost')
+    scene.bucket.objects.clear()
+    await scene.produce('orders', ['kept'])
+    await scene.cluster.until(() => scene.problemOf() !== undefined)
+    expect(await adopt(scene)).toEqual([expect.stringMatching(/^refused: the manifest .* offsets 0 to 0$/)])
+    await adopt(scene, true)
+    await scene.untilRemote('orders')
+    expect(await scene.consume('orders')).toEqual(['kept'])
+  }),
+)
+
+test('a repair that cuts a damaged log keeps what the bucket has after the cut', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders', { 'local.retention.ms': -2 })
+    await scene.produce('orders', ['a', 'b'])
+    await scene.cluster.pause(3_000)
+    await stop(scene, 1)
+    const { disk, clock } = scene.cluster.hosts.get(1)!.boot()
+    await repairPartition({
+      disk,
+      clock,
+      root: '/data',
+      folder: 'orders-0',
+      cutAt: { segment: 0, position: 0 },
+    })
+    await scene.cluster.start(1)
+    await scene.produce('orders', ['c'])
+    expect(await scene.consume('orders')).toEqual(['a', 'b', 'c'])
+  }),
+)
+
+test('a moved broker needs no adoption, but a cluster that is restored from one does', system, () =>
+  TierScene.play(
+    async scene => {
+      const { cluster } = scene
+      await scene.createTopic('orders')
+      await startOn(scene, await copyStopped(scene, 3), 3)
+      await cluster.pause(5_000)
+      await write(scene, 'a')
+      const backup = await backUp(scene)
+      await write(scene, 'b')
+      await stop(scene, 2, 3)
+      await startOn(scene, backup)
+      while (await recoverPartitions(cluster.client)) await cluster.pause(500)
+      expect(scene.problemOf()).toEqual(ADOPT)
+      expect(await adopt(scene)).toEqual(['the bucket ends at offset 2'])
+      await write(scene, 'c')
+      expect(await scene.consume('orders')).toEqual(['a', 'b', 'c'])
+    },
+    { brokers: 3 },
+  ),
+)
+
+test('metadata that has lost a tier record gets the history back', system, () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('orders')
+    await write(scene, 'a')
+    await write(scene, 'b')
+    // The metadata of a survivor may be older than its partitions.
+    const { topicId } = scene.leader('orders')
+    const { cluster } = scene.cluster.brokers.get(1)!.context
+    const lost = { type: 'tier', topicId, index: 0, value: null } as const
+    await cluster.metadataLog.change(() => ({ changes: [lost], result: undefined }))
+    await scene.produce('orders', ['c'])
+    await scene.cluster.until(() => scene.problemOf() !== undefined)
+    expect(scene.leader('orders').logStartOffset).toBe(2)
+    expect(await adopt(scene)).toEqual(['the bucket ends at offset 2'])
+    expect(await scene.consume('orders')).toEqual(['a', 'b', 'c'])
+  }),
+)
