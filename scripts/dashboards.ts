@@ -368,6 +368,22 @@ const storage: Dashboard = {
       'Bps',
       ofBroker(perSecond('loggerhead_retention_bytes_total')),
     ),
+    graph('Bytes in the bucket', 'The history of tiered topics.', 'bytes', {
+      total: 'sum(kafka_server_brokertopicmetrics_remotelogsizebytes{topic=""})',
+    }),
+    graph(
+      'Wait for uploads',
+      'Age of the oldest records of a tiered topic that are only on the brokers.',
+      's',
+      ofBroker('loggerhead_remote_upload_lag_seconds'),
+    ),
+    graph('Traffic with the object store', 'Uploads are put, and reads are get.', 'Bps', {
+      '{{method}}': sumBy('method', perSecond('loggerhead_remote_traffic_bytes_total')),
+    }),
+    graph('Requests to the object store', 'Most stores charge for each one.', 'reqps', {
+      '{{method}}': sumBy('method', perSecond('loggerhead_remote_requests_total')),
+      failed: `sum(${perSecond('loggerhead_remote_errors_total')})`,
+    }),
     graph(
       'Key-value store',
       'Share of its quota that is used. At 100 % it refuses writes.',

@@ -34,6 +34,12 @@ const faults: Readonly<Record<string, Fault>> = {
   BrokersSeparated: { after: 1, metrics: { up: ['1', '1'], loggerhead_peer_up: ['1', '0'] } },
   LogDirectoryOffline: { after: 0, metrics: { loggerhead_log_directory_offline: ['0', '1'] } },
   LogDamaged: { after: 0, metrics: { loggerhead_logs_damaged: ['0', '1'] } },
+  TieredStorageFails: { after: 10, metrics: { loggerhead_remote_problem: ['0', '1'] } },
+  HistoryUnreadable: {
+    after: 6,
+    metrics: { kafka_server_brokertopicmetrics_remotefetcherrors_total: ['0', '0+1'] },
+  },
+  UploadsLag: { after: 5, metrics: { loggerhead_remote_upload_lag_seconds: ['200', '4000'] } },
   DiskFilling: { after: 5, metrics: { loggerhead_disk_alert: ['0', '1'] } },
   DiskFull: { after: 0, metrics: { loggerhead_disk_refusing: ['0', '1'] } },
   KeyValueStoreFull: {

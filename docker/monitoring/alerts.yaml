@@ -66,6 +66,31 @@ groups:
           summary: "{{ $value }} partitions of {{ $labels.instance }} have damaged records."
           description: "`loggerhead check` names them. Other replicas of these partitions go on without this one."
 
+      - alert: TieredStorageFails
+        expr: loggerhead_remote_problem == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has a problem with its bucket."
+          description: "`loggerhead cluster health` says which. Until it is solved, new records may stay on the disk."
+
+      - alert: HistoryUnreadable
+        expr: increase(kafka_server_brokertopicmetrics_remotefetcherrors_total[2m]) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot read old records from its bucket."
+          description: "`loggerhead cluster health` says why. `loggerhead remote check` finds missing and damaged objects."
+
+      # A store that is too slow fails no request.
+      - alert: UploadsLag
+        expr: loggerhead_remote_upload_lag_seconds > 3600 unless loggerhead_remote_problem == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Records on {{ $labels.instance }} have waited more than an hour for their upload."
+          description: The store or the network is slower than the producers, or a setting delays the uploads.
+
       - alert: DiskFilling
         expr: loggerhead_disk_alert == 1
         for: 5m

@@ -79,6 +79,7 @@ import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { type HealthCheck, healthOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopWatch } from './metrics/loop-watch.ts'
+import { registerRemoteMetrics } from './metrics/remote-metrics.ts'
 import { openThrottle } from './quotas/throttle.ts'
 import { reportAssignment } from './replica-assignment.ts'
 import { AckDeadlines } from './requests/ack-deadlines.ts'
@@ -555,6 +556,7 @@ function registerMetrics(
     loop,
   }
   registerBrokerMetrics(metrics, parts)
+  registerRemoteMetrics(metrics, context)
   return metrics
 }
 

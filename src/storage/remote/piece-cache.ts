@@ -59,7 +59,7 @@ const IDLE_MS = 30_000
 const TICK_MS = 250
 
 export class PieceCache {
-  readonly counters = { gets: 0, bytes: 0 }
+  readonly counters = { gets: 0, bytes: 0, servedBytes: 0 }
   readonly #options: PieceCacheOptions
   readonly #loading = new Map<string, Promise<Buffer>>()
   /** The chunks in memory, oldest first. */
@@ -130,6 +130,7 @@ export class PieceCache {
    * The caller releases the reference.
    */
   async read(chunk: Chunk, { position, length }: ByteRange): Promise<{ buffer: Buffer; ref?: BufferRef }> {
+    this.counters.servedBytes += length
     const [key, at] = [keyOf(chunk), position - chunk.position]
     const part = this.#held.get(key)?.buffer.subarray(at, at + length)
     // A small part is copied. Otherwise a client that does not read its response would keep the whole chunk.
