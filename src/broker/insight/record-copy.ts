@@ -57,7 +57,8 @@ export async function recordCopy({ context }: Parts, { topic, partition: index, 
   const trace = batch && context.traces.find(topicId, index, batch.baseOffset, batch.leaderEpoch)
   return {
     isLeader: replica.isServing,
-    startOffset: log.startOffset,
+    startOffset: partition.logStartOffset,
+    localStart: partition.tier?.localStart ?? log.startOffset,
     endOffset: log.durableEnd,
     committedEnd: log.committedEnd,
     stableEnd: partition.lastStableOffset,

@@ -77,7 +77,9 @@ export async function partitions(
 export function replicas({ context: { cluster } }: Parts, names: readonly PartitionName[]) {
   return names.map(name => {
     const replica = findReplica(cluster, name)
-    return replica ? stateOf(cluster, replica) : null
+    const { tier } = cluster.partitions.find(name.topic, name.partition) ?? {}
+    const remote = tier && { tier: { startOffset: tier.startOffset, bytes: tier.record.bytes } }
+    return replica ? { ...stateOf(cluster, replica), ...remote } : null
   })
 }
 

@@ -6,6 +6,7 @@
  */
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { isDueForCleaning } from '../../storage/log/compaction/compaction.ts'
+import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { findReplica, type PartitionName } from './replicas.ts'
 import type { Parts } from './view.ts'
@@ -21,16 +22,18 @@ export async function segments({ context, housekeeping }: Parts, name: Partition
   const forecast = await housekeeping.retention.forecast(log)
   const plan = await housekeeping.cleaner.planFor(log)
   const { settings, startOffset, endOffset, sizeBytes } = log
-  const limitOf = (value: number) => (value >= 0 && value < Number.MAX_SAFE_INTEGER ? value : null)
   return {
     startOffset,
     endOffset,
     sizeBytes,
     segmentBytes: settings.segmentBytes,
     segments: piecesOf(log),
-    retention: settings.isDeleted
-      ? { ...forecast, ms: limitOf(settings.retentionMs), bytes: limitOf(settings.retentionBytes) }
-      : null,
+    /** The limits of the disk. */
+    retention:
+      settings.tier || settings.isDeleted
+        ? { ...forecast, ...limitsOf(settings.tier?.local ?? settings) }
+        : null,
+    tier: tierOf(context, name),
     compaction: settings.isCompacted
       ? {
           isEnabled: context.config.value('log.cleaner.enable'),
@@ -41,6 +44,30 @@ export async function segments({ context, housekeeping }: Parts, name: Partition
           isDue: plan !== undefined && isDueForCleaning(plan, settings),
         }
       : null,
+  }
+}
+
+function limitsOf({ retentionMs, retentionBytes }: Pick<LogSettings, 'retentionMs' | 'retentionBytes'>) {
+  const limitOf = (value: number) => (value >= 0 && value < Number.MAX_SAFE_INTEGER ? value : null)
+  return { ms: limitOf(retentionMs), bytes: limitOf(retentionBytes) }
+}
+
+/** Returns the part of a partition that is in the bucket, or null. It does not ask the store. */
+function tierOf({ cluster, remote }: Parts['context'], name: PartitionName) {
+  const partition = cluster.partitions.find(name.topic, name.partition)
+  if (!partition?.tier) return null
+  const { startOffset, localStart, record } = partition.tier
+  const { settings } = partition.log
+  return {
+    startOffset,
+    localStart,
+    tieredEnd: record.endOffset,
+    bytes: record.bytes,
+    /** Only the leader knows it. */
+    waiting: remote?.tiers.roundOf(partition)?.lag ?? null,
+    problem: remote?.tiers.whyReadOnly() ?? remote?.tiers.problemOf(partition) ?? null,
+    /** The limits of both tiers together. */
+    retention: settings.isDeleted ? limitsOf(settings) : null,
   }
 }
 

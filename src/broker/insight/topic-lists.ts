@@ -32,9 +32,9 @@ export function topicLoads({ context }: Parts, { skip }: { skip: number }) {
   const { partitions } = context.cluster
   return sliceOf(context, partitions.traffic, skip, ([name, { messagesIn, bytesIn, bytesOut }]) => {
     let [bytes, records] = [0, 0]
-    for (const { log, highWatermark, logStartOffset } of partitions.ofTopic(name).filter(isLed)) {
-      bytes += log.sizeBytes
-      records += highWatermark - logStartOffset
+    for (const partition of partitions.ofTopic(name).filter(isLed)) {
+      bytes += sizeOf(context, partition)
+      records += partition.highWatermark - partition.logStartOffset
     }
     return { name, bytes, records, recordsIn: messagesIn, bytesIn, bytesOut, atMs: context.clock.mono() }
   })
@@ -46,8 +46,8 @@ export function partitionRanges({ context }: Parts, input: { topics?: string[] |
   const wanted = input.topics?.flatMap(topic => partitions.ofTopic(topic)) ?? partitions
   return sliceOf(context, wanted, input.skip, one => {
     if (!isLed(one)) return undefined
-    const { topic, index: partition, logStartOffset: start, highWatermark: end, log } = one
-    return { topic, partition, start, end, bytes: log.sizeBytes }
+    const { topic, index: partition, logStartOffset: start, highWatermark: end } = one
+    return { topic, partition, start, end, bytes: sizeOf(context, one) }
   })
 }
 
@@ -70,6 +70,12 @@ export async function batchTime(
   } finally {
     for (const ref of refs) ref.release()
   }
+}
+
+/** Returns the size of a partition in both tiers. Records that are in both count once. */
+function sizeOf({ remote }: Parts['context'], partition: Partition): number {
+  const waiting = remote?.tiers.roundOf(partition)?.lag.bytes ?? 0
+  return Math.max(partition.log.sizeBytes, (partition.tier?.record.bytes ?? 0) + waiting)
 }
 
 function isLed({ replica }: Partition): boolean {

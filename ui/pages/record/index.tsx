@@ -9,6 +9,10 @@ import { type Address, Journey, type Way } from './journey.tsx'
 
 const ABSENCES = {
   deleted: ['This record is deleted', 'Retention or an operator has moved the start of the log past it.'],
+  remote: [
+    'This offset is in the bucket',
+    'It has left the disks of the brokers. Consumers can still read it.',
+  ],
   compacted: ['This offset has no record', 'Compaction has removed it, or the log has skipped the offset.'],
   unwritten: ['This offset has no record yet', 'When a producer reaches it, its way appears here.'],
 } as const

@@ -1,10 +1,10 @@
 /** Draws the segments of a log to scale, and says what retention and compaction do with them next. */
-import type { Output } from '../../data/api.ts'
 import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../../parts/format.ts'
 import { Empty } from '../../parts/layout.tsx'
 import { Table } from '../../parts/table.tsx'
+import type { Log } from './log.ts'
+import { Tiers } from './tiers.tsx'
 
-type Log = NonNullable<Extract<Output<'GET /segments'>['log'], { value: unknown }>['value']>
 type Segment = Log['segments'][number]
 
 const STATES = {
@@ -38,6 +38,7 @@ export function Segments({ log, isLeader }: { log: Log; isLeader: boolean }) {
   const summary = `${plural(sumOf(segments, 'count'), 'segment')} with ${formatBytes(log.sizeBytes)}`
   return (
     <>
+      {log.tier && <Tiers log={log} tier={log.tier} />}
       <figure class="storage-log">
         <div class="storage-strip" role="img" aria-label={summary}>
           {segments.map(({ baseOffset, bytes, count, state }) => (
@@ -65,7 +66,11 @@ export function Segments({ log, isLeader }: { log: Log; isLeader: boolean }) {
         ))}
       </p>
       <div class="storage-notes">
-        <Note title="Retention" sentences={retentionOf(log, expired, isLeader)} />
+        {log.tier && <Note title="Retention" sentences={historyOf(log.tier)} />}
+        <Note
+          title={log.tier ? 'Local retention' : 'Retention'}
+          sentences={retentionOf(log, expired, isLeader)}
+        />
         <Note title="Compaction" sentences={compactionOf(log)} />
       </div>
       <details class="storage-files">
@@ -107,34 +112,52 @@ function SegmentTable({ segments }: { segments: (Segment & { state: keyof typeof
   )
 }
 
+function historyOf({ retention, startOffset }: NonNullable<Log['tier']>): string[] {
+  const { ms = null, bytes = null } = retention ?? {}
+  const limits = [
+    ms !== null && `they are ${formatDuration(ms)} old (retention.ms)`,
+    bytes !== null && `both tiers have ${formatBytes(bytes)} without them (retention.bytes)`,
+  ].filter(Boolean)
+  const rule =
+    limits.length > 0
+      ? `The oldest records go when ${limits.join(', or when ')}.`
+      : 'It has no limit of age or size.'
+  return [`The partition begins at offset ${formatCount(startOffset)}.`, rule]
+}
+
 function retentionOf(
-  { retention, sizeBytes }: Log,
+  { retention, sizeBytes, tier }: Log,
   expired: readonly Segment[],
   isLeader: boolean,
 ): string[] {
   if (!retention) return ['Retention deletes nothing here.', 'The cleanup.policy does not include delete.']
   const { ms, bytes, expiresInMs, nextRoundInMs, nextStartOffset } = retention
+  const local = tier ? 'local.' : ''
   const limits = [
-    ms !== null && `its newest record is ${formatDuration(ms)} old (retention.ms)`,
-    bytes !== null && `the log has ${formatBytes(bytes)} without it (retention.bytes)`,
+    ms !== null && `its newest record is ${formatDuration(ms)} old (${local}retention.ms)`,
+    bytes !== null && `the log has ${formatBytes(bytes)} without it (${local}retention.bytes)`,
   ].filter(Boolean)
   if (limits.length === 0) return ['Retention keeps everything.', 'It has no limit of age or size.']
-  const rule = `The oldest segment goes when ${limits.join(', or when ')}.`
+  const rule = `The oldest segment goes when ${limits.join(', or when ')}.${tier ? ' It stays until it is in the bucket.' : ''}`
   if (!isLeader) return ['This replica deletes what its leader has deleted.', rule]
   const check = `in ${formatDuration(Math.max(1_000, nextRoundInMs))}`
   if (expired.length > 0) {
     const taken = `${plural(sumOf(expired, 'count'), 'segment')} with ${formatBytes(sumOf(expired, 'bytes'))}`
-    const start = `The log then begins at offset ${formatCount(nextStartOffset)}.`
+    const start = `The log${tier ? ' on the disk' : ''} then begins at offset ${formatCount(nextStartOffset)}.`
     return [`The next check, ${check}, takes ${taken}.`, start, rule]
   }
   const next = `The next check is ${check}.`
+  if (tier && expiresInMs !== null && expiresInMs <= 0)
+    return ['The oldest segment waits for its upload.', rule, next]
   if (expiresInMs === null) return [`Nothing is due. The log has ${formatBytes(sizeBytes)}.`, rule, next]
   return [`The oldest segment expires in ${formatDuration(Math.max(0, expiresInMs))}.`, rule, next]
 }
 
-function compactionOf({ compaction, startOffset }: Log): string[] {
+function compactionOf({ compaction, startOffset, tier }: Log): string[] {
   if (!compaction)
     return ['This log is not compacted.', 'It keeps all records of a key until retention takes them.']
+  if (tier)
+    return ['Only the bucket is compacted.', 'The leader compacts records after they have left the disk.']
   const { isEnabled, cleanedTo, dirtyBytes, dirtyRatio, dirtyRatioMin, isDue } = compaction
   const percent = (ratio: number) => `${Math.round(100 * ratio)} %`
   const cleaned =

@@ -15,11 +15,21 @@ import type { Column } from '../../parts/table.tsx'
 import { Engine } from './engines.tsx'
 import { Segments } from './segments.tsx'
 
+const tierOf = (row: PartitionRow) => bestReplicaOf(row)?.tier
+
 const COLUMNS: Column<PartitionRow>[] = [
-  { title: 'Start', kind: 'number', cell: row => formatCount(bestReplicaOf(row)?.startOffset) },
+  {
+    title: 'Start',
+    kind: 'number',
+    cell: row => formatCount((tierOf(row) ?? bestReplicaOf(row))?.startOffset),
+  },
   { title: 'End', kind: 'number', cell: row => formatCount(bestReplicaOf(row)?.appendedEnd) },
   { title: 'Segments', kind: 'number', cell: row => formatCount(bestReplicaOf(row)?.segmentCount) },
   { title: 'Size', kind: 'number', cell: row => formatBytes(bestReplicaOf(row)?.sizeBytes) },
+]
+const TIERED_COLUMNS: Column<PartitionRow>[] = [
+  ...COLUMNS,
+  { title: 'In the bucket', kind: 'number', cell: row => formatBytes(tierOf(row)?.bytes) },
 ]
 
 export default function Storage() {
@@ -63,10 +73,11 @@ function BrokerChoice(props: { brokers: readonly number[]; chosen: number; leade
 
 function Logs() {
   const { list, chosen } = usePartitions()
+  const columns = list.data?.rows.some(tierOf) ? TIERED_COLUMNS : COLUMNS
   return (
     <>
       {chosen && <Log key={titleOf(chosen)} name={chosen} />}
-      <PartitionList list={list} chosen={chosen} columns={COLUMNS} />
+      <PartitionList list={list} chosen={chosen} columns={columns} />
     </>
   )
 }

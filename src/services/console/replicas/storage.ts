@@ -15,13 +15,18 @@ export const storageRoutes = {
     }),
     // The answer has the settings for retention.
     right: ({ topic }) => [onLog(topic), onLog(topic, Operation.DESCRIBE_CONFIGS)],
-    async serve({ broker, ...name }, { host }) {
+    async serve({ broker, ...name }, { host, principal }) {
       const { leaderId, voters, learners } = await requirePartition(host, name)
       const brokers = [...voters, ...learners].sort((a, b) => a - b)
       const { nodeId: own } = host.membership
       const nodeId =
         [broker, leaderId, own].find(id => id !== undefined && brokers.includes(id)) ?? brokers[0]!
-      return { ...name, brokers, leaderId, log: await host.insight.ask(nodeId, 'segments', name) }
+      const log = await host.insight.ask(nodeId, 'segments', name)
+      const tier = log.silence ? null : log.value?.tier
+      // The text may have the address of the store.
+      if (tier?.problem && !host.allows(principal, onCluster().operation, onCluster().resource))
+        tier.problem = 'Its uploads have stopped.'
+      return { ...name, brokers, leaderId, log }
     },
   }),
 

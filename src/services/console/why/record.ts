@@ -45,7 +45,7 @@ export const recordWayRoutes = {
         )
       // Without a leader, the replica that knows of most commits is the best witness.
       const [best] = copies.toSorted((a, b) => b.committedEnd - a.committedEnd || +b.isLeader - +a.isLeader)
-      const { batch, transaction, startOffset, endOffset, committedEnd, stableEnd } = best!
+      const { batch, transaction, startOffset, localStart, endOffset, committedEnd, stableEnd } = best!
       // After a change of the leader, a replica may have another record at this offset for a moment.
       const holders = copies.filter(copy => batch && copy.batch?.leaderEpoch === batch.leaderEpoch)
       const showsPaths = host.allows(principal, onCluster().operation, onCluster().resource)
@@ -63,6 +63,7 @@ export const recordWayRoutes = {
         }
       })
       const { offset } = address
+      if (offset >= startOffset && offset < localStart) return { absence: 'remote' as const }
       const absence = offset < startOffset ? 'deleted' : offset >= endOffset ? 'unwritten' : 'compacted'
       if (!batch) return { absence: absence as 'deleted' | 'unwritten' | 'compacted' }
       const traced = holders.find(({ trace }) => trace)
