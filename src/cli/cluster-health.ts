@@ -7,7 +7,7 @@
  */
 import { pause } from '../base/clock.ts'
 import { describeConfigs } from '../client/admin/configs.ts'
-import { sizesOn } from '../client/admin/log-dirs.ts'
+import { remoteProblemOn, sizesOn } from '../client/admin/log-dirs.ts'
 import { type Member, readMembers } from '../client/cluster-members.ts'
 import {
   type ClusterNode,
@@ -105,7 +105,11 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     healthy: controller >= 0 && problems === 0,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
-    warnings: [...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
+    warnings: [
+      ...(await storeWarnings(client, nodes)),
+      ...voterWarnings(voters, hosts),
+      ...replicaWarnings(topics, hosts),
+    ],
     unreachable,
     brokenLinks,
     leaderless: leaderless.map(({ name }) => name),
@@ -125,6 +129,23 @@ export async function readControllers(
 ): Promise<Member[]> {
   const members = await readMembers(await client.toAny())
   return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
+}
+
+/** Returns the problems of tiered storage. Producers and the readers of new records do not notice them. */
+async function storeWarnings(client: KafkaClient, nodes: readonly SeenNode[]): Promise<string[]> {
+  const asked = nodes.map(async ({ nodeId, isReached }) => {
+    try {
+      return { nodeId, problem: isReached ? await remoteProblemOn(client, nodeId) : '' }
+    } catch (error) {
+      if (error instanceof KafkaError || error instanceof ConnectionError) return { nodeId, problem: '' }
+      throw error
+    }
+  })
+  return [...Map.groupBy(await Promise.all(asked), ({ problem }) => problem)].flatMap(([problem, brokers]) =>
+    problem === ''
+      ? []
+      : `tiered storage on broker ${brokers.map(({ nodeId }) => nodeId).join(', ')}: ${problem}`,
+  )
 }
 
 /** Returns the host of each node, or an empty text if it does not tell. */

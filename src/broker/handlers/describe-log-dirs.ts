@@ -26,12 +26,15 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const isWanted = wantedBy(topics)
     const replicas = replicasOf(broker.cluster, isWanted)
     const results = broker.directories.map(directory => describe(directory, replicas, broker))
-    return keysTimeoutMs > 0 ? withKeys(results, keysTimeoutMs, broker, session) : { results }
+    if (keysTimeoutMs > 0) return withKeys(results, keysTimeoutMs, broker, session)
+    return { results, remoteProblem: broker.remote?.problem?.slice(0, PROBLEM_LENGTH_MAX) ?? '' }
   },
 })
 
 /** Longest time for which a response waits until keys are counted. */
 const COUNTING_MS_MAX = 10_000
+/** The text may have come from the store. */
+const PROBLEM_LENGTH_MAX = 2_000
 
 type Topics = RequestOf<typeof DescribeLogDirs>['topics']
 type Result = ResponseOf<typeof DescribeLogDirs>['results'][number]
@@ -60,13 +63,14 @@ function replicasOf(cluster: Cluster, isWanted: (topic: string, partition: numbe
     byTopic.set(topic, partitions)
     partitions.push(described)
   }
-  for (const { topic, index, log } of cluster.partitions) {
+  for (const { topic, index, log, tier } of cluster.partitions) {
     if (!isWanted(topic, index)) continue
     const described = {
       partitionIndex: index,
       partitionSize: log.sizeBytes,
       offsetLag: 0,
       isFutureKey: false,
+      remoteBytes: tier?.record.bytes ?? -1,
     }
     add(log.root, topic, described)
   }

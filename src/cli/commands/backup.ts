@@ -10,13 +10,13 @@ import { type ConfigOptions, configFrom, withFolderOptions } from '../config-opt
 import { InputError } from '../failure.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import { printResult } from '../output/results.ts'
-import { bytesText, partitionsText } from '../output/table.ts'
+import { bytesText, namesText, partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 const examples = `
 Run this command on the broker's machine, as the broker's user.
 The backup shows all topics, groups, transactions and keys at one moment after it began.
-At the end it is read again and checked.
+At the end it is read again and checked. Of a tiered topic, it has only what is on the disk.
 
 Examples:
   loggerhead backup /backups/monday                               the data in ./data
@@ -90,6 +90,8 @@ async function report(
   terminal: Terminal,
 ): Promise<void> {
   const { describeRanges } = await import('../../storage/directory/copied-log.ts')
+  const { tieredTopicsIn } = await import('../tiered-topics.ts')
+  const tiered = await tieredTopicsIn(new NodeDisk(), directories)
   const full = partitions.filter(({ endOffset, damage }) => endOffset > 0 || damage !== undefined)
   const result = {
     directories,
@@ -101,6 +103,7 @@ async function report(
     consistent: flaws.length === 0 && (wasRunning || brokers === 1),
     flaws,
     snapshot,
+    ...(tiered.length > 0 && { tiered }),
   }
   const copied = `${partitionsText(full.length)}, ${bytesText(bytes)}`
   const copies = directories.length === 1 ? 'COPY' : directories.map((_, i) => `COPY/${i + 1}`).join(',')
@@ -118,6 +121,10 @@ async function report(
           `to restore, copy it, and start a broker on the copy: ${terminal.command} start --data ${copies}`,
         ],
   )
+  if (tiered.length > 0)
+    terminal.note(
+      `of ${namesText(tiered)}, the backup has only what is on the disk; older records are only in the bucket. After a restore, run: ${terminal.command} remote adopt`,
+    )
   for (const { name, damage, missing } of damaged)
     terminal.note(
       `${name} is damaged, and so is its backup: ${damage ?? `it is missing ${describeRanges(missing)}`}`,

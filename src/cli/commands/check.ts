@@ -14,8 +14,9 @@ import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
-import { partitionsText } from '../output/table.ts'
+import { namesText, partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
+import { tieredTopicsIn } from '../tiered-topics.ts'
 
 export function register(program: Command, terminal: Terminal): void {
   program
@@ -60,6 +61,9 @@ async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerat
   if (damage > 0) yield `${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`
   if (damage + missing === 0) yield `no damage in ${dir}`
   else process.exitCode = 1
+  const tiered = isEngine ? [] : await tieredTopicsIn(new NodeDisk(), [dir])
+  if (tiered.length > 0)
+    yield `the older records of ${namesText(tiered)} are in the bucket: ${ownCommand} remote check`
   if (hasDamagedLog && !isCopy) {
     yield `if a majority of the partition's replicas is whole on other brokers: move its folder out of ${dir}, and start`
     yield `if there are no others, cut it at the damage: ${ownCommand} repair ${dir} --topic-partition NAME --cut-at POSITION`

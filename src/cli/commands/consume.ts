@@ -9,8 +9,7 @@ import { parseCount, parseList, parseWhole } from '../numbers.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
 import { parseOffsetRange } from '../records/offset-range.ts'
-import { compileFormat } from '../records/record-format.ts'
-import type { RecordStyle } from '../records/record-printer.ts'
+import { DEFAULT_FORMAT, styleFrom } from '../records/record-printer.ts'
 import { askingOnce, withRegistryOption } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 
@@ -36,7 +35,6 @@ interface ConsumeOptions extends ClusterOptions {
   fetchMaxWait?: string
 }
 
-const FORMAT = '%v\\n'
 const BALANCERS = Object.keys(assignors).join(', ')
 
 const examples = `
@@ -72,7 +70,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--share <group>', 'read as a member of this share group, and accept what was printed')
     .option('--release', 'with --share: release the records instead, so that they are delivered again')
     .option('--reject', 'with --share: reject the records instead, which makes them dead letters')
-    .option('-f, --format <format>', `how to print a record, or json (default: ${FORMAT})`)
+    .option('-f, --format <format>', `how to print a record, or json (default: ${DEFAULT_FORMAT})`)
     .option('-n, --num <count>', 'exit after this number of records')
     .option('-e, --exit', 'exit when there are no more records')
     .option('--follow', 'wait for new records (the default)')
@@ -190,12 +188,6 @@ function decoderFrom(options: ConsumeOptions, terminal: Terminal): Consumption['
   const { json, format = 'json', decode = json || format === 'json' } = options
   if (!decode) return undefined
   return async () => (await import('../schemas/record-schemas.ts')).openDecoder(options, terminal)
-}
-
-function styleFrom({ json, format, metaOnly = false }: ConsumeOptions): RecordStyle {
-  if (json || format === 'json') return { json: true, metaOnly }
-  if (metaOnly) throw new UsageError('--meta-only needs --json; in a format, omit %v')
-  return { json: false, format: compileFormat(format ?? FORMAT) }
 }
 
 function readingFrom(options: ConsumeOptions): ReaderOptions {

@@ -2,6 +2,9 @@
 
 import type { Command } from 'commander'
 import type { Terminal } from '../terminal.ts'
+import { registerAdopt } from './remote/adopt.ts'
+import { registerCheck } from './remote/check.ts'
+import { registerDump } from './remote/dump.ts'
 import { registerList } from './remote/list.ts'
 import { registerMount } from './remote/mount.ts'
 import { registerRestore } from './remote/restore.ts'
@@ -12,7 +15,10 @@ AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or from the settings of the broker.
 
 Examples:
   loggerhead remote list s3://archive/shop --endpoint http://seaweed:8333
-  loggerhead remote list --config server.properties     the store of this broker`
+  loggerhead remote list --config server.properties     the store of this broker
+  loggerhead remote check file:///mnt/archive --topic orders
+  loggerhead remote dump file:///mnt/archive --topic orders -o @-2h --json
+  loggerhead remote adopt                               after a restore from a backup`
 
 export function register(program: Command, terminal: Terminal): void {
   const remote = program
@@ -20,6 +26,9 @@ export function register(program: Command, terminal: Terminal): void {
     .description('list, check, read and restore the topics in a bucket')
     .addHelpText('after', examples)
   registerList(remote, terminal)
+  registerCheck(remote, terminal)
+  registerDump(remote, terminal)
+  registerAdopt(remote, terminal)
   registerMount(remote, terminal)
   registerRestore(remote, terminal)
 }

@@ -21,6 +21,7 @@ unless you name another one. Without --cut-at no records are removed: the leader
 and producer states are rebuilt from the batches. --cut-at 0 also replaces a missing folder.
 
 A partition that other brokers have too needs no repair: they replace a damaged replica.
+A tiered partition keeps what is in the bucket, also if that is after the cut.
 
 For a folder that was copied while its broker ran, leave out --topic-partition. Incomplete
 partitions are truncated, and missing records are reported. Starting a broker on the copy
@@ -28,6 +29,7 @@ does the same. Add --copy if the folder is not recognised as such a copy.
 
 Also use --copy after you have put back a disk snapshot, or the copy of a stopped broker.
 The next start then skips the offsets and other numbers that clients may have seen since.
+A broker on a copy only reads its bucket, until you run loggerhead remote adopt.
 
 Examples:
   loggerhead repair data --topic-partition greetings-0 --cut-at 4096

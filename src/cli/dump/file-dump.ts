@@ -1,6 +1,6 @@
 /**
- * Prints any file of a data folder as text. The file's name determines its format, and the module of that
- * format prints it.
+ * Prints any file of a data folder or of an object store as text. The file's name determines its format,
+ * and the module of that format prints it.
  */
 import { basename } from 'node:path'
 import { type Disk, readWhole } from '../../base/disk.ts'
@@ -62,6 +62,9 @@ const formats: readonly { name: RegExp; describe: () => Promise<Describe> }[] = 
     async () => (await import('../../cluster/membership/rollbacks.ts')).describePositions,
   ),
   format(/^manifest$/, async () => (await import('../../storage/lsm/manifest.ts')).describeManifest),
+  format(/^manifest-\d+-\w+$/, async () => (await import('./remote-dump.ts')).describeRemoteManifest),
+  format(/^page-\d{20}\./, async () => (await import('./remote-dump.ts')).describePage),
+  format(/^\d{20}\.\d+-\w+\.index$/, async () => (await import('./remote-dump.ts')).describePieceIndex),
   format(/^tree\.btree$/, async () => (await import('../../storage/btree/describe.ts')).describeTree),
   format(
     /^\d{8}\.journal$/,
@@ -92,7 +95,7 @@ export async function* describeFile(
   options: { records: boolean },
 ): AsyncGenerator<string> {
   const name = basename(path).replace(/\.(cleaned|swap|deleted)$/, '')
-  if (/^\d{20}\.log$/.test(name)) {
+  if (/^\d{20}(?:\.\d+-\w+)?\.log$/.test(name)) {
     const { describeLog } = await import('./log-dump.ts')
     yield* describeLog(disk, path, options)
     return

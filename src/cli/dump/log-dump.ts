@@ -4,6 +4,7 @@
  * The file is read in pieces of usually 1 MiB (windows), so a segment of any size needs little memory. At the
  * first damaged batch, printing stops with an error that names the position.
  */
+import { basename } from 'node:path'
 import { CorruptionError, type Disk, type File } from '../../base/disk.ts'
 import { compressionName, decompress } from '../../protocol/compression.ts'
 import type { RecordTypes } from '../../protocol/internal/coordinator-records.ts'
@@ -11,7 +12,6 @@ import * as batch from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
 import { findOtherFormat, otherFormatError } from '../../storage/log/recovery/other-format.ts'
-import { requireSegmentName } from '../../storage/log/segment-names.ts'
 import { coordinatorRecordText, recordTypesOf } from './coordinator-dump.ts'
 
 const WINDOW_BYTES = 1 << 20
@@ -37,10 +37,12 @@ export async function* describeLog(
 /**
  * Yields the batches of a file. Throws `CorruptionError` at the first bytes that are not a complete batch.
  */
-async function* batchesOf(file: File): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
+export async function* batchesOf(
+  file: File,
+): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
   const size = await file.size()
   let windowBytes = WINDOW_BYTES
-  let nextOffset = requireSegmentName(file.path.replace(/\.(?:cleaned|swap|deleted)$/, '')).baseOffset
+  let nextOffset = Number.parseInt(basename(file.path), 10)
   for (let position = 0; position < size; ) {
     const window = Buffer.allocUnsafeSlow(Math.min(windowBytes, size - position))
     const length = await file.read(position, window)

@@ -7,11 +7,12 @@ import type { ReadBatch, ReadPosition } from '../../client/reader.ts'
 import { type DecodedParts, recordJson, withDecodedParts } from '../../client/records/record-json.ts'
 import { keyOf } from '../../client/topic-partition.ts'
 import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
+import { UsageError } from '../failure.ts'
 import { Progress } from '../output/progress.ts'
 import { recordsText } from '../output/table.ts'
 import type { DecodePart } from '../schemas/record-schemas.ts'
 import type { Terminal } from '../terminal.ts'
-import { bytesOf, type RecordFormat, type ShownRecord } from './record-format.ts'
+import { bytesOf, compileFormat, type RecordFormat, type ShownRecord } from './record-format.ts'
 
 /** The output for each record: JSON, or text according to a format. */
 export type RecordStyle =
@@ -29,6 +30,23 @@ export interface Printing {
 type ReadRecord = ShownRecord & TaggedRecord
 
 const PARTS = ['key', 'value'] as const
+
+export const DEFAULT_FORMAT = '%v\\n'
+
+/** Returns the style that the options of a command ask for. */
+export function styleFrom({
+  json,
+  format,
+  metaOnly = false,
+}: {
+  json?: boolean
+  format?: string
+  metaOnly?: boolean
+}): RecordStyle {
+  if (json || format === 'json') return { json: true, metaOnly }
+  if (metaOnly) throw new UsageError('--meta-only needs --json; in a format, omit %v')
+  return { json: false, format: compileFormat(format ?? DEFAULT_FORMAT) }
+}
 
 /** Prints up to `limit` records, either as JSON or as text. */
 export class RecordPrinter {

@@ -31,6 +31,8 @@ export interface TopicContents {
    * partition is missing if its leader does not support the request.
    */
   readonly sizes: ReadonlyMap<string, number>
+  /** The size of each tiered partition in the bucket. Only Loggerhead's brokers report it. */
+  readonly remoteSizes: ReadonlyMap<string, number>
   /** The keys of each topic. A topic is missing if nobody has counted it. Only Loggerhead's brokers count. */
   readonly keys: ReadonlyMap<string, KeyEstimate>
 }
@@ -57,7 +59,11 @@ export async function topicContents(
     return answer.results.flatMap(directory => directory.topics)
   })
   const described = (await Promise.all(answers)).flat()
-  return { sizes: sizesOf(described), keys: keysOf(client, described) }
+  return {
+    sizes: sizesOf(described),
+    remoteSizes: sizesOf(described, 'remoteBytes'),
+    keys: keysOf(client, described),
+  }
 }
 
 /**
@@ -75,6 +81,13 @@ export async function sizesOn(
   const answer = await connection.request(DescribeLogDirs, { topics, keysTimeoutMs: 0 })
   requireSuccess(answer.errorCode)
   return sizesOf(answer.results.flatMap(directory => directory.topics))
+}
+
+/** Returns what is wrong with tiered storage on a broker, or an empty text. */
+export async function remoteProblemOn(client: KafkaClient, nodeId: number): Promise<string> {
+  const connection = await client.toBroker(nodeId)
+  if (!connection.supports(DescribeLogDirs)) return ''
+  return (await connection.request(DescribeLogDirs, { topics: [], keysTimeoutMs: 0 })).remoteProblem
 }
 
 /** A log directory of a broker. */
@@ -126,11 +139,14 @@ export async function moveToLogDir(
   )
 }
 
-function sizesOf(described: readonly DescribedTopic[]): Map<string, number> {
+function sizesOf(
+  described: readonly DescribedTopic[],
+  field: 'partitionSize' | 'remoteBytes' = 'partitionSize',
+): Map<string, number> {
   const sizes = new Map<string, number>()
   for (const { name, partitions } of described)
-    for (const { partitionIndex, partitionSize, isFutureKey } of partitions)
-      if (!isFutureKey) sizes.set(keyOf({ topic: name, partition: partitionIndex }), partitionSize)
+    for (const { partitionIndex, [field]: bytes, isFutureKey } of partitions)
+      if (!isFutureKey && bytes >= 0) sizes.set(keyOf({ topic: name, partition: partitionIndex }), bytes)
   return sizes
 }
 

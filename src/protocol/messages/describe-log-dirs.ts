@@ -1,7 +1,7 @@
 /**
  * DescribeLogDirs: returns the log directories of a broker, with the replicas in them and their sizes.
  *
- * `keysTimeoutMs` and `keys` are Loggerhead's own fields.
+ * `keysTimeoutMs`, `keys`, `remoteBytes` and `remoteProblem` are Loggerhead's own fields.
  *
  * v4 adds the total and the usable bytes of each directory. v5 adds whether a directory is cordoned, which
  * means that it gets no new replicas.
@@ -29,6 +29,8 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
           partitionSize: int64,
           offsetLag: int64,
           isFutureKey: bool,
+          /** The size of the partition in the bucket. −1 without tiering. */
+          remoteBytes: int64.since(2).tagged(OWN_TAGS).default(-1),
         }),
         /**
          * The keys in these partitions, as a sketch of HyperLogLog. The sketch is empty if the broker has not
@@ -40,5 +42,7 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
       usableBytes: int64.since(4).default(-1),
       isCordoned: bool.since(5).default(false),
     }),
+    /** The problem that this broker has with tiered storage. Usually empty. */
+    remoteProblem: string.since(2).tagged(OWN_TAGS),
   },
 })

@@ -1,18 +1,12 @@
 /** `loggerhead remote list`: shows the partitions in a store, as their newest manifests describe them. */
 import type { Command } from 'commander'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
-import { newestManifest, type StoredPartition } from '../../../storage/remote/catalog.ts'
+import { isUnreadable, newestManifest, type StoredPartition } from '../../../storage/remote/catalog.ts'
 import { joinSpans, type Manifest, spansOf } from '../../../storage/remote/manifest.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, tableLines, timeText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import {
-  chosenPartitions,
-  isUnreadable,
-  type StoreOptions,
-  withStore,
-  withStoreOptions,
-} from './store-options.ts'
+import { chosenPartitions, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
 
 const CONCURRENT_READS = 16
 const HEADINGS = ['TOPIC', 'ID', 'PARTITION', 'START', 'END', 'PIECES', 'SIZE', 'NEWEST RECORD']
@@ -24,7 +18,7 @@ export function registerList(remote: Command, terminal: Terminal): void {
     .option('--json', 'print JSON')
     .action((url: string | undefined, options: StoreOptions & { json?: boolean }) =>
       withStore(url, options, async store => {
-        const rows = await rowsOf(await chosenPartitions(store, options))
+        const rows = await describePartitions(await chosenPartitions(store, options))
         await printResult(terminal, options, rows, () =>
           rows.length === 0 ? [`${store.url} has no topics`] : tableLines(HEADINGS, rows.map(cellsOf)),
         )
@@ -38,7 +32,7 @@ export function registerList(remote: Command, terminal: Terminal): void {
 type Row = ReturnType<typeof rowOf>
 
 /** Keeps only the rows, because the manifests of many partitions would not fit in memory. */
-async function rowsOf(partitions: readonly StoredPartition[]): Promise<Row[]> {
+export async function describePartitions(partitions: readonly StoredPartition[]): Promise<Row[]> {
   const rows: Row[] = []
   await forEachConcurrently(CONCURRENT_READS, [...partitions.entries()], async ([at, stored]) => {
     try {

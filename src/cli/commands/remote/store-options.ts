@@ -4,14 +4,14 @@
  */
 import type { Command } from 'commander'
 import { suggestion } from '../../../base/close-names.ts'
-import { CorruptionError } from '../../../base/disk.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import { parseStoreUrl, STORE_URL_FORMS } from '../../../base/objects/bucket.ts'
-import { isMissing, type ObjectStore, ObjectStoreError } from '../../../base/objects/object-store.ts'
+import { type ObjectStore, ObjectStoreError } from '../../../base/objects/object-store.ts'
 import { openStore } from '../../../broker/tiering/open-store.ts'
 import { ArchiveCache } from '../../../storage/remote/archive.ts'
 import {
+  isUnreadable,
   listPartitions,
   listTopics,
   type StoredPartition,
@@ -91,9 +91,4 @@ export async function chosenPartitions(
   for (const topic of await chosenTopics(store, options))
     partitions.push(await listPartitions(store, topic, cache))
   return partitions.flat()
-}
-
-/** Returns whether an error concerns one object, and not the whole store. */
-export function isUnreadable(error: unknown): error is Error {
-  return isMissing(error) || error instanceof CorruptionError
 }

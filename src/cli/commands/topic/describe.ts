@@ -30,6 +30,8 @@ interface PartitionState extends PartitionView {
   readonly start: number | null
   readonly end: number | null
   readonly bytes: number | null
+  /** Undefined without tiering. */
+  readonly remoteBytes: number | undefined
 }
 
 interface Description {
@@ -64,7 +66,7 @@ export async function describeTopics(
 async function describe(
   client: KafkaClient,
   topic: TopicView,
-  { sizes, keys }: TopicContents,
+  { sizes, remoteSizes, keys }: TopicContents,
   { printAll = false }: DescribeOptions,
 ): Promise<Description> {
   const [configs, starts, ends] = await Promise.all([
@@ -84,6 +86,7 @@ async function describe(
       start: starts[at]!,
       end: ends[at]!,
       bytes: sizes.get(keyOf({ topic: topic.name, partition: partition.partition })) ?? null,
+      remoteBytes: remoteSizes.get(keyOf({ topic: topic.name, partition: partition.partition })),
     })),
   }
 }
@@ -113,18 +116,21 @@ function descriptionJson({ topic, keys, configs, partitions }: Description) {
     topicId: topic.topicId,
     internal: topic.isInternal,
     keys: keys?.keys ?? null,
-    allKeysCounted: keys?.isComplete ?? null,
+    allKeysCounted: keys ? keys.isComplete && !remoteBytesOf(partitions) : null,
     configs: configs.map(({ name, value, source }) => ({ name, value, source })),
-    partitions: partitions.map(({ partition, leader, leaderEpoch, replicas, inSync, start, end, bytes }) => ({
-      partition,
-      leader,
-      leaderEpoch,
-      replicas,
-      inSync,
-      logStartOffset: start,
-      endOffset: end,
-      bytes,
-    })),
+    partitions: partitions.map(
+      ({ partition, leader, leaderEpoch, replicas, inSync, start, end, bytes, remoteBytes }) => ({
+        partition,
+        leader,
+        leaderEpoch,
+        replicas,
+        inSync,
+        logStartOffset: start,
+        endOffset: end,
+        bytes,
+        remoteBytes,
+      }),
+    ),
   }
 }
 
@@ -149,15 +155,24 @@ function* descriptionLines(description: Description, options: DescribeOptions): 
 function summaryLines({ topic, keys, partitions }: Description): string[] {
   const known = partitions.filter(({ bytes }) => bytes !== null)
   const total = known.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0)
+  const remote = remoteBytesOf(partitions)
+  const where = remote === undefined ? '' : ' on the brokers'
   return pairLines([
     ['NAME', topic.name],
     ['ID', topic.topicId],
     ['INTERNAL', topic.isInternal],
     ['PARTITIONS', partitions.length],
     ['REPLICAS', partitions[0]?.replicas.length ?? 0],
-    ['SIZE', known.length === 0 ? null : bytesText(total)],
-    ...(keys ? [['KEYS', keysText(keys)] as const] : []),
+    ['SIZE', known.length === 0 ? null : bytesText(total) + where],
+    ...(remote === undefined ? [] : [['IN THE BUCKET', bytesText(remote)] as const]),
+    ...(keys ? [['KEYS', keysText(keys) + where] as const] : []),
   ])
+}
+
+/** Returns undefined for a topic without tiering. */
+function remoteBytesOf(partitions: readonly PartitionState[]): number | undefined {
+  const sizes = partitions.flatMap(({ remoteBytes }) => remoteBytes ?? [])
+  return sizes.length === 0 ? undefined : sizes.reduce((sum, bytes) => sum + bytes)
 }
 
 function keysText({ keys, isComplete }: KeyEstimate): string {
@@ -175,19 +190,33 @@ function configLines({ configs }: Description, isAll: boolean): string[] {
 
 function partitionLines({ partitions, minInSync }: Description): string[] {
   const troubles = partitions.map(partition => troubleOf(partition, minInSync))
+  const isTiered = remoteBytesOf(partitions) !== undefined
   return tableLines(
     ...withTroubles(
-      ['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN SYNC', 'START', 'END', 'BYTES'],
-      partitions.map(({ partition, leader, leaderEpoch, replicas, inSync, start, end, bytes }) => [
-        partition,
-        leader < 0 ? 'none' : leader,
-        leaderEpoch,
-        replicas.join(','),
-        inSync.join(','),
-        start,
-        end,
-        bytes,
-      ]),
+      [
+        'PARTITION',
+        'LEADER',
+        'EPOCH',
+        'REPLICAS',
+        'IN SYNC',
+        'START',
+        'END',
+        'BYTES',
+        ...(isTiered ? ['IN THE BUCKET'] : []),
+      ],
+      partitions.map(
+        ({ partition, leader, leaderEpoch, replicas, inSync, start, end, bytes, remoteBytes }) => [
+          partition,
+          leader < 0 ? 'none' : leader,
+          leaderEpoch,
+          replicas.join(','),
+          inSync.join(','),
+          start,
+          end,
+          bytes,
+          ...(isTiered ? [remoteBytes] : []),
+        ],
+      ),
       troubles.map(alert => alert && { alert }),
     ),
   )

@@ -1,0 +1,78 @@
+/** `loggerhead remote adopt`: lets a restored cluster take over the bucket of its original. */
+import type { Command } from 'commander'
+import { adoptBucket } from '../../../client/admin/adoption.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { isConfirmed } from '../../confirm.ts'
+import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { Progress } from '../../output/progress.ts'
+import { printResult } from '../../output/results.ts'
+import { partitionsText, tableLines } from '../../output/table.ts'
+import { withOwnCommand } from '../../own-command.ts'
+import type { Terminal } from '../../terminal.ts'
+
+interface AdoptOptions extends ClusterOptions {
+  force?: boolean
+  yes?: boolean
+}
+
+const WARNING = [
+  'This cluster will upload to its bucket, and delete objects there.',
+  'The cluster that it was copied from must be gone for good. If both run, they destroy the history.',
+]
+const FORCE_WARNING = 'With --force, records are deleted for good if the brokers and the bucket disagree.'
+const DONE = [
+  'This cluster writes to its bucket now.',
+  'Topics that are newer than the copy are only in the bucket: see loggerhead remote list and loggerhead remote restore',
+]
+const REFUSED = [
+  'If an object is missing, check loggerhead.remote.url of the brokers.',
+  'Save the records that you need: loggerhead consume reads those of the brokers, and loggerhead remote dump those of the bucket.',
+  'Then give them up with: loggerhead remote adopt --force',
+]
+
+export function registerAdopt(remote: Command, terminal: Terminal): void {
+  withClusterOptions(
+    remote
+      .command('adopt')
+      .description('let a restored or copied cluster write to the bucket of its original, which is gone')
+      .option('--force', 'go on even if records of the brokers or of the bucket are lost')
+      .option('--yes', 'do not ask'),
+  ).action((options: AdoptOptions) =>
+    withClient(options, terminal, client => adopt(client, terminal, options)),
+  )
+}
+
+async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOptions): Promise<void> {
+  const warning = options.force ? [...WARNING, FORCE_WARNING] : WARNING
+  if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
+  const progress = new Progress(terminal, client.clock)
+  const onProgress = (done: number, total: number) =>
+    progress.show(() => ({ name: 'adopting', done, total, amountText: partitionsText }))
+  const adopted = await adoptBucket(client, { isForced: options.force, onProgress }).finally(() =>
+    progress.end(),
+  )
+  const rows = adopted.map(({ topic, partition, outcome }) =>
+    outcome instanceof KafkaError
+      ? { topic, partition, error: outcome.error, message: outcome.message }
+      : { topic, partition, error: null, message: outcome },
+  )
+  await printResult(terminal, options, rows, () =>
+    tableLines(
+      ['TOPIC', 'PARTITION', 'STATUS'],
+      rows.map(({ topic, partition, error, message }) => [
+        topic,
+        partition,
+        error ? { alert: message } : message,
+      ]),
+    ),
+  )
+  const failed = rows.filter(({ error }) => error)
+  const remedy = failed.some(({ error }) => error === 'POLICY_VIOLATION')
+    ? REFUSED
+    : ['Run this command again.']
+  const notes =
+    failed.length === 0 ? DONE : [`${partitionsText(failed.length)} could not be adopted.`, ...remedy]
+  for (const line of notes) terminal.note(withOwnCommand(line, terminal.command))
+  if (failed.length > 0) terminal.exit(1)
+}

@@ -1,0 +1,77 @@
+/** `loggerhead remote check`: checks the objects of a store, and says what to do about each damaged one. */
+import type { Command } from 'commander'
+import { NodeClock } from '../../../base/node/node-clock.ts'
+import type { ObjectStore } from '../../../base/objects/object-store.ts'
+import type { StoredPartition } from '../../../storage/remote/catalog.ts'
+import { checkArchive, type RemoteFinding } from '../../../storage/remote/check.ts'
+import { InputError } from '../../failure.ts'
+import { Progress } from '../../output/progress.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, partitionName, partitionsText } from '../../output/table.ts'
+import type { Terminal } from '../../terminal.ts'
+import { describePartitions } from './list.ts'
+import { chosenPartitions, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+
+interface CheckOptions extends StoreOptions {
+  quick?: boolean
+  json?: boolean
+}
+
+export function registerCheck(remote: Command, terminal: Terminal): void {
+  withStoreOptions(
+    remote.command('check').description('check a store for damage; the exit code is 1 if there is any'),
+  )
+    .option('--quick', 'compare the names and sizes of pieces, and do not download them')
+    .option('--json', 'print JSON')
+    .action((url: string | undefined, options: CheckOptions) =>
+      withStore(url, options, store => check(store, terminal, options)),
+    )
+}
+
+async function check(store: ObjectStore, terminal: Terminal, options: CheckOptions): Promise<void> {
+  const partitions = await chosenPartitions(store, options)
+  // A wrong URL must not look like a healthy store.
+  if (partitions.length === 0) throw new InputError(`${store.url} has no topics`)
+  const total = (await describePartitions(partitions)).reduce((sum, { bytes }) => sum + (bytes ?? 0), 0)
+  const progress = new Progress(terminal, new NodeClock())
+  let done = 0
+  const onBytes = (bytes: number) => {
+    done += bytes
+    progress.show(() => ({ name: 'checking', done, total, amountText: bytesText }))
+  }
+  const findings: ReturnType<typeof describe>[] = []
+  try {
+    for (const stored of partitions)
+      for (const found of await checkArchive(stored.archive, { isQuick: options.quick === true, onBytes }))
+        findings.push(describe(stored, found, terminal.command))
+  } finally {
+    progress.end()
+  }
+  const bad = findings.filter(({ kind }) => kind !== 'note').length
+  const verdict = bad === 0 ? 'no damage' : `${bad} ${bad === 1 ? 'object' : 'objects'} cannot be read`
+  await printResult(terminal, options, { partitions: partitions.length, bytes: done, findings }, () => [
+    ...findings.flatMap(one => [
+      `${one.kind}: ${partitionName(one)}: ${one.reason}`,
+      ...(one.remedy ? [`  ${one.remedy}`] : []),
+    ]),
+    `${verdict} in ${store.url} (${partitionsText(partitions.length)}, ${bytesText(done)})`,
+  ])
+  if (bad > 0) terminal.exit(1)
+}
+
+function describe(stored: StoredPartition, finding: RemoteFinding, command: string) {
+  const { name: topic, topicId } = stored.topic
+  const { kind, reason, span } = finding
+  const [startOffset, endOffset] = [span?.startOffset ?? null, span?.endOffset ?? null]
+  const remedy = remedyOf(stored, finding, command)
+  return { kind, topic, topicId, partition: stored.partition, startOffset, endOffset, reason, remedy }
+}
+
+function remedyOf({ topic, partition }: StoredPartition, { kind, span }: RemoteFinding, command: string) {
+  if (kind === 'note') return null
+  if (kind === 'unknown') return 'run the check with the version of Loggerhead that the brokers have'
+  const restore = 'put the object back from a copy or an older version of the bucket'
+  if (!span) return `${restore}; or give up the history of the partition: ${command} remote adopt --force`
+  const trim = `${command} topic trim ${topic.name} -p ${partition} -o ${span.endOffset}`
+  return `it has the offsets ${span.startOffset} to ${span.endOffset - 1}: ${restore}; or delete them and all before them: ${trim}`
+}

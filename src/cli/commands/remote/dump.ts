@@ -1,0 +1,137 @@
+/**
+ * `loggerhead remote dump`: prints the records in a store as `loggerhead consume` does, or the manifests. It
+ * needs no broker, and holds one piece in memory.
+ */
+import type { Command } from 'commander'
+import { NodeClock } from '../../../base/node/node-clock.ts'
+import type { ObjectStore } from '../../../base/objects/object-store.ts'
+import { type FetchedRecords, readFetched } from '../../../client/fetched-records.ts'
+import type { OffsetPlace } from '../../../client/offsets.ts'
+import type { Archive } from '../../../storage/remote/archive.ts'
+import { newestManifest, type StoredPartition } from '../../../storage/remote/catalog.ts'
+import { readPiece } from '../../../storage/remote/check.ts'
+import type { Manifest, Piece } from '../../../storage/remote/manifest.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { parseList, parseWhole } from '../../numbers.ts'
+import { END, type OffsetRange, parseOffsetRange } from '../../records/offset-range.ts'
+import { RecordPrinter, styleFrom } from '../../records/record-printer.ts'
+import type { Terminal } from '../../terminal.ts'
+import { type PartitionsOption, withPartitionsOption } from '../../topic-names.ts'
+import { chosenPartitions, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+
+interface DumpOptions extends StoreOptions, PartitionsOption {
+  offset: string
+  format?: string
+  num?: string
+  json?: boolean
+  readCommitted?: boolean
+  manifest?: boolean
+}
+
+/** A partition with its newest manifest. */
+interface Source {
+  readonly archive: Archive
+  readonly manifest: Manifest
+}
+
+export function registerDump(remote: Command, terminal: Terminal): void {
+  const command = remote
+    .command('dump')
+    .description('print the records of a topic in a store, or its manifests')
+  withPartitionsOption(withStoreOptions(command))
+    .option('-o, --offset <offset>', 'where to start, and optionally where to end, as for consume', 'start')
+    .option('-f, --format <format>', 'how to print a record, as for consume')
+    .option('-n, --num <count>', 'exit after this number of records')
+    .option('--read-committed', 'omit records of aborted transactions')
+    .option('--manifest', 'print the newest manifest of each partition, as JSON')
+    .option('--json', 'print JSON')
+    .action((url: string | undefined, options: DumpOptions) =>
+      withStore(url, options, store => dump(store, terminal, options)),
+    )
+}
+
+async function dump(store: ObjectStore, terminal: Terminal, options: DumpOptions): Promise<void> {
+  const clock = new NodeClock()
+  const range = parseOffsetRange(options.offset, clock.wall())
+  const limit = parseWhole(options.num ?? '0', '--num') || Infinity
+  const printer = new RecordPrinter(terminal, clock, { limit, style: styleFrom(options) })
+  try {
+    for (const { archive } of await partitionsOf(store, options)) {
+      const manifest = printer.isDone ? undefined : await newestManifest(archive)
+      if (!manifest) continue
+      if (options.manifest) await terminal.write(`${JSON.stringify(manifest)}\n`)
+      else await printRecords({ archive, manifest }, range, printer, options)
+    }
+  } finally {
+    printer.end()
+  }
+}
+
+async function partitionsOf(store: ObjectStore, options: DumpOptions): Promise<StoredPartition[]> {
+  if (options.topic.length === 0)
+    throw new UsageError('name a topic with --topic; see loggerhead remote list')
+  const all = await chosenPartitions(store, options)
+  const ids = new Set(all.map(({ topic }) => topic.topicId))
+  if (ids.size > options.topic.length)
+    throw new InputError(
+      `several topics have the same name: give --topic one of the ids ${[...ids].join(', ')}`,
+    )
+  if (options.partitions === undefined) return all
+  const numbers = parseList(options.partitions, '--partitions')
+  const missing = numbers.find(number => !all.some(({ partition }) => partition === number))
+  if (missing !== undefined) throw new InputError(`${store.url} has nothing of partition ${missing}`)
+  return all.filter(({ partition }) => numbers.includes(partition))
+}
+
+async function printRecords(
+  source: Source,
+  { from, until = END }: OffsetRange,
+  printer: RecordPrinter,
+  { readCommitted }: DumpOptions,
+): Promise<void> {
+  const { archive, manifest } = source
+  const [start, end] = [await offsetAt(source, from), await offsetAt(source, until)]
+  const { topic, partition, startOffset: logStartOffset, endOffset } = manifest
+  const bounds = { topic, partition, logStartOffset, lastStableOffset: endOffset, highWatermark: endOffset }
+  if (start >= end) return
+  for await (const piece of archive.piecesFrom(manifest, start)) {
+    for await (const { records, nextOffset } of recordsOf(archive, piece, start, readCommitted)) {
+      await printer.print({ ...bounds, records: records.filter(({ offset }) => offset < end), nextOffset })
+      if (printer.isDone || nextOffset >= end) return
+    }
+    if (piece.endOffset >= end) return
+  }
+}
+
+async function offsetAt({ archive, manifest }: Source, place: OffsetPlace): Promise<number> {
+  const { startOffset, endOffset } = manifest
+  if (place.at === 'offset') return Math.max(startOffset, place.offset)
+  if (place.at !== 'time')
+    return Math.max(startOffset, (place.at === 'end' ? endOffset : startOffset) + place.shift)
+  for await (const piece of archive.piecesFrom(manifest, startOffset)) {
+    if (piece.largestTimestamp < place.timeMs) continue
+    for await (const { records } of recordsOf(archive, piece, startOffset)) {
+      const found = records.find(({ timestamp }) => timestamp >= place.timeMs)
+      if (found) return found.offset
+    }
+  }
+  return endOffset
+}
+
+async function* recordsOf(
+  archive: Archive,
+  piece: Piece,
+  from: number,
+  isCommitted = false,
+): AsyncGenerator<FetchedRecords> {
+  const bytes = await readPiece(archive, piece)
+  const aborted = isCommitted ? (await archive.index(piece)).aborted : []
+  // A pass ends before a batch that it cannot decode. The next one throws its error.
+  for (let next = Math.max(from, piece.startOffset), before = -1; before < next && next < piece.endOffset; ) {
+    before = next
+    for await (const part of readFetched(bytes, next, aborted)) {
+      next = part.nextOffset
+      yield part
+    }
+  }
+}

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { MemoryObjectStore } from '../../../test/support/memory-object-store.ts'
+import { buildBatch } from '../../protocol/record.ts'
+import { Archive, ArchiveCache } from './archive.ts'
+import { listPartitions, listTopics } from './catalog.ts'
+import { checkArchive } from './check.ts'
+import { Draft } from './draft.ts'
+import type { Manifest } from './manifest.ts'
+import { pieceName, topicPrefix } from './names.ts'
+import { PieceBuilder } from './piece.ts'
+
+const ID = 'A'.repeat(22)
+const origin = { clusterId: '', topic: 'orders', topicId: ID, partition: 0, partitionCount: 1, configs: [] }
+
+async function commit(draft: Draft): Promise<Manifest> {
+  const manifest = await draft.write(origin)
+  await draft.archive.putMark(manifest.id)
+  return manifest
+}
+
+/** Writes a partition with one record in each piece. */
+async function fill(pieces: number) {
+  const store = new MemoryObjectStore(new ManualClock())
+  const archive = new Archive(store, topicPrefix('orders', ID), 0, new ArchiveCache())
+  const draft = new Draft(archive, undefined, `1-${'0'.repeat(16)}`, () => 0)
+  for (let baseOffset = 0; baseOffset < pieces; baseOffset++) {
+    const built = new PieceBuilder(baseOffset)
+    built.add(buildBatch([{ value: 'x', timestamp: 0 }], { baseOffset }))
+    draft.append(await draft.put(built, []))
+  }
+  return { store, archive, manifest: await commit(draft) }
+}
+
+test('a missing piece is damage, unless a broker has dropped it during the check', async () => {
+  const { store, archive, manifest } = await fill(3)
+  const [expired, lost] = manifest.pieces
+  const get = store.get.bind(store)
+  store.get = async (name, range) => {
+    if (name.endsWith(pieceName(expired!))) {
+      const draft = new Draft(archive, manifest, `2-${'0'.repeat(16)}`, () => 0)
+      await draft.dropBelow(1)
+      await commit(draft)
+      await archive.delete(pieceName(expired!))
+    }
+    return get(name, range)
+  }
+  await archive.delete(pieceName(lost!))
+  expect(await checkArchive(archive, { isQuick: false, onBytes() {} })).toMatchObject([
+    { kind: 'damage', span: { startOffset: 1, endOffset: 2 } },
+  ])
+})
+
+test('a quick check follows the pages, and downloads no piece that has the right size', {
+  tags: 'system',
+}, async () => {
+  const { store, archive, manifest } = await fill(1_200)
+  await archive.delete(pieceName({ id: manifest.id, startOffset: 7 }))
+  const findings = await checkArchive(archive, { isQuick: true, onBytes() {} })
+  expect(findings).toMatchObject([{ span: { startOffset: 7 } }])
+  expect(store.requests.get).toBe(2) // the page, and the missing piece
+})
+
+test('finds topics and partitions with a number of requests that does not grow with the pieces', async () => {
+  const requestsFor = async (pieces: number) => {
+    const store = new MemoryObjectStore(new ManualClock())
+    for (const topic of ['orders', 'orders-1'])
+      for (const partition of [1, 10, 2])
+        for (let i = 0; i < pieces; i++) await store.put(`${topicPrefix(topic, ID)}${partition}/${i}`, [])
+    await store.put('topics/README', [])
+    const topics = await listTopics(store)
+    expect(topics.map(({ name }) => name).sort()).toEqual(['orders', 'orders-1'])
+    const partitions = await listPartitions(store, topics[0]!, new ArchiveCache())
+    expect(partitions.map(({ partition }) => partition)).toEqual([1, 2, 10])
+    return store.requests.list
+  }
+  expect(await requestsFor(400)).toBe(await requestsFor(100))
+})
