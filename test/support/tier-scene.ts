@@ -10,6 +10,7 @@ import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import { errorName, KafkaError } from '../../src/protocol/errors.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
+import type { Services } from '../../src/services/catalogue.ts'
 import type { MemoryObjectStore } from './memory-object-store.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
@@ -32,6 +33,7 @@ export interface TierSceneOptions {
   brokers?: number
   settings?: object
   seed?: number
+  services?: Services
   logger?: Logger
 }
 

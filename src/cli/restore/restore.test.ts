@@ -3,16 +3,25 @@
  *
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { TierScene } from '../../../test/support/tier-scene.ts'
 import { createAcls } from '../../client/admin/acls.ts'
 import { describeConfigs } from '../../client/admin/configs.ts'
 import { setPassword } from '../../client/admin/users.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
+import { Producer } from '../../client/producer.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
 import { createTopics, deleteTopics } from '../../client/topics.ts'
+import { buildBatch } from '../../protocol/record.ts'
 import { isPasswordOf } from '../../security/credentials.ts'
+import { SERVICES } from '../../services/index.ts'
+import { ArchiveCache } from '../../storage/remote/archive.ts'
+import { listPartitions, listTopics, newestManifest } from '../../storage/remote/catalog.ts'
 import { findKvParts, listSnapshots } from '../../storage/remote/cluster-snapshot.ts'
+import { Draft } from '../../storage/remote/draft.ts'
+import { newObjectId } from '../../storage/remote/names.ts'
+import { PieceBuilder } from '../../storage/remote/piece.ts'
 import { type RestoreOptions, restoreCluster } from './restore.ts'
 
 const settings = {
@@ -252,3 +261,97 @@ test.each([false, true])(
       },
     ),
 )
+
+test('a restore follows a living source that deletes its pieces meanwhile', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await upload(scene, 'orders', 'a', 'b')
+    const earlier = new Map(scene.bucket.objects)
+    await scene.leader('orders').deleteRecordsBefore(1)
+    await upload(scene, 'orders', 'c')
+    await loseAllDisks(scene, 10_000)
+    const later = new Map(scene.bucket.objects)
+    const show = (objects: Map<string, Buffer>) => {
+      for (const name of [...earlier.keys(), ...later.keys()]) scene.bucket.objects.delete(name)
+      for (const [name, bytes] of objects) scene.bucket.objects.set(name, bytes)
+    }
+    show(earlier)
+    scene.bucket.fault = ({ name }) => void (name.endsWith('.log') && show(later))
+    expect((await restore(scene)).problems).toEqual([])
+    expect(await scene.consume('orders')).toEqual(['b', 'c'])
+  }))
+
+test.each([10, 1_200])('a restore of %i pieces reads and writes each object once', count =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await upload(scene, 'orders', 'a')
+    await loseAllDisks(scene)
+    const store = storeOf(scene)
+    const { archive } = (await listPartitions(store, (await listTopics(store))[0]!, new ArchiveCache()))[0]!
+    const base = (await newestManifest(archive))!
+    const draft = new Draft(
+      archive,
+      base,
+      newObjectId(9, scene.cluster.client.random),
+      () => base.writtenAtMs,
+    )
+    for (let offset = 1; offset < count; offset++) {
+      const piece = new PieceBuilder(offset)
+      piece.add(
+        buildBatch([{ key: null, value: Buffer.from('x'), timestamp: base.writtenAtMs }], {
+          baseOffset: offset,
+        }),
+      )
+      draft.append(await draft.put(piece, []))
+    }
+    const { clusterId, topic, topicId, partition, partitionCount, configs } = base
+    await draft.write({ clusterId, topic, topicId, partition, partitionCount, configs })
+    await archive.putMark(draft.id)
+    let requests = 0
+    scene.bucket.fault = ({ caller }) => void (caller === '' && requests++)
+    await restore(scene)
+    expect(requests - 4 * count).toBeLessThan(40)
+    expect(await scene.consume('orders', count - 3)).toEqual(['x', 'x', 'x'])
+    expect(await scene.consume('orders')).toHaveLength(count)
+  }),
+)
+
+test('schemas come back once, and the ids of later ones are not used again', () =>
+  TierScene.play(
+    async scene => {
+      await createPlain(scene, '_schemas', new Map([['cleanup.policy', 'compact']]))
+      const { client } = scene.cluster
+      await client.requireTopic('_schemas')
+      const record = (key: string, value: string | null) => ({
+        key: Buffer.from(key),
+        value: value === null ? null : Buffer.from(value),
+        headers: [],
+        timestamp: client.clock.wall(),
+      })
+      await new Producer(client).submit('_schemas', 0, [
+        record('a', '1'),
+        record('b', '2'),
+        record('c', '3'),
+        record('a', '4'),
+        record('b', null),
+      ])
+      await loseAllDisks(scene)
+      await restore(scene)
+      await restore(scene)
+      expect(await scene.consume('_schemas')).toEqual([
+        expect.stringMatching(/^{"ids":{"\*":\d{9,}}}$/),
+        '3',
+        '4',
+      ])
+    },
+    { settings, services: SERVICES },
+  ))
+
+test('after a restore was ended by hand, a late take-over hides no records', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await scene.produce('orders', ['a'])
+    const tier = scene.leader('orders').tier!
+    await tier.propose(tier.record, { ...tier.record, version: 7, manifest: '7-0', endOffset: 100 }, 5_000)
+    expect(tier.record.endOffset).toBe(0)
+  }))
