@@ -182,6 +182,14 @@ test('fixed limits have the values of the source', () => {
     ],
     'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
     'connections to health checks and metrics': ['src/server/health-port.ts', 'connectionsMax: 100'],
+    'group offsets in a snapshot of the cluster': [
+      'src/broker/tiering/take-snapshot.ts',
+      'OFFSETS_MAX = 500_000',
+    ],
+    'schemas in a snapshot of the cluster': [
+      'src/broker/tiering/take-snapshot.ts',
+      'SCHEMAS_LENGTH_MAX = 32 << 20',
+    ],
   }
   const limits = [...fixed.matchAll(/^\| ([a-z][^|]*) \|/gm)].map(([, limit]) => limit!)
   expect(limits).toEqual(Object.keys(places))

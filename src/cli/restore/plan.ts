@@ -73,23 +73,23 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
   const found = new Map<string, PlannedTopic>()
   for (const topic of saved.values()) found.set(topic.topicId, { ...topic, uploaded: [], writtenAtMs: 0 })
   const cache = new ArchiveCache()
-  for (const stored of await listTopics(source)) {
+  await forEachConcurrently(REQUESTS_AT_ONCE, await listTopics(source), async stored => {
     const { topicId } = stored
     const isLeftOut = ownIds.has(topicId) || foreignIds.has(topicId) || (words.length > 0 && !isNamed(stored))
-    if (isLeftOut && !saved.has(topicId) && !words.includes(topicId)) continue
+    if (isLeftOut && !saved.has(topicId) && !words.includes(topicId)) return
     const topic = await readTopic(
       stored,
       { ...options, cache, saved: saved.get(topicId), savedAtMs: snapshot?.timeMs ?? 0 },
       report,
     )
-    if (!topic) continue
+    if (!topic) return
     if (saved.has(topicId) || words.includes(topicId) || topic.writtenAtMs >= (snapshot?.timeMs ?? 0))
       found.set(topicId, topic)
     else
       report.notes.push(
         `an older ${topic.name} is not in the snapshot, and was left out; to get it, add --topic ${topicId}`,
       )
-  }
+  })
   const unknown = words.find(
     word => ![...found.values()].some(one => word === one.name || word === one.topicId),
   )
