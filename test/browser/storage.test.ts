@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { temporaryFolder } from '../support/live-broker.ts'
 import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
 
 const HOUR = 3_600_000
@@ -27,6 +28,33 @@ test('an operator reads what retention takes next, and how full an engine is', a
   await page.getByText('No engine is open').waitFor()
   await broker.kv.put('colour', 'green')
   await page.getByRole('list', { name: 'Levels' }).getByText('1 page').waitFor()
+  await expectAccessible(page)
+  await expectFitsPhone(page)
+})
+
+test('an operator sees both tiers of a partition', async ({ site }) => {
+  const broker = await site.broker({
+    topics: [
+      {
+        name: 'orders',
+        config: { 'remote.storage.enable': true, 'local.retention.ms': HOUR, 'segment.ms': 1_000 },
+      },
+    ],
+    config: {
+      'remote.log.storage.system.enable': true,
+      'loggerhead.remote.url': `file://${await temporaryFolder()}`,
+      'remote.log.manager.task.interval.ms': 50,
+      'log.retention.check.interval.ms': 50,
+      'loggerhead.retention.initial.delay.ms': 0,
+    },
+  })
+  for (const hours of [30, 26, 0.5, 0])
+    await broker.produce('orders', [{ value: 'x'.repeat(1_000), timestamp: Date.now() - hours * HOUR }])
+  const page = await site.open(broker, 'storage?topic=orders')
+  const tiers = page.getByRole('region', { name: 'Tiers' })
+  await tiers.getByText('offsets 0 to 2').waitFor()
+  await tiers.getByText('offsets 2 to 3').waitFor()
+  await tiers.getByText('for their upload').waitFor()
   await expectAccessible(page)
   await expectFitsPhone(page)
 })

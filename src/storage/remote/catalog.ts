@@ -26,12 +26,13 @@ export interface StoredPartition {
 /** Enough to find several small partitions with one request. */
 const LISTED_OBJECTS = 100
 
-/** Returns the topics, sorted by their prefixes. */
+/** Returns the topics, sorted by name. */
 export async function listTopics(store: ObjectStore): Promise<StoredTopic[]> {
-  return (await listFolders(store, TOPICS)).sort().flatMap(folder => {
+  const topics = (await listFolders(store, TOPICS)).flatMap(folder => {
     const [, name, topicId] = /^([\w.-]+)-([\w-]{22})$/.exec(folder) ?? []
     return name && topicId ? { name, topicId, prefix: `${TOPICS}${folder}/` } : []
   })
+  return topics.sort((a, b) => (`${a.name} ${a.topicId}` < `${b.name} ${b.topicId}` ? -1 : 1))
 }
 
 /** Returns the partitions that have objects, sorted by number. */

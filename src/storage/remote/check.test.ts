@@ -69,7 +69,7 @@ test('finds topics and partitions with a number of requests that does not grow w
         for (let i = 0; i < pieces; i++) await store.put(`${topicPrefix(topic, ID)}${partition}/${i}`, [])
     await store.put('topics/README', [])
     const topics = await listTopics(store)
-    expect(topics.map(({ name }) => name).sort()).toEqual(['orders', 'orders-1'])
+    expect(topics.map(({ name }) => name)).toEqual(['orders', 'orders-1'])
     const partitions = await listPartitions(store, topics[0]!, new ArchiveCache())
     expect(partitions.map(({ partition }) => partition)).toEqual([1, 2, 10])
     return store.requests.list

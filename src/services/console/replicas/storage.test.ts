@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { readPrometheusText } from '../../../../test/support/prometheus-text.ts'
+import { TIERING, TierScene } from '../../../../test/support/tier-scene.ts'
 import { Producer } from '../../../client/producer.ts'
 import { CreateTopics } from '../../../protocol/messages/create-topics.ts'
 
@@ -96,3 +98,39 @@ test('segments need the right to see the settings of their topic, and engines th
     },
     { users: { ann: ['READ TOPIC orders'], bob: ['READ TOPIC orders', 'DESCRIBE_CONFIGS TOPIC orders'] } },
   ))
+
+test(
+  'a tiered partition shows both tiers and its problem, in the console and in the metrics',
+  { tags: 'system' },
+  () =>
+    ConsoleScene.play(
+      async scene => {
+        const tiers = new TierScene(scene.cluster)
+        const broker = scene.cluster.brokers.get(1)!
+        const metric = async (name: string) =>
+          readPrometheusText(await broker.metrics()).get(name)!.samples[0]!.value
+        await tiers.createTopic('orders')
+        await tiers.produce('orders', ['a'])
+        await tiers.untilRemote('orders')
+        tiers.bucket.fault = 'refuses'
+        await tiers.produce('orders', ['b'])
+        await scene.cluster.pause(3_000)
+        const { tier, sizeBytes, retention } = await logOf(scene)
+        expect(tier).toMatchObject({
+          startOffset: 0,
+          localStart: 1,
+          tieredEnd: 1,
+          waiting: { bytes: sizeBytes },
+        })
+        expect(tiers.problemOf()).toContain(tier!.problem!)
+        expect(retention).toMatchObject({ ms: 1, nextStartOffset: 1 })
+        expect(await metric('kafka_server_brokertopicmetrics_remotelogsizebytes')).toBe(tier!.bytes)
+        expect(await metric('kafka_server_brokertopicmetrics_remotecopylagbytes')).toBe(sizeBytes)
+        expect(await metric('loggerhead_remote_upload_lag_seconds')).toBeGreaterThan(2)
+        expect(await metric('loggerhead_remote_traffic_bytes_total')).toBeGreaterThan(tier!.bytes)
+        expect(await metric('loggerhead_remote_problem')).toBe(1)
+        expect(await scene.call('GET /record/way', { ...ORDERS, offset: 0 })).toEqual({ absence: 'remote' })
+      },
+      { settings: TIERING },
+    ),
+)
