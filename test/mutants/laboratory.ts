@@ -159,6 +159,8 @@ const testsByFolder = {
   ],
   'src/cli/restore/': ['src/cli/restore'],
   'src/cluster/tier/take-over.ts': ['src/cluster/tier/take-over.test.ts'],
+  'src/cluster/tier/adoption.ts': ['src/cluster/tier/adoption.test.ts'],
+  'src/broker/tiering/running-tiering.ts': ['src/cluster/tier/adoption.test.ts'],
   'src/cluster/raft/': ['src/cluster/raft'],
   'src/cluster/gossip/': ['src/cluster/gossip'],
   'src/cluster/partitions/partition-replicated-log.ts': ['src/broker/kv'],
