@@ -122,10 +122,10 @@ export async function readPlace(cache: PieceCache, place: Place, slice: RemoteSl
   if (ref) slice.refs.push(ref)
   if (slice.nextOffset >= place.endOffset) cache.markRead(place.chunk)
   if (!bounds.listsAborted) return
-  // A transaction that began in an earlier place of this slice is listed already.
-  const firstOffsetMin = bytesBefore > 0 ? from : 0
+  // An earlier place may have listed a transaction that began there. It has not if its piece was cleaned.
+  const listed = new Set(slice.aborted.map(({ lastOffset }) => lastOffset))
   for (const one of place.index.aborted)
-    if (one.lastOffset >= from && one.firstOffset >= firstOffsetMin && one.firstOffset < slice.nextOffset)
+    if (one.lastOffset >= from && one.firstOffset < slice.nextOffset && !listed.has(one.lastOffset))
       slice.aborted.push(one)
 }
 
