@@ -256,6 +256,6 @@ export class RetentionKeeper {
  */
 async function followRoll(log: PartitionLog): Promise<void> {
   const isChanging = log.isPinned || log.isTruncating || log.replacing || log.committedEnd < log.endOffset
-  if (isChanging || !log.isUsable || !log.settings.isDeleted) return
+  if (isChanging || !log.isUsable || !(log.settings.isDeleted || log.settings.tier)) return
   if (log.active && log.active.baseOffset < log.startOffset) await log.rollEarly()
 }
