@@ -26,6 +26,7 @@ import { ConfigResource } from '../metadata/metadata.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
+import type { Together } from './round-slots.ts'
 import type { TierContext } from './tier-context.ts'
 import { type Expirable, findStart } from './total-retention.ts'
 
@@ -92,11 +93,11 @@ export class TierRound {
   }
 
   /** Runs one round, which uploads unless it has another edit. If it rejects, the next one does the rest. */
-  run(edit: Edit = draft => this.#upload(draft)): Promise<void> {
-    return this.#oneAtATime.run(() => this.#run(edit))
+  run(together: Together, edit: Edit = draft => this.#upload(draft)): Promise<void> {
+    return this.#oneAtATime.run(() => this.#run(together, edit))
   }
 
-  async #run(edit: Edit): Promise<void> {
+  async #run(together: Together, edit: Edit): Promise<void> {
     await this.#tier.catchUp()
     const { record } = this.#tier
     const base = await this.#openBase(record)
@@ -110,7 +111,8 @@ export class TierRound {
     this.#sweepAt = Math.min(sweepAt, this.#soon()) // a failure may leave orphans
     await draft.dropBelow(this.#tier.startOffset)
     await edit(draft)
-    const manifest = draft.isChanged || this.#needsVersion ? await this.#commit(draft, record) : base
+    const isNew = draft.isChanged || this.#needsVersion
+    const manifest = isNew ? await this.#commit(draft, record, together) : base
     this.#sweepAt = sweepAt
     await this.#cleanUp(manifest)
   }
@@ -209,21 +211,15 @@ export class TierRound {
   }
 
   /** Steps 1 to 3. Throws if the controller has accepted another version. */
-  async #commit(draft: Draft, base: TierRecord): Promise<Manifest> {
+  async #commit(draft: Draft, base: TierRecord, together: Together): Promise<Manifest> {
     const manifest = await draft.write(this.#origin())
     const { id, startOffset, endOffset, epochs } = manifest
     const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
     const { log } = this.#partition
     const epoch = endOffset === base.endOffset ? base.epoch : (epochs.at(-1)?.epoch ?? -1)
     const sizes = { bytes, largestTimestamp, retainedFromMs }
-    await this.#tier.propose(base, {
-      version: base.version + 1,
-      manifest: id,
-      startOffset,
-      endOffset,
-      epoch,
-      ...sizes,
-    })
+    const record = { version: base.version + 1, manifest: id, startOffset, endOffset, epoch, ...sizes }
+    await together(() => this.#tier.propose(base, record))
     if (this.#tier.record.manifest !== id) throw new SupersededError()
     this.#tier.isVerified = true
     this.#needsVersion = false

@@ -3,7 +3,7 @@
  * It keeps what has gone wrong for the health checks.
  *
  * Invariants:
- * - Few rounds run at a time, because each holds a piece in memory. The others wait in order of arrival.
+ * - Few rounds upload at a time, because each holds a piece in memory. The others wait in order of arrival.
  * - Total retention does not wait for rounds, so it goes on while the store hangs.
  * - After a failure, a partition waits twice as long as before, up to a minute.
  */
@@ -19,12 +19,12 @@ import type { TieredReplica } from '../partitions/remote-reader.ts'
 import { adopt } from './adoption.ts'
 import { Purges } from './purges.ts'
 import { Rewriter } from './rewriter.ts'
+import { RoundSlots } from './round-slots.ts'
 import { SourceStores } from './source-stores.ts'
 import { takeOver } from './take-over.ts'
 import type { TierContext } from './tier-context.ts'
 import { type Edit, SupersededError, TierRound } from './tier-round.ts'
 
-const CONCURRENT_ROUNDS = 4
 const CONCURRENT_TAKE_OVERS = 16
 const MOUNT_INTERVAL_MS = 10_000
 const BACK_OFF_MS_MAX = 60_000
@@ -56,7 +56,7 @@ export class Tiers {
   whyReadOnly: () => string | undefined = () => undefined
   readonly #context: TierContext
   readonly #cache = new ArchiveCache()
-  readonly #slots = new Semaphore(CONCURRENT_ROUNDS)
+  readonly #slots: RoundSlots
   readonly #cleaning = new Semaphore(1)
   /** Mounts have slots of their own, so that a source that hangs holds up no uploads. */
   readonly #takeOvers = new Semaphore(CONCURRENT_TAKE_OVERS)
@@ -70,6 +70,7 @@ export class Tiers {
   constructor(context: TierContext) {
     this.#context = context
     this.#sources = new SourceStores(context.openSource)
+    this.#slots = new RoundSlots(context.clock)
     this.#purges = new Purges(context)
     this.#schedule(0)
   }
@@ -122,6 +123,7 @@ export class Tiers {
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#slots.close()
     this.#context.quota.close()
     this.#sources.keepOnly([])
   }
@@ -202,9 +204,9 @@ export class Tiers {
   }
 
   async #runRound(partition: Partition, led: Led, edit?: Edit): Promise<void> {
-    await this.#slots.run(async () => {
+    await this.#slots.run(async together => {
       if (this.#isClosed || !isCurrent(partition, led) || this.whyReadOnly()) throw new SupersededError()
-      await led.round.run(edit)
+      await led.round.run(together, edit)
     })
     this.counters.rounds++
   }
