@@ -133,6 +133,7 @@ const CONSOLE = [
   'src/server/health-port.test.ts',
   'src/server/sessions.test.ts',
 ]
+const TIERS = ['src/storage/remote', 'src/cluster/tier', 'src/broker/tiering']
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
 /**
@@ -145,6 +146,7 @@ const testsByFolder = {
   'src/storage/remote/remote-cleaner.ts': ['src/storage/remote/remote-cleaner.test.ts'],
   'src/storage/log/producers/': ['src/storage/log/producers'],
   'src/storage/log/recovery/recovery.ts': ['src/cluster/repair/lost-replicas.test.ts'],
+  'src/storage/log/retention.ts': TIERS,
   'src/storage/log/segment.ts': ['src/storage/directory/cleaner.test.ts'],
   'src/storage/log/': [
     'src/storage/log/truncation.test.ts',
@@ -161,6 +163,10 @@ const testsByFolder = {
   'src/cluster/tier/take-over.ts': ['src/cluster/tier/take-over.test.ts'],
   'src/cluster/tier/adoption.ts': ['src/cluster/tier/adoption.test.ts'],
   'src/broker/tiering/running-tiering.ts': ['src/cluster/tier/adoption.test.ts'],
+  'src/storage/remote/': TIERS,
+  'src/cluster/tier/': TIERS,
+  'src/cluster/partitions/partition-tier.ts': TIERS,
+  'src/broker/tiering/': TIERS,
   'src/cluster/raft/': ['src/cluster/raft'],
   'src/cluster/gossip/': ['src/cluster/gossip'],
   'src/cluster/partitions/partition-replicated-log.ts': ['src/broker/kv'],

@@ -3,6 +3,44 @@ import type { Mutant } from './mutant.ts'
 
 export const tierMutants: readonly Mutant[] = [
   {
+    breaks: 'local retention deletes records that are not in the bucket yet',
+    file: 'src/storage/log/retention.ts',
+    text: 'findExpiredBelow(tier.copiedEnd,',
+    instead: 'findExpiredBelow(Number.POSITIVE_INFINITY,',
+  },
+  {
+    breaks: 'a leader uploads records above the last stable offset',
+    file: 'src/cluster/tier/tier-round.ts',
+    text: '    this.#partition = partition\n',
+    instead: `    this.#partition = new Proxy(partition, {
+      get: (target, name) => Reflect.get(target, name === 'lastStableOffset' ? 'highWatermark' : name),
+    })\n`,
+  },
+  {
+    breaks: 'a leader proposes its refused pieces on top of the version that has won',
+    file: 'src/cluster/tier/tier-round.ts',
+    text: 'this.#tier.propose(base, record)',
+    instead: 'this.#tier.propose(this.#tier.record, { ...record, version: this.#tier.record.version + 1 })',
+  },
+  {
+    breaks: 'a sweep deletes the objects of the next version',
+    file: 'src/storage/remote/sweep.ts',
+    text: 'version > marked',
+    instead: 'version > marked + 1',
+  },
+  {
+    breaks: 'a fetch returns an aborted record whose transaction began in a compacted piece',
+    file: 'src/storage/remote/chunks.ts',
+    text: '!listed.has(one.lastOffset)',
+    instead: '(bytesBefore === 0 || one.firstOffset >= from)',
+  },
+  {
+    breaks: 'a missing object is reported as OFFSET_OUT_OF_RANGE',
+    file: 'src/cluster/tier/bucket-reader.ts',
+    text: "new KafkaError('KAFKA_STORAGE_ERROR', 'the records",
+    instead: "new KafkaError(isOutage ? 'KAFKA_STORAGE_ERROR' : 'OFFSET_OUT_OF_RANGE', 'the records",
+  },
+  {
     breaks: 'a power cut loses an object whose folder was new',
     file: 'src/base/objects/folder-object-store.ts',
     text: 'for (const folder of this.#foldersOf(path)) await disk.syncDirectory(folder)',

@@ -27,6 +27,7 @@ export class Schedule {
   readonly #events = new EventHeap()
   /** The time at which the present piece has begun. */
   #now = 0
+  #skippedMs = 0
   #isRunning = false
   #low = 0x811c9dc5
   #high = 0x9e3779b9
@@ -59,9 +60,15 @@ export class Schedule {
     this.#now = end
   }
 
+  /** Lets time pass while nothing runs, as if all machines were suspended. This counts for no deadline. */
+  skip(ms: number): void {
+    this.#now += ms
+    this.#skippedMs += ms
+  }
+
   /** Runs until a promise is settled, and returns its result. Rejects if that takes too long. */
   async finish<Result>(work: Promise<Result>, msMax = 60_000): Promise<Result> {
-    const end = this.now + msMax
+    const end = this.now - this.#skippedMs + msMax
     let isSettled = false
     const settle = () => {
       isSettled = true
@@ -69,7 +76,7 @@ export class Schedule {
     work.then(settle, settle)
     await this.#runWhile(() => {
       if (isSettled) return false
-      if ((this.#events.nextTime ?? Number.POSITIVE_INFINITY) > end) {
+      if ((this.#events.nextTime ?? Number.POSITIVE_INFINITY) > end + this.#skippedMs) {
         throw new Error(`the work is not finished after ${msMax} ms of simulated time`)
       }
       return true

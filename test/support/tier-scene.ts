@@ -5,13 +5,17 @@
 import type { Logger } from '../../src/base/logger.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { Reader, type ReaderOptions } from '../../src/client/reader.ts'
+import type { Cluster } from '../../src/cluster/cluster.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import { errorName, KafkaError } from '../../src/protocol/errors.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import type { Services } from '../../src/services/catalogue.ts'
-import type { MemoryObjectStore } from './memory-object-store.ts'
+import { Archive, ArchiveCache } from '../../src/storage/remote/archive.ts'
+import type { Manifest } from '../../src/storage/remote/manifest.ts'
+import { topicPrefix } from '../../src/storage/remote/names.ts'
+import { MemoryObjectStore, type StoreCall } from './memory-object-store.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
 type Configs = Readonly<Record<string, string | number | boolean>>
@@ -31,6 +35,7 @@ export const TIERED: Configs = { 'remote.storage.enable': true, 'retention.ms': 
 
 export interface TierSceneOptions {
   brokers?: number
+  listed?: number
   settings?: object
   seed?: number
   services?: Services
@@ -103,6 +108,51 @@ export class TierScene {
   replicas(topic: string, index = 0): Partition[] {
     const brokers = [...this.cluster.brokers.values()]
     return brokers.flatMap(({ context }) => context.cluster.partitions.find(topic, index) ?? [])
+  }
+
+  /** Lets another replica lead the first partition of a topic. */
+  async moveLeader(topic: string, nodeId: number): Promise<void> {
+    const { replica } = this.nodeOf(nodeId).partitions.require(topic, 0)
+    await this.cluster.until(() => replica.isServing || this.leader(topic).replica.inSync.includes(nodeId))
+    if (!replica.isServing) this.leader(topic).replica.transferLeadership(nodeId)
+    await this.cluster.until(() => replica.isServing)
+  }
+
+  nodeOf(nodeId: number): Cluster {
+    return this.cluster.brokers.get(nodeId)!.context.cluster
+  }
+
+  /** Cuts the power of a broker. `cluster.start` brings it back. */
+  crash(nodeId = 1): void {
+    this.cluster.hosts.get(nodeId)!.cutPower()
+    this.cluster.brokers.delete(nodeId)
+  }
+
+  /** Resolves when a broker has crashed while it sends a request, which never reaches the store. */
+  crashBefore(method: StoreCall['method'], part: string): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.bucket.fault = call => {
+      if (call.method !== method || !call.name.includes(part)) return undefined
+      this.bucket.fault = undefined
+      this.crash(Number(call.caller.split('-')[1]))
+      resolve()
+      return 'hangs'
+    }
+    return promise
+  }
+
+  /** Returns the manifest of a topic's first partition that a reader of the bucket finds. */
+  async markedManifest(topic: string): Promise<Manifest | undefined> {
+    const copy = new MemoryObjectStore(this.cluster.client.clock)
+    for (const [name, bytes] of this.bucket.objects) copy.objects.set(name.replace('history/', ''), bytes)
+    const archive = new Archive(
+      copy,
+      topicPrefix(topic, this.replicas(topic)[0]!.topicId),
+      0,
+      new ArchiveCache(),
+    )
+    const id = await archive.newestMark()
+    return id === '' ? undefined : archive.manifest(id)
   }
 
   /** Waits until all records of a partition have left the disk of its leader. */
