@@ -116,8 +116,9 @@ export class ClusterClients {
   async connect(name: string, clientId = 'loggerhead'): Promise<KafkaClient> {
     const host = new SimulatedHost(this.#simulation, `client ${name} ${++this.#clients}`)
     const world = host.boot()
-    const first = this.#random.below(FOUNDERS.length)
-    const bootstrap = FOUNDERS.map((_, index) => addressOf(FOUNDERS[(first + index) % FOUNDERS.length]!))
+    const ids = FOUNDERS.slice(0, this.#brokers)
+    const first = this.#random.below(ids.length)
+    const bootstrap = ids.map((_, index) => addressOf(ids[(first + index) % ids.length]!))
     for (;;) {
       const client = new KafkaClient({ bootstrap, world, clientId, timeoutMs: PATIENCE_MS })
       try {

@@ -17,7 +17,7 @@ import { startServedBroker } from '../../src/server/served-broker.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
 import { ambush } from './ambush.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
-import { describeFault, type Fault, FOUNDERS, type MemberChange } from './fault-plan.ts'
+import { describeFault, type Fault, FOUNDERS, type MemberChange, type StoreFaultKind } from './fault-plan.ts'
 import { FlippedBits } from './flipped-bits.ts'
 import { ForeignCluster } from './foreign-cluster.ts'
 import { makeMistake } from './mistakes.ts'
@@ -53,7 +53,7 @@ export const busAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: B
 
 export type Settings = Readonly<Record<string, string | number>>
 
-type Breakdown = Exclude<Fault['kind'], MemberChange>
+export type Breakdown = Exclude<Fault['kind'], MemberChange | StoreFaultKind>
 
 export class ClusterNode {
   readonly id: number

@@ -21,7 +21,7 @@ import { checkWorkers } from '../workloads/workers/checker.ts'
 import { WORKER_SETTINGS, WorkerWorkload } from '../workloads/workers/workload.ts'
 import { BackupOperator } from './backup-operator.ts'
 import { ClusterClients, PARTITIONS, TOPICS } from './cluster-clients.ts'
-import { busAddressOf, ClusterNodes, storeAddressOf } from './cluster-nodes.ts'
+import { type Breakdown, busAddressOf, ClusterNodes, storeAddressOf } from './cluster-nodes.ts'
 import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange, planFaults } from './fault-plan.ts'
 import { settingsForFlips } from './flipped-bits.ts'
 import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from './gossip-faults.ts'
@@ -82,7 +82,7 @@ export class ViolationError extends Error {
 }
 
 /** The workloads that can run alone. */
-export const WORKLOADS = ['workers', 'schemas', 'events'] as const
+export const WORKLOADS = ['workers', 'schemas', 'events', 'tiers'] as const
 
 export interface RunOptions {
   /** Number of machines. The default is three. */
@@ -179,6 +179,13 @@ export class ClusterRun {
     this.#nodes.onStarted = ({ context }) =>
       this.#gossipFault && spoilGossip(context.cluster, this.#gossipFault, forGossip)
     this.#violated.promise.catch(() => {})
+  }
+
+  /** The number of records that the clients have got acknowledged. */
+  get acknowledged(): number {
+    const checked =
+      Object.keys(this.schemas?.history.stored ?? {}).length + (this.events?.history.log.length ?? 0)
+    return this.history.acknowledged + (this.workers?.history.jobs.length ?? 0) + checked
   }
 
   /** Plays the whole run. Rejects with `ViolationError` if a rule was broken. */
@@ -310,7 +317,7 @@ export class ClusterRun {
     for (const fault of this.faults) {
       await this.#pause(begin + fault.at - this.#nodes.clock.mono())
       if (isMemberChange(fault.kind)) this.#members!.begin(fault.kind, fault)
-      else this.#nodes.cause(fault.kind, fault)
+      else this.#nodes.cause(fault.kind as Breakdown, fault)
       // A paused process stays paused twice as long; see `ClusterNodes`.
       end = Math.max(end, fault.at + fault.forMs * 2)
     }

@@ -4,6 +4,7 @@
 import { ClusterRun, type RunOptions } from './cluster-run.ts'
 import { describeFault, type Fault } from './fault-plan.ts'
 import type { GossipFault } from './gossip-faults.ts'
+import { TierRun } from './tiers/tier-run.ts'
 
 export interface FailureOptions {
   /** Indexes of the faults that happen. By default, all of the seed's do. */
@@ -28,13 +29,11 @@ export async function findFailure(
   seed: number,
   { faults, shrinks = true, ...options }: FailureOptions = {},
 ): Promise<RunResult> {
-  const { faults: all } = new ClusterRun(seed, options)
+  const { faults: all } = createRun(seed, options)
   let kept = faults ?? all.map((_, index) => index)
   let { run, error } = await play(seed, all, kept, options)
   const { count: events, traceHash: trace } = run.simulation.schedule
-  const checked =
-    Object.keys(run.schemas?.history.stored ?? {}).length + (run.events?.history.log.length ?? 0)
-  const acknowledged = run.history.acknowledged + (run.workers?.history.jobs.length ?? 0) + checked
+  const { acknowledged } = run
   if (!error) return { events, trace, acknowledged, report: undefined }
   for (const index of shrinks ? kept : []) {
     const fewer = kept.filter(one => one !== index)
@@ -54,13 +53,17 @@ export async function findFailure(
   return { events, trace, acknowledged, report: lines.join('\n') }
 }
 
+function createRun(seed: number, options: RunOptions): ClusterRun | TierRun {
+  return options.only === 'tiers' ? new TierRun(seed, options) : new ClusterRun(seed, options)
+}
+
 async function play(
   seed: number,
   all: readonly Fault[],
   kept: readonly number[],
   options: RunOptions,
-): Promise<{ run: ClusterRun; error: Error | undefined }> {
-  const run = new ClusterRun(seed, { ...options, faults: kept.map(index => all[index]!) })
+): Promise<{ run: ClusterRun | TierRun; error: Error | undefined }> {
+  const run = createRun(seed, { ...options, faults: kept.map(index => all[index]!) })
   try {
     await run.play()
     return { run, error: undefined }

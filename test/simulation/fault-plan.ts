@@ -50,6 +50,20 @@ export function isMemberChange(kind: Fault['kind']): kind is MemberChange {
   return MEMBER_CHANGES.some(one => one === kind)
 }
 
+/** Only the runs with tiered topics have these; see `tiers/store-faults`. */
+export const STORE_FAULTS = [
+  'store down',
+  'store down for days',
+  'refused credentials',
+  'slow store',
+  'lost responses',
+  'late requests',
+  'power cut in a round',
+  'pause in a round',
+  'leader changes',
+] as const
+export type StoreFaultKind = (typeof STORE_FAULTS)[number]
+
 export interface Fault {
   readonly kind:
     | (typeof KINDS)[number]
@@ -61,6 +75,7 @@ export interface Fault {
     | FlippedBit
     | 'slow link'
     | MemberChange
+    | StoreFaultKind
     | 'long absence'
     | 'new address'
     | 'split'
@@ -204,7 +219,7 @@ function planDelayedFrames(random: Random, others: readonly Fault[]): Fault[] {
   return [{ ...fault, at: random.below(2) === 0 ? quietAt : fault.at >> 2, forMs: 3_300 + random.below(700) }]
 }
 
-function planFault(random: Random, chooseKind: () => Fault['kind']): Fault {
+export function planFault(random: Random, chooseKind: () => Fault['kind']): Fault {
   const node = 1 + random.below(FOUNDERS.length)
   return {
     kind: chooseKind(),

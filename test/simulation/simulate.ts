@@ -11,13 +11,14 @@
  *     npm run simulate -- --only workers          with a share group in every run, and no other clients
  *     npm run simulate -- --only schemas          the same with the clients of the schema registry
  *     npm run simulate -- --only events           the same with the event bus: streams, webhooks, a mirror
+ *     npm run simulate -- --only tiers            one or three brokers with tiered topics, and a bucket that fails
  *     npm run simulate -- --no-shrink             does not look for fewer faults with which a run fails
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { WORKLOADS } from './cluster-run.ts'
+import { type RunOptions, WORKLOADS } from './cluster-run.ts'
 import { findFailure } from './failure.ts'
 import { GOSSIP_FAULTS } from './gossip-faults.ts'
 
@@ -37,6 +38,8 @@ const { values } = parseArgs({
 })
 /** The file with the last seed of the previous call. */
 const LAST_SEED = join(tmpdir(), 'loggerhead-simulation-seed')
+/** Tiered topics have runs of their own. One follows the run of each such seed. */
+const TIERS_EVERY = 3
 const isNext = values.seed === undefined
 
 function previousSeed(): number {
@@ -56,6 +59,7 @@ if (only !== values.only) throw new Error(`--only is ${values.only}; choose ${WO
 const brokers = values.brokers === undefined ? undefined : Number(values.brokers)
 if (brokers !== undefined && !(Number.isInteger(brokers) && brokers >= 3))
   throw new Error(`--brokers is ${values.brokers}; choose a whole number from 3 on`)
+if (only === 'tiers' && brokers) throw new Error('with --only tiers, the seed decides the number of brokers')
 const first = isNext ? previousSeed() + 1 : Number(values.seed)
 const last = isNext ? Infinity : first + Number(values.count) - 1
 const begun = performance.now()
@@ -64,21 +68,23 @@ const minutesSoFar = () => (performance.now() - begun) / 60_000
 const total = { passed: 0, failed: 0, events: 0, acknowledged: 0 }
 
 for (let seed = first; seed <= last && minutesSoFar() < minutes; seed++) {
-  const { report, events, acknowledged } = await findFailure(seed, {
-    faults,
-    gossip,
-    brokers,
-    only,
-    shrinks: values.shrink && faults === undefined,
-  })
+  await simulate(seed, only)
+  const isPlain = [only, brokers, faults, gossip].every(option => option === undefined)
+  if (isPlain && seed % TIERS_EVERY === 0) await simulate(seed, 'tiers')
+  if (isNext) writeFileSync(LAST_SEED, String(seed))
+}
+
+async function simulate(seed: number, only: RunOptions['only']): Promise<void> {
+  const shrinks = values.shrink && faults === undefined
+  const { report, events, acknowledged } = await findFailure(seed, { faults, gossip, brokers, only, shrinks })
   total.events += events
   total.acknowledged += acknowledged
   if (report === undefined) total.passed++
   else total.failed++
   if (report !== undefined) console.log(`FAILED ${report}`)
   else if (values.verbose) console.log(`seed ${seed}: ${events} events, ${acknowledged} records`)
-  if (isNext) writeFileSync(LAST_SEED, String(seed))
 }
+
 const { passed, failed, events, acknowledged } = total
 console.log(
   `${events} events and ${acknowledged} acknowledged records in ${minutesSoFar().toFixed(1)} minutes, from seed ${first} on`,

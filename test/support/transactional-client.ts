@@ -94,14 +94,18 @@ export class TransactionalClient {
   }
 
   /** Writes records to a partition, as part of the transaction. Returns the offset of the first one. */
-  async send(place: TopicPartition, values: readonly Buffer[]): Promise<number> {
+  async send(
+    place: TopicPartition,
+    values: readonly Buffer[],
+    recordKey: Buffer | null = null,
+  ): Promise<number> {
     const key = keyOf(place)
     if (this.protocol === 'old') await this.#addPartition(place)
     const baseSequence = this.#sequences.get(key) ?? 0
     this.#sequences.set(key, baseSequence + values.length)
     const timestamp = this.#client.clock.wall()
     const records = buildBatch(
-      values.map(value => ({ key: null, value, timestamp })),
+      values.map(value => ({ key: recordKey, value, timestamp })),
       { ...this.#producer, baseSequence, isTransactional: true },
     )
     const pauses = this.#client.pauses()
