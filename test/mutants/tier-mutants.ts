@@ -64,6 +64,16 @@ export const tierMutants: readonly Mutant[] = [
     instead: 'draft.piecesFrom(Math.max(progress.offset, this.#options.dirtyFrom))',
   },
   {
+    breaks: 'a consumer gets a batch from the bucket whose offset is damaged',
+    file: 'src/storage/remote/chunks.ts',
+    text: ' || crc32c(blocks, bytes, next) !== place.index.blocks[slot]!.crc',
+  },
+  {
+    breaks: 'a consumer stays for ever at an offset that compaction has removed from the end of the bucket',
+    file: 'src/cluster/tier/bucket-reader.ts',
+    text: 'if (count === 0) slice.nextOffset = history.endOffset',
+  },
+  {
     breaks: 'a restore takes a piece whose copy has no index for a complete one',
     file: 'src/cli/restore/copy-partition.ts',
     text: 'if (!present.has(indexName(piece)))',

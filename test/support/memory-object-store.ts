@@ -151,6 +151,7 @@ export class MemoryObjectStore implements ObjectStore {
   #read(name: string, range: ByteRange | undefined): Buffer {
     const bytes = this.objects.get(name)
     if (!bytes) throw new ObjectStoreError('missing', `${this.url}/${name} does not exist`)
-    return Buffer.from(range ? bytes.subarray(range.position, range.position + range.length) : bytes)
+    const part = range ? bytes.subarray(range.position, range.position + range.length) : bytes
+    return range?.into?.subarray(0, part.copy(range.into)) ?? Buffer.from(part)
   }
 }

@@ -80,7 +80,9 @@ export class FolderObjectStore implements ObjectStore {
       }
       try {
         const { position, length } = range ?? { position: 0, length: Infinity }
-        const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, (await file.size()) - position)))
+        const bytes =
+          range?.into?.subarray(0, length) ??
+          Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, (await file.size()) - position)))
         return bytes.subarray(0, await file.read(position, bytes))
       } finally {
         await file.close()

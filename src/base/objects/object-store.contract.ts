@@ -33,6 +33,9 @@ export function describeObjectStore(title: string, open: (prefix: string) => Obj
         String(await store.get('012345', { position, length }))
       const ranges = [read(1, 2), read(4, 10), read(2, 0), read(6, 1), read(9, 1)]
       expect(await Promise.all(ranges)).toEqual(['12', '45', '', '', ''])
+      const into = Buffer.alloc(20)
+      expect(String(await store.get('012345', { position: 1, length: 2, into }))).toBe('12')
+      expect(String(await store.get('012345', { position: 4, length: 10, into }))).toBe('45')
     })
 
     test('keeps an empty object, also if it is put twice', async () => {

@@ -29,6 +29,11 @@ export interface ObjectStore {
 export interface ByteRange {
   readonly position: number
   readonly length: number
+  /**
+   * Memory of at least `length` bytes, in which the result may be. New memory for each call would cause a
+   * full garbage collection every few MB. If the call rejects, the memory must not be reused.
+   */
+  readonly into?: Buffer
 }
 
 export interface ListedObject {

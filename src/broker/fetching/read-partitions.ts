@@ -214,7 +214,7 @@ function withRecords(
 ): Fetched {
   if (pending) return withPending(partition, result, pending, source.traffic)
   if (parts.length > 0) result.records = parts
-  if (aborted) result.abortedTransactions = aborted
+  if (aborted?.length) result.abortedTransactions = aborted
   const hasMore = nextOffset < result.lastStableOffset!
   return { partition, source, result, bytes, hasMore, refs, traffic: source.traffic, pending }
 }

@@ -162,8 +162,11 @@ export class BucketReader implements RemoteReader {
         await step.load()
         continue
       }
-      const fresh = await this.cache.load(step.chunk)
-      if (!fresh || isIntact(step, fresh)) return
+      await this.cache.load(step.chunk)
+      // A read that finds damage only drops the chunk, because the cache may be at fault. Here it is the
+      // store.
+      const bytes = this.cache.peek(step.chunk)
+      if (!bytes || isIntact(step, bytes)) return
       this.cache.drop(step.chunk)
       const [url, { position }] = [
         `${step.chunk.store.url}/${step.chunk.name}`,

@@ -118,8 +118,8 @@ export async function readPlace(cache: PieceCache, place: Place, slice: RemoteSl
   const intactBytes = intactBytesOf(place, buffer, end)
   if (intactBytes === 0) cache.drop(place.chunk)
   addBatches(slice, buffer.subarray(0, intactBytes), from, bytesMax, limit, needsOne)
-  if (slice.bytes === bytesBefore) return ref?.release()
-  if (ref) slice.refs.push(ref)
+  if (slice.bytes === bytesBefore) return ref.release()
+  slice.refs.push(ref)
   if (slice.nextOffset >= place.endOffset) cache.markRead(place.chunk)
   if (!bounds.listsAborted) return
   // An earlier place may have listed a transaction that began there. It has not if its piece was cleaned.

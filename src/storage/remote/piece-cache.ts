@@ -41,6 +41,7 @@ export interface PieceCacheOptions {
 interface Held {
   readonly chunk: Chunk
   readonly buffer: Buffer
+  readonly ref: BufferRef
   readonly arrivedAt: number
   isRead: boolean
   needsFile: boolean
@@ -53,7 +54,11 @@ const CHUNK_BYTES = 4 << 20
 const UNFILED_CHUNK_BYTES = 1 << 20
 /** A smaller chunk counts as this much, which bounds the number of GETs, of chunks and of files. */
 const COST_BYTES_MIN = 64 << 10
+const SHARED_PARTS_MAX = 8
+const CHUNKS_AHEAD = 8
+/** The times after which an unread chunk gives way to one that a reader needs, and to read-ahead. */
 const KEEP_MS = 1_000
+const KEEP_AHEAD_MS = 10_000
 /** The time after which a chunk leaves the memory although no other needs it. */
 const IDLE_MS = 30_000
 const TICK_MS = 250
@@ -61,7 +66,7 @@ const TICK_MS = 250
 export class PieceCache {
   readonly counters = { gets: 0, bytes: 0, servedBytes: 0 }
   readonly #options: PieceCacheOptions
-  readonly #loading = new Map<string, Promise<Buffer>>()
+  readonly #loading = new Map<string, Promise<void>>()
   /** The chunks in memory, oldest first. */
   readonly #held = new Map<string, Held>()
   readonly #files: LRUCache<string, string>
@@ -100,14 +105,29 @@ export class PieceCache {
     return Math.min(bytes, this.#options.memory.bytesMax >> 3)
   }
 
+  /** Returns how far a reader may load in advance. Without the folder, all of it takes memory. */
+  aheadBytesOf(store: ObjectStore): number {
+    return CHUNKS_AHEAD * (this.#usesFolder(store) ? CHUNK_BYTES : UNFILED_CHUNK_BYTES)
+  }
+
+  /** Resolves when the chunk that is being written can give up its memory. Undefined if there is none. */
+  get writing(): Promise<void> | undefined {
+    return this.#isWriting ? this.#changes : undefined
+  }
+
   has(chunk: Chunk): boolean {
     const key = keyOf(chunk)
     return this.#held.has(key) || this.#files.has(key)
   }
 
-  /** Resolves when the cache has a chunk, with its bytes if they are new. Rejects with the store's error. */
-  async load(chunk: Chunk): Promise<Buffer | undefined> {
-    if (this.has(chunk)) return undefined
+  /** Returns a chunk if it is in memory. The bytes are valid until the caller awaits something. */
+  peek(chunk: Chunk): Buffer | undefined {
+    return this.#held.get(keyOf(chunk))?.buffer
+  }
+
+  /** Resolves when the cache has a chunk. Rejects with the error of the store. */
+  async load(chunk: Chunk): Promise<void> {
+    if (this.has(chunk)) return
     const reserve = async () => {
       while (!this.#isClosed && !this.#reserve(chunk, true)) {
         const { promise, resolve } = Promise.withResolvers<void>()
@@ -120,7 +140,7 @@ export class PieceCache {
   }
 
   /** Begins to load a chunk that no reader needs yet. Returns false if there is no memory to spare. */
-  prefetch(chunk: Chunk): Promise<unknown> | boolean {
+  prefetch(chunk: Chunk): Promise<void> | boolean {
     if (this.has(chunk) || this.#loading.has(keyOf(chunk))) return true
     return !this.#isClosed && !this.#line.isBusy && this.#reserve(chunk, false) && this.#get(chunk, undefined)
   }
@@ -129,12 +149,16 @@ export class PieceCache {
    * Returns a part of a chunk, or less if the chunk is damaged. The range counts from the start of the piece.
    * The caller releases the reference.
    */
-  async read(chunk: Chunk, { position, length }: ByteRange): Promise<{ buffer: Buffer; ref?: BufferRef }> {
+  async read(chunk: Chunk, { position, length }: ByteRange): Promise<{ buffer: Buffer; ref: BufferRef }> {
     this.counters.servedBytes += length
     const [key, at] = [keyOf(chunk), position - chunk.position]
-    const part = this.#held.get(key)?.buffer.subarray(at, at + length)
+    const held = this.#held.get(key)
+    const part = held?.buffer.subarray(at, at + length)
     // A small part is copied. Otherwise a client that does not read its response would keep the whole chunk.
-    if (part && 4 * length >= chunk.length) return { buffer: part }
+    if (held && part && SHARED_PARTS_MAX * length >= chunk.length) {
+      held.ref.retain()
+      return { buffer: part, ref: held.ref }
+    }
     const ref = this.#options.pool.acquire(length)
     const into = ref.buffer.subarray(0, length)
     const bytes = part ? part.copy(into) : await this.#readFile(key, at, into).catch(() => 0)
@@ -180,9 +204,10 @@ export class PieceCache {
     // Without the folder, read-ahead stays in memory until it is read, so it gets only half.
     const limit = memory.bytesMax / (isNeeded || this.#usesFolder(chunk.store) ? 2 : 4)
     const fits = () => this.#memoryBytes + costOf(chunk) <= limit || (isNeeded && this.#memoryBytes === 0)
+    const keepMs = isNeeded ? KEEP_MS : KEEP_AHEAD_MS
     for (const [key, { isRead, arrivedAt }] of this.#held) {
       if (fits()) break
-      if (isRead || this.#files.has(key) || (isNeeded && now - arrivedAt >= KEEP_MS)) this.#release(key)
+      if (isRead || this.#files.has(key) || now - arrivedAt >= keepMs) this.#release(key)
     }
     if (!fits()) return false
     this.#count(costOf(chunk))
@@ -190,25 +215,34 @@ export class PieceCache {
     return true
   }
 
-  #get(chunk: Chunk, reserving: Promise<void> | undefined): Promise<Buffer> {
+  #get(chunk: Chunk, reserving: Promise<void> | undefined): Promise<void> {
     const key = keyOf(chunk)
     const get = async () => {
       await reserving
-      const buffer = await chunk.store.get(chunk.name, chunk).catch(error => {
+      const { store, name, position, length } = chunk
+      const ref = this.#options.pool.acquire(length)
+      const buffer = await store.get(name, { position, length, into: ref.buffer }).catch(error => {
         this.#count(-costOf(chunk))
         throw error
       })
       this.#requireOpen()
       this.counters.gets++
       this.counters.bytes += buffer.length
-      const needsFile = this.#usesFolder(chunk.store)
-      this.#held.set(key, { chunk, buffer, arrivedAt: this.#options.clock.mono(), isRead: false, needsFile })
+      const needsFile = this.#usesFolder(store)
+      this.#held.set(key, {
+        chunk,
+        buffer,
+        ref,
+        arrivedAt: this.#options.clock.mono(),
+        isRead: false,
+        needsFile,
+      })
       this.#tickLater()
       this.#writeNext()
-      return buffer
     }
     const loading = get().finally(() => this.#loading.delete(key))
     this.#loading.set(key, loading)
+    loading.catch(() => {}) // read-ahead need not wait
     return loading
   }
 
@@ -218,7 +252,10 @@ export class PieceCache {
 
   #release(key: string): void {
     const held = this.#held.get(key)
-    if (held && this.#held.delete(key)) this.#count(-costOf(held.chunk))
+    if (!held) return
+    this.#held.delete(key)
+    held.ref.release()
+    this.#count(-costOf(held.chunk))
   }
 
   #count(bytes: number): void {
@@ -247,9 +284,11 @@ export class PieceCache {
     if (!next) return
     const [key, held] = next
     held.needsFile = false
+    held.ref.retain()
     this.#isWriting = true
     this.#change(() =>
       this.#writeFile(key, held).finally(() => {
+        held.ref.release()
         this.#isWriting = false
         this.#wakeLine()
         this.#writeNext()

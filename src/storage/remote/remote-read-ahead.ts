@@ -22,7 +22,6 @@ interface Stream {
 }
 
 const WINDOW_BYTES_MIN = 4 << 20
-const WINDOW_BYTES_MAX = 32 << 20
 /** A smaller piece takes this much of the window, so a window has at most 128 pieces. */
 const PIECE_BYTES_MIN = 256 << 10
 const REQUESTS_MAX = 16
@@ -32,7 +31,7 @@ const STREAMS_PER_PARTITION = 8
 export class RemoteReadAhead {
   readonly #cache: PieceCache
   /** The latest readers of each partition, newest first. */
-  readonly #streams = new LRUCache<string, Stream[]>({ maxSize: PARTITIONS_MAX, sizeCalculation: () => 1 })
+  readonly #streams = new LRUCache<string, Stream[]>({ max: PARTITIONS_MAX })
   readonly #requests = new Set<string>()
 
   constructor(cache: PieceCache) {
@@ -45,8 +44,9 @@ export class RemoteReadAhead {
     const streams = this.#streams.get(key) ?? []
     const known = streams.find(one => one.from <= from && from <= one.to)
     const stream = known ?? { history, from, to, windowBytes: 0, askedTo: to }
+    const windowBytesMax = this.#cache.aheadBytesOf(history.archive.store)
     if (from > stream.from)
-      stream.windowBytes = Math.min(Math.max(2 * stream.windowBytes, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX)
+      stream.windowBytes = Math.min(Math.max(2 * stream.windowBytes, WINDOW_BYTES_MIN), windowBytesMax)
     Object.assign(stream, { history, from, to })
     this.#streams.set(key, [stream, ...streams.filter(one => one !== stream)].slice(0, STREAMS_PER_PARTITION))
     this.#fill(stream)
@@ -63,20 +63,24 @@ export class RemoteReadAhead {
         // The indexes of later pieces load side by side. Their chunks wait, so that the nearest get the
         // memory.
         isInOrder = false
-        const url = history.archive.urlOf(step.name)
-        if (!this.#requests.has(url)) void this.#follow(stream, url, step.load())
+        void this.#follow(stream, step.name, step.load)
       } else if (isInOrder && step.endOffset > stream.askedTo) {
         const loading = this.#cache.prefetch(step.chunk)
-        if (!loading) return
+        const { writing } = this.#cache
+        if (!loading) return void (writing && this.#follow(stream, 'memory', () => writing))
         stream.askedTo = step.endOffset
-        if (loading !== true) void this.#follow(stream, `${step.chunk.name} ${step.chunk.position}`, loading)
+        if (loading !== true)
+          void this.#follow(stream, `${step.chunk.name} ${step.chunk.position}`, () => loading)
       }
     }
   }
 
-  async #follow(stream: Stream, key: string, request: Promise<unknown>): Promise<void> {
+  /** Goes on with a stream after a request has succeeded. */
+  async #follow(stream: Stream, name: string, request: () => Promise<unknown>): Promise<void> {
+    const key = stream.history.archive.urlOf(name)
+    if (this.#requests.has(key)) return
     this.#requests.add(key)
-    const hasSucceeded = await request.then(
+    const hasSucceeded = await request().then(
       () => true,
       () => false,
     )

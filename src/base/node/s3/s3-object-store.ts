@@ -115,7 +115,9 @@ export class S3ObjectStore implements ObjectStore {
       if (Number(first) > position) throw new Error(`the store sent ${response.ContentRange} for ${Range}`)
       const body = partOf(response.Body as IncomingMessage, position - Number(first), length, progress)
       const bytes = Math.max(0, Math.min(length, Number(size) - position))
-      return Number.isNaN(bytes) ? Buffer.concat(await Array.fromAsync(body)) : readExactly(body, bytes)
+      return Number.isNaN(bytes)
+        ? Buffer.concat(await Array.fromAsync(body))
+        : readExactly(body, bytes, range?.into)
     })
   }
 
@@ -225,8 +227,8 @@ async function* partOf(body: AsyncIterable<Buffer>, skip: number, length: number
   }
 }
 
-async function readExactly(chunks: AsyncIterable<Buffer>, length: number): Promise<Buffer> {
-  const bytes = Buffer.allocUnsafeSlow(length)
+async function readExactly(chunks: AsyncIterable<Buffer>, length: number, into?: Buffer): Promise<Buffer> {
+  const bytes = into?.subarray(0, length) ?? Buffer.allocUnsafeSlow(length)
   let filled = 0
   for await (const chunk of chunks) {
     filled += chunk.copy(bytes, filled)
