@@ -205,13 +205,15 @@ test('a read goes on in the bucket if local retention deletes its segment meanwh
     const { log } = scene.leader('orders')
     const read = log.read.bind(log)
     log.read = async (...args) => {
+      log.read = read
       await scene.alter('orders', { 'local.retention.ms': 1 })
       await scene.untilRemote('orders')
       return read(...args)
     }
     const slice = await scene.leader('orders').read(0, 1_000, 0, true)
     expect([slice.nextOffset, log.startOffset]).toEqual([1, 1])
-  }))
+  }),
+)
 
 test('the epochs that the log has forgotten come from the manifest', SYSTEM, () =>
   TierScene.play(async scene => {

@@ -52,7 +52,13 @@ async function readerOf(pieces: number[][], { folderBytes = 1 << 30, timeOf = (n
   const limits = { hasSpace: () => state.hasSpace, bytesPerSecond: () => state.bytesPerSecond }
   const memory = { bytesMax: MEMORY_BYTES, add }
   const cache = new PieceCache({ disk, clock, pool, folder: FOLDER, folderBytes, memory, ...limits })
-  const reader = new BucketReader({ cache, clock, logger: silentLogger, archiveOf: () => archive, isReadOnly: () => false })
+  const reader = new BucketReader({
+    cache,
+    clock,
+    logger: silentLogger,
+    archiveOf: () => archive,
+    isReadOnly: () => false,
+  })
   const partition = { topicId: '', index: 0, replica: {}, log: { folder: 't-0' } } as TieredReplica
   const record = { ...NO_TIER, manifest: id, endOffset }
   const tier = { partition, record, localStart: endOffset, catchUp() {}, async refresh() {} } as ReadableTier
