@@ -361,3 +361,35 @@ test('a cluster at feature level 16 refuses tiering, and writes nothing that its
     TIERING,
     { oldest: 1, newest: 16 },
   ))
+
+test('a leader whose tier record was lost does not take the first version in the bucket for its own', () =>
+  TierScene.play(async scene => {
+    await begin(scene)
+    const { topicId } = scene.leader('t')
+    const before = scene.names
+    const { metadata } = scene.cluster.brokers.get(1)!.context.cluster
+    metadata.replay({ type: 'tier', topicId, index: 0, value: null })
+    await scene.produce('t', ['second'])
+    await scene.cluster.pause(30_000)
+    expect(scene.problemOf()).toContain('loggerhead remote adopt')
+    expect(scene.names).toEqual(before)
+  }))
+
+test('the backlog of a compacted topic is not accepted in part when its leader changes', () =>
+  TierScene.play(
+    async scene => {
+      const { cluster } = scene
+      await scene.createTopic('t', { 'remote.storage.enable': false })
+      for (let i = 0; i < 4; i++) await scene.produce('t', ['x'.repeat(1_000)])
+      const sent = holdNext(scene, 200, ({ method, name }) => method === 'put' && name.endsWith('.index'))
+      await scene.alter('t', { 'remote.storage.enable': true, 'cleanup.policy': 'compact' })
+      await sent
+      const { replica } = scene.leader('t')
+      replica.transferLeadership(othersThan(replica.leaderId)[0])
+      const { tiers } = cluster.brokers.get(1)!.context.cluster.metadata
+      const [topicId] = scene.replicas('t').map(one => one.topicId)
+      await cluster.until(() => tiers.find(topicId!, 0).endOffset > 0)
+      expect(tiers.find(topicId!, 0)).toMatchObject({ version: 1, endOffset: 4 })
+    },
+    { ...THREE, settings: { 'loggerhead.remote.piece.bytes': 1_024 } },
+  ))

@@ -141,13 +141,25 @@ export class TierRound {
   }
 
   async #requireOwn(mark: string, record: TierRecord): Promise<void> {
-    // Without a manifest, the marks up to the record's version are those that a purge has yet to delete.
-    const ownMax = record.manifest === '' ? record.version : versionOfId(record.manifest) - 1
-    if (versionOfId(mark) <= ownMax) return
+    if (mark === '' || versionOfId(mark) < versionOfId(record.manifest)) return
+    if (record.manifest === '' && (await this.#isPurged(mark))) return
     await this.#tier.refresh()
     if (this.#tier.record.version !== record.version) throw new SupersededError()
     throw new Error(
       `the bucket has the version ${mark} of this partition, which this cluster has not written. If the cluster that has written it is gone for good, run: loggerhead remote adopt`,
+    )
+  }
+
+  /** Returns whether a mark is from before tiering was switched off. It may have arrived after its purge. */
+  async #isPurged(mark: string): Promise<boolean> {
+    const { topicId, index } = this.#partition
+    const purge = this.#context.cluster.metadata.tiers.purges.get(topicId)
+    if (versionOfId(mark) <= (purge?.versions?.[index] ?? 0)) return true
+    if (versionOfId(mark) > this.#tier.record.version) return false
+    this.#archive.forgetManifest(mark)
+    return this.#archive.manifest(mark).then(
+      () => false,
+      error => isMissing(error) || Promise.reject(error),
     )
   }
 
@@ -201,11 +213,14 @@ export class TierRound {
     for (let count = 0; takesAll || count < PIECES_PER_ROUND; count++) {
       const startOffset = Math.max(draft.fields.startOffset, draft.fields.endOffset)
       const limit = Math.min(roundEnd, await this.#uploadLimit(startOffset))
-      if (startOffset >= limit) return
+      if (startOffset >= (takesAll && count > 0 ? roundEnd : limit)) return
       await quota.whenAllowed()
-      if (!replica.isServing) return
       const range = { startOffset, limit: takesAll ? roundEnd : limit, bytesMax: settings.pieceBytes }
-      if (!(await uploadPiece(draft, log, range, turns))) return
+      if (!replica.isServing) throw new SupersededError()
+      if (!(await uploadPiece(draft, log, range, turns))) {
+        if (takesAll && count > 0) throw new SupersededError()
+        return
+      }
       quota.record(draft.spans.at(-1)!.bytes)
     }
   }
