@@ -89,7 +89,7 @@ test('a fetch reads about as much of a file as it delivers, also when many membe
     await scene.whenLed('jobs')
     const workers = await Promise.all(['a', 'b', 'c', 'd', 'e'].map(id => scene.worker(id)))
     await workers[0]!.fetch(10)
-    const reads = vi.spyOn(scene.leader.context.cluster.partitions.require('jobs', 0), 'read')
+    const reads = vi.spyOn(scene.leader.context.cluster.partitions.require('jobs', 0), 'tryRead')
     const fetched = await Promise.all(workers.map(worker => worker.fetch(20)))
     expect(fetched.sort()).toEqual(['10-29', '30-49', '50-69', '70-89', '90-109'])
     expect(reads.mock.calls.map(([, bytes]) => bytes < 30_000)).toEqual(Array(5).fill(true))

@@ -144,7 +144,7 @@ test('does not read a record again whose letter is still too large', () =>
     await scene.produce([{ value: Buffer.alloc(2_000) }])
     await rejectAll(scene, 0)
     await scene.cluster.pause(1_000)
-    const reads = vi.spyOn(scene.leader.context.cluster.partitions.require('jobs', 0), 'read')
+    const reads = vi.spyOn(scene.leader.context.cluster.partitions.require('jobs', 0), 'tryRead')
     await scene.cluster.pause(30_000)
     expect(reads).not.toHaveBeenCalled()
     await scene.configure({ 'errors.deadletterqueue.copy.record.enable': false })
