@@ -160,6 +160,7 @@ const testsByFolder = {
     'test/storage-crash.test.ts',
   ],
   'src/cli/restore/': ['src/cli/restore'],
+  'src/cluster/tier/bucket-reader.ts': [...TIERS, 'src/broker/fetching/tiered-reads.test.ts'],
   'src/cluster/tier/take-over.ts': ['src/cluster/tier/take-over.test.ts'],
   'src/cluster/tier/adoption.ts': ['src/cluster/tier/adoption.test.ts'],
   'src/broker/tiering/running-tiering.ts': ['src/cluster/tier/adoption.test.ts'],

@@ -32,6 +32,7 @@ const range = (length: number) => Array.from({ length }, (_, i) => i)
  */
 async function readerOf(pieces: number[][], { folderBytes = 1 << 30, timeOf = (n: number) => 10 * n } = {}) {
   const [clock, disk, pool] = [new ManualClock(), new MemoryDisk(), new BufferPool()]
+  await disk.makeDirectory('/data')
   const store = new MemoryObjectStore(clock)
   const draft = new Draft(new Archive(store, 't/', 0, new ArchiveCache()), undefined, '1-0', () => 0)
   for (const sizes of pieces) {
@@ -155,6 +156,9 @@ test('a chunk comes from the folder after it has left the memory, and again from
   expect(await requestsOfRead(path => disk.flip(path, 7))).toBe(1)
   expect(await requestsOfRead(() => disk.removeDirectory(FOLDER))).toBe(1)
   expect(await requestsOfRead(() => {})).toBe(0)
+  expect(await requestsOfRead(() => disk.removeDirectory('/data'))).toBe(1)
+  await pass(0)
+  expect(await disk.exists('/data')).toBe(false)
 })
 
 test('the folder keeps its size, and is empty while the disk is nearly full', async () => {

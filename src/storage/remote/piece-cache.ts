@@ -14,7 +14,7 @@
 import { LRUCache } from 'lru-cache'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Disk } from '../../base/disk.ts'
+import { type Disk, parentOf } from '../../base/disk.ts'
 import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../base/objects/object-store.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
@@ -300,8 +300,10 @@ export class PieceCache {
     const { disk, folder, folderBytes } = this.#options
     if (costOf(chunk) > folderBytes) return
     const path = `${folder}/${this.#fileNumber++}`
-    const open = () => disk.open(path, { mode: 'replace' })
-    const file = await open().catch(() => disk.makeDirectory(folder).then(open))
+    // A log directory that has vanished must not be created again.
+    if (!(await disk.exists(folder)) && (await disk.exists(parentOf(folder))))
+      await disk.makeDirectory(folder)
+    const file = await disk.open(path, { mode: 'replace' })
     try {
       await file.write(0, [buffer]).finally(() => file.close())
     } catch {
