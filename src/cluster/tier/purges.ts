@@ -24,26 +24,35 @@ export class Purges {
     this.#context = context
   }
 
-  /** Takes the next step of each purge whose time has come. */
+  /** Takes the next step of each purge whose time has come. One that fails does not stop the others. */
   async run(): Promise<void> {
-    const { cluster, store, clock, settings, logger } = this.#context
+    const { cluster } = this.#context
+    let failure: unknown
     for (const [topicId, purge] of cluster.metadata.tiers.purges) {
       if (!cluster.isController) return
-      const emptiedAt = this.#emptiedAt.get(purge)
-      if (emptiedAt !== undefined && clock.mono() - emptiedAt < settings.deleteDelayMs) continue
-      const prefix = topicPrefix(purge.name, topicId)
-      const hadObjects = await deleteObjects(store, prefix, purge, name => name.startsWith(MARKS))
-      if (hadObjects) await deleteObjects(store, prefix, purge, () => true)
-      if (hadObjects || emptiedAt === undefined) {
-        this.#emptiedAt.set(purge, clock.mono())
-        continue
-      }
-      await cluster.tierRecords.endPurge(topicId, purge)
-      logger.info(
-        { event: 'remote-purged', topic: purge.name },
-        `the history of ${purge.name} has left the bucket`,
-      )
+      await this.#step(topicId, purge).catch(error => {
+        failure ??= error
+      })
     }
+    if (failure) throw failure
+  }
+
+  async #step(topicId: string, purge: Purge): Promise<void> {
+    const { cluster, store, clock, settings, logger } = this.#context
+    const emptiedAt = this.#emptiedAt.get(purge)
+    if (emptiedAt !== undefined && clock.mono() - emptiedAt < settings.deleteDelayMs) return
+    const prefix = topicPrefix(purge.name, topicId)
+    const hadObjects = await deleteObjects(store, prefix, purge, name => name.startsWith(MARKS))
+    if (hadObjects) await deleteObjects(store, prefix, purge, () => true)
+    if (hadObjects || emptiedAt === undefined) {
+      this.#emptiedAt.set(purge, clock.mono())
+      return
+    }
+    await cluster.tierRecords.endPurge(topicId, purge)
+    logger.info(
+      { event: 'remote-purged', topic: purge.name },
+      `the history of ${purge.name} has left the bucket`,
+    )
   }
 }
 

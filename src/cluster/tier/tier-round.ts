@@ -11,6 +11,7 @@
  *
  * Invariants:
  * - A failure never deletes anything.
+ * - Step 4 has a back-off of its own, so a store that refuses to delete still gets the uploads.
  * - A round stops at a mark that this cluster has not accepted: a copy of the cluster is writing there.
  * - An idle partition causes no request but its daily sweep, and keeps no manifest in memory.
  */
@@ -42,18 +43,26 @@ interface Summary {
   /** The oldest piece, and all others as one. Empty without pieces. */
   readonly parts: readonly Expirable[]
   /** Number of its dropped objects that are deleted, and the time at which the next one was dropped. */
-  readonly deleted: number
-  readonly nextDroppedAtMs: number
+  deleted: number
+  nextDroppedAtMs: number
 }
 
 /** Step 1 of a round: puts pieces, and changes the draft. */
 export type Edit = (draft: Draft) => Promise<void>
+
+/** The back-off of step 4. */
+export interface Deletions {
+  isResting(): boolean
+  /** Runs the work unless it rests, and reports a failure. It never rejects. */
+  attempt(work: () => Promise<void>): Promise<void>
+}
 
 export class TierRound {
   readonly #context: TierContext
   readonly #partition: Partition
   readonly #tier: PartitionTier
   readonly #archive: Archive
+  readonly #deletions: Deletions
   readonly #oneAtATime = new Semaphore(1)
   #summary: Summary | undefined
   /** Since when decided records wait for their upload, on the monotonic clock. */
@@ -64,11 +73,12 @@ export class TierRound {
   /** True if orphans have a later version than the manifest, so that only a new version frees them. */
   #needsVersion = false
 
-  constructor(context: TierContext, partition: Partition, archive: Archive) {
+  constructor(context: TierContext, partition: Partition, archive: Archive, deletions: Deletions) {
     this.#context = context
     this.#partition = partition
     this.#tier = partition.tier!
     this.#archive = archive
+    this.#deletions = deletions
     this.#sweepAt = this.#soon()
   }
 
@@ -86,10 +96,12 @@ export class TierRound {
     const summary = this.#summary?.id === record.manifest ? this.#summary : undefined
     await this.#expire(record, summary?.parts ?? [record])
     const hasUploads = (await this.#uploadLimit(tier.uploadStart)) > tier.uploadStart
-    if (hasUploads || this.#needsVersion || this.#context.clock.mono() >= this.#sweepAt) return true
+    const mayDelete = !this.#deletions.isResting()
+    const isSweepDue = mayDelete && this.#context.clock.mono() >= this.#sweepAt
+    if (hasUploads || this.#needsVersion || isSweepDue) return true
     if (!summary || !tier.isVerified) return record.manifest !== ''
     const hasStartMoved = summary.parts.length > 0 && tier.startOffset > summary.startOffset
-    return hasStartMoved || this.#isDeletable(summary.nextDroppedAtMs)
+    return hasStartMoved || (mayDelete && this.#isDeletable(summary.nextDroppedAtMs))
   }
 
   /** Runs one round, which uploads unless it has another edit. If it rejects, the next one does the rest. */
@@ -114,7 +126,8 @@ export class TierRound {
     const isNew = draft.isChanged || this.#needsVersion
     const manifest = isNew ? await this.#commit(draft, record, together) : base
     this.#sweepAt = sweepAt
-    await this.#cleanUp(manifest)
+    if (manifest) await this.#summarize(manifest)
+    await this.#deletions.attempt(() => this.#cleanUp(manifest))
   }
 
   /** Returns the manifest of a record, after making sure that it has the newest mark. */
@@ -255,15 +268,19 @@ export class TierRound {
     this.#sweepAt = clock.mono() + (this.#needsVersion ? 0 : DAY_MS)
   }
 
-  async #deleteDropped(manifest: Manifest): Promise<void> {
-    const { id, startOffset, dropped } = manifest
-    let deleted = this.#deletedOf(manifest)
-    for (const one of dropped.slice(deleted, deleted + DELETES_PER_ROUND)) {
+  async #deleteDropped({ dropped }: Manifest): Promise<void> {
+    const summary = this.#summary!
+    for (const one of dropped.slice(summary.deleted, summary.deleted + DELETES_PER_ROUND)) {
       if (!this.#isDeletable(one.atMs)) break
       await deleteDropped(this.#archive, one)
-      deleted++
+      summary.nextDroppedAtMs = dropped[++summary.deleted]?.atMs ?? Infinity
       if (one.takesPieces) break
     }
+  }
+
+  async #summarize(manifest: Manifest): Promise<void> {
+    const { id, startOffset, dropped } = manifest
+    const deleted = this.#deletedOf(manifest)
     const [oldest, ...others] = await this.#partsOf(manifest)
     const parts = oldest ? [oldest, ...(others.length > 0 ? [joinSpans(others)] : [])] : []
     this.#summary = { id, startOffset, parts, deleted, nextDroppedAtMs: dropped[deleted]?.atMs ?? Infinity }

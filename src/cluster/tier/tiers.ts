@@ -45,6 +45,7 @@ interface Led {
   readonly round: TierRound
   readonly looking: Task
   readonly running: Task
+  readonly deleting: Task
   readonly rewriter: Rewriter
   readonly rewriting: Task
 }
@@ -108,7 +109,7 @@ export class Tiers {
   /** Returns why the last attempt has failed for a partition that this broker leads. */
   problemOf(partition: Partition): string | undefined {
     const led = this.#led.get(partition)
-    return led?.running.problem ?? led?.looking.problem ?? led?.rewriting.problem
+    return led?.running.problem ?? led?.looking.problem ?? led?.rewriting.problem ?? led?.deleting.problem
   }
 
   archiveOf({ topic, topicId, index, log }: TieredReplica): Archive {
@@ -162,10 +163,14 @@ export class Tiers {
     const led: Led = {
       term: partition.replica.term,
       tier,
-      round: new TierRound(context, partition, archive),
+      round: new TierRound(context, partition, archive, {
+        isResting: () => context.clock.mono() < led.deleting.retryAt,
+        attempt: work => this.#attempt(led.deleting, partition.log.folder, work),
+      }),
       rewriter: new Rewriter({ context, partition, archive, cleaning: this.#cleaning, runRound }),
       looking: new Task(),
       running: new Task(),
+      deleting: new Task(),
       rewriting: new Task(),
     }
     return led

@@ -7,6 +7,7 @@
 import { expect, test } from 'vitest'
 import { TierScene } from '../../../test/support/tier-scene.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
+import { deleteTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'
 
 const KILOBYTE = Buffer.alloc(1_000)
@@ -126,3 +127,41 @@ test.each(['manifest', 'marks/'])(
       expect(await scene.markedManifest('t')).toMatchObject({ endOffset: 2 })
     }),
 )
+
+test('Aiven 596: a store that refuses to delete does not slow the uploads down', () =>
+  TierScene.play(async scene => {
+    const { cluster, bucket } = scene
+    await scene.createTopic('t')
+    bucket.fault = ({ method }) => (method === 'delete' ? 'refuses' : undefined)
+    for (const value of ['a', 'b']) {
+      await scene.produce('t', [value])
+      await scene.untilRemote('t')
+    }
+    await cluster.pause(40_000)
+    await scene.produce('t', ['c'])
+    await cluster.until(() => isOffDisks(scene), 5_000)
+    expect(scene.problemOf()).toContain('t-0: s3://memory refuses')
+    const { list } = bucket.requests
+    await cluster.pause(10_000)
+    expect(bucket.requests.list - list, 'the deletions back off').toBeLessThan(3)
+
+    bucket.fault = undefined
+    await cluster.until(() => scene.problemOf() === undefined, 70_000)
+    expect(scene.names.filter(name => name.includes('manifest'))).toHaveLength(1)
+  }))
+
+test('Pulsar 16687: a deleted topic leaves the bucket although an earlier one cannot', () =>
+  TierScene.play(async scene => {
+    const { cluster, bucket } = scene
+    bucket.fault = ({ method, name }) =>
+      method === 'delete' && name.includes('/held-') ? 'refuses' : undefined
+    for (const topic of ['held', 'free']) {
+      await scene.createTopic(topic)
+      await scene.produce(topic, ['a'])
+      await scene.untilRemote(topic)
+      await deleteTopics(cluster.client, [topic])
+    }
+    await cluster.until(() => scene.nodeOf(1).metadata.tiers.purges.size === 1)
+    expect([...bucket.objects.keys()].filter(name => name.includes('/free-'))).toEqual([])
+    expect(scene.problemOf()).toContain('purges')
+  }))
