@@ -41,7 +41,7 @@ export interface Pending {
 /** Batches of a partition, from either tier. */
 export interface PartitionSlice extends LogSlice {
   /** The aborted transactions among the batches, for read_committed. A slice from the log comes without. */
-  aborted?: readonly AbortedTransaction[]
+  aborted?: readonly AbortedTransaction[] | undefined
   /** Set if the slice is empty because its batches have not arrived from the bucket yet. */
   pending?: Pending
 }

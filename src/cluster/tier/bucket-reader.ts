@@ -116,7 +116,7 @@ export class BucketReader implements RemoteReader {
     // Compaction has removed all that follows in the bucket. The next read begins in the log.
     if (count === 0) slice.nextOffset = history.endOffset
     if (slice.bytes > 0) this.#readAhead.note(history, offset, slice.nextOffset)
-    return slice
+    return bounds.listsAborted ? slice : { ...slice, aborted: undefined }
   }
 
   epochs(tier: ReadableTier) {
