@@ -6,6 +6,7 @@
  * path.
  */
 import { shareGroups } from './share-groups/differences.ts'
+import { tieredStorage } from './tiered-storage/differences.ts'
 
 /** One value that differs between the results of the two brokers. */
 export interface Difference {
@@ -562,4 +563,5 @@ export const differences: readonly Difference[] = [
   ...secured,
   ...groupProtocols,
   ...shareGroups,
+  ...tieredStorage,
 ]

@@ -57,6 +57,7 @@ export const needsOneBroker = oneOf(
   'queue/**',
   'raw-frames/**',
   'share-groups/**',
+  'tiered-storage/**',
   'transactions/{epochs,raw-*,tools}.test.ts',
 )
 
