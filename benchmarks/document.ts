@@ -1,6 +1,7 @@
 /** Replaces the generated parts of documentation pages. Each part is between two HTML comments. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { TABLE_HEAD } from './figure-text.ts'
 import { repository } from './install.ts'
 
 /** Returns a page with another text between `<!-- NAME: begin … -->` and `<!-- NAME: end -->`. */
@@ -14,4 +15,19 @@ export function withPart(page: string, name: string, text: string): string {
 export async function writePart(page: string, name: string, text: string): Promise<void> {
   const path = join(repository, page)
   await writeFile(path, withPart(await readFile(path, 'utf8'), name, text))
+}
+
+/** Replaces the lines of a part's table that begin with the same cell, and appends the others. */
+export async function writeRows(
+  page: string,
+  name: string,
+  lines: readonly string[],
+  machine: string,
+): Promise<void> {
+  const whole = await readFile(join(repository, page), 'utf8')
+  const part = whole.slice(whole.indexOf(`<!-- ${name}: begin`), whole.indexOf(`<!-- ${name}: end`))
+  const old = part.split('\n').filter(line => /^\| \w/.test(line))
+  const table = new Map([...old, ...lines].map(line => [line.split('|')[1], line]))
+  const text = [`These are medians and ranges, on ${machine}.`, '', TABLE_HEAD, ...table.values()]
+  await writePart(page, name, text.join('\n'))
 }

@@ -25,6 +25,8 @@ export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string
   return must.or ? `${goal}, or ${mustText({ must: must.or, unit })}` : goal
 }
 
+export const TABLE_HEAD = '| | Loggerhead | against | ratio | must | |\n| --- | --- | --- | --- | --- | --- |'
+
 /** Returns a row of a table: what was measured, both sides, the ratio, the goal and the verdict. */
 export function tableRowOf(finding: Finding): string {
   const { what, unit, ours, theirs } = finding

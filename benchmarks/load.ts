@@ -38,6 +38,7 @@ export type Mode =
   | 'latency'
   | 'transactions'
   | 'fetch'
+  | 'consume'
   | 'ready'
   | 'delete'
   | 'group'

@@ -4,13 +4,13 @@
  *
  * A figure is the median of its rounds, and a ratio that of the rounds' ratios.
  */
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { writePart } from '../document.ts'
-import { tableRowOf } from '../figure-text.ts'
-import { installCommit, installPackage, repository } from '../install.ts'
+import { writeRows } from '../document.ts'
+import { TABLE_HEAD, tableRowOf } from '../figure-text.ts'
+import { installCommit, installPackage } from '../install.ts'
 import { buildLoad } from '../load.ts'
 import { hostFacts } from '../machine.ts'
 import { Bench, type Row, unused } from './bench.ts'
@@ -31,7 +31,6 @@ const rows: Readonly<Record<string, Row>> = {
 }
 
 const PAGE = 'docs/reference/performance.md'
-const HEAD = '| | Loggerhead | against | ratio | must | |\n| --- | --- | --- | --- | --- | --- |'
 
 const { values } = parseArgs({
   args: process.argv.slice(3),
@@ -65,7 +64,7 @@ async function measure(folder: string, wanted: readonly string[]): Promise<void>
   const baseFolder = base && join(folder, 'base')
   await Promise.all([installPackage(folder), buildLoad(), baseFolder && installCommit(baseFolder, base)])
   const facts = await hostFacts(folder, peer ? 'with a proxy' : 'without a proxy')
-  console.log(`${facts.map(fact => `- ${fact}\n`).join('')}\n${HEAD}`)
+  console.log(`${facts.map(fact => `- ${fact}\n`).join('')}\n${TABLE_HEAD}`)
   const pids = values['peer-pids']?.split(',').map(Number) ?? []
   await using bench = new Bench({
     folder,
@@ -78,18 +77,8 @@ async function measure(folder: string, wanted: readonly string[]): Promise<void>
   for (const name of wanted) {
     const lines = (await rows[name]!(bench)).map(tableRowOf)
     console.log(lines.join('\n'))
-    if (values.write) await write(lines, facts[0]!)
+    if (values.write) await writeRows(PAGE, 'events', lines, facts[0]!)
   }
-}
-
-/** Replaces the lines of the page's table that begin with the same cell, and appends the others. */
-async function write(lines: readonly string[], machine: string): Promise<void> {
-  const page = await readFile(join(repository, PAGE), 'utf8')
-  const part = page.slice(page.indexOf('<!-- events: begin'), page.indexOf('<!-- events: end'))
-  const old = part.split('\n').filter(line => /^\| \w/.test(line))
-  const table = new Map([...old, ...lines].map(line => [line.split('|')[1], line]))
-  const text = [`These are medians and ranges, on ${machine}.`, '', HEAD, ...table.values()]
-  await writePart(PAGE, 'events', text.join('\n'))
 }
 
 const wanted = values.rows.split(',')

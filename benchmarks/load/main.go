@@ -22,6 +22,7 @@ var modes = map[string]func(options) (report, error){
 	"latency":      runProduce,
 	"transactions": runTransactions,
 	"fetch":        runFetch,
+	"consume":      runConsume,
 	"ready":        runReady,
 	"delete":       runDelete,
 	"group":        runGroup,

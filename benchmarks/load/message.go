@@ -131,9 +131,12 @@ const (
 	fetchOffsetFromEnd = 8 + 8 + 4 + 4 + 2 // the position of the offset in fetchFrame
 )
 
-func fetchFrame(topic string, partition int, offset int64) []byte {
+func fetchFrame(topic string, partitions []int, offsetOf func(partition int) int64) []byte {
 	f := newFrame(apiFetch).int32(-1).int32(500).int32(1).int32(50 << 20).int8(0).int32(0).int32(-1)
-	f.int32(1).string(topic).int32(1).int32(partition).int32(-1).int64(offset).int64(-1).int32(fetchBytesMax)
+	f.int32(1).string(topic).int32(len(partitions))
+	for _, partition := range partitions {
+		f.int32(partition).int32(-1).int64(offsetOf(partition)).int64(-1).int32(fetchBytesMax)
+	}
 	return f.int32(0).string("").done() // no forgotten topics, no rack
 }
 

@@ -138,12 +138,12 @@ func runFetch(o options) (r report, err error) {
 func fetchPass(s *socket, o options, offset, end int64, r *report) (isOver bool, err error) {
 	start, before := time.Now(), r.Seconds
 	for !isOver {
-		body, err := s.call(fetchFrame(o.topic, o.partition, offset))
+		body, err := s.call(fetchFrame(o.topic, []int{o.partition}, func(int) int64 { return offset }))
 		if err != nil {
 			return true, err
 		}
-		records, err := fetchedRecords(body)
-		if err != nil {
+		var records []byte
+		if err := eachFetched(body, func(_ int, fetched []byte) { records = fetched }); err != nil {
 			return true, err
 		}
 		whole, next := endOfBatches(records)
@@ -162,27 +162,31 @@ func fetchPass(s *socket, o options, offset, end int64, r *report) (isOver bool,
 	return isOver || o.once, nil
 }
 
-func fetchedRecords(body []byte) ([]byte, error) {
+// eachFetched passes the records of each partition of a Fetch response to `take`.
+func eachFetched(body []byte, take func(partition int, records []byte)) error {
 	a := &answer{b: body}
 	a.int32() // throttle time
 	code := a.int16()
 	a.int32() // session
-	if a.count() == 1 {
+	for range a.count() {
 		a.string()
-		a.count()
-		a.int32()
-		if partitionCode := a.int16(); code == 0 {
-			code = partitionCode
+		for range a.count() {
+			partition := a.int32()
+			if partitionCode := a.int16(); code == 0 {
+				code = partitionCode
+			}
+			a.take(3 * 8) // high watermark, last stable offset, log start
+			a.take(16 * a.count())
+			a.int32() // preferred replica
+			if records := a.bytes(); a.err == nil {
+				take(partition, records)
+			}
 		}
-		a.take(3 * 8) // high watermark, last stable offset, log start
-		a.take(16 * a.count())
-		a.int32() // preferred replica
 	}
-	records := a.bytes()
 	if a.err == nil && code != 0 {
-		return nil, fmt.Errorf("Fetch answers error %d", code)
+		return fmt.Errorf("Fetch answers error %d", code)
 	}
-	return records, a.err
+	return a.err
 }
 
 // runReady measures when a broker becomes ready. It starts before the broker does. It creates the topic if
