@@ -7,8 +7,9 @@ import { listPartitions, listTopics } from './catalog.ts'
 import { checkArchive } from './check.ts'
 import { Draft } from './draft.ts'
 import type { Manifest } from './manifest.ts'
-import { pieceName, topicPrefix } from './names.ts'
+import { pageName, pieceName, topicPrefix } from './names.ts'
 import { PieceBuilder } from './piece.ts'
+import { deleteDropped, sweepOrphans } from './sweep.ts'
 
 const ID = 'A'.repeat(22)
 const origin = { clusterId: '', topic: 'orders', topicId: ID, partition: 0, partitionCount: 1, configs: [] }
@@ -59,6 +60,19 @@ test('a quick check follows the pages, and downloads no piece that has the right
   const findings = await checkArchive(archive, { isQuick: true, onBytes() {} })
   expect(findings).toMatchObject([{ span: { startOffset: 7 } }])
   expect(store.requests.get).toBe(2) // the page, and the missing piece
+})
+
+test('a damaged page leaves the store with its pieces once its offsets are deleted', {
+  tags: 'system',
+}, async () => {
+  const { store, archive, manifest } = await fill(1_100)
+  await archive.put(pageName(manifest.pages[0]!), [Buffer.from('junk')])
+  const draft = new Draft(archive, manifest, `2-${'0'.repeat(16)}`, () => 0)
+  await draft.dropBelow(1_000)
+  const trimmed = await commit(draft)
+  for (const dropped of trimmed.dropped) await deleteDropped(archive, dropped)
+  await sweepOrphans(archive, trimmed)
+  expect([...store.objects.keys()].filter(name => name.endsWith('.log'))).toHaveLength(100)
 })
 
 test('finds topics and partitions with a number of requests that does not grow with the pieces', async () => {

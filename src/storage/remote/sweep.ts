@@ -6,6 +6,7 @@
  * with a later version. So an object that is not newer than this manifest, and that it does not name, is
  * never named again. This holds without a clock, and also on a deposed leader.
  */
+import { CorruptionError } from '../../base/disk.ts'
 import { isMissing } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Archive } from './archive.ts'
@@ -67,6 +68,7 @@ async function piecesOf(archive: Archive, { name, takesPieces }: Dropped): Promi
   if (!takesPieces) return []
   return archive.pageNamed(name).catch(error => {
     if (isMissing(error)) return [] // an earlier leader has deleted it
+    if (error instanceof CorruptionError) return [] // its pieces become orphans
     throw error
   })
 }
