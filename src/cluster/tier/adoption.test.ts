@@ -170,6 +170,27 @@ test('a partition whose objects are lost begins again only by force', system, ()
   }),
 )
 
+test.for(['damaged', 'older'])('uploads go on after giving up a bucket that is %s', system, fate =>
+  TierScene.play(async scene => {
+    const { objects } = scene.bucket
+    await scene.createTopic('orders')
+    await write(scene, 'lost')
+    const older = new Map(objects)
+    await write(scene, 'lost too')
+    await stop(scene, 1)
+    for (const name of objects.keys()) {
+      if (fate === 'older' && !older.has(name)) objects.delete(name)
+      else if (fate === 'damaged' && name.includes('/manifest-')) objects.set(name, Buffer.from('junk'))
+    }
+    await scene.cluster.start(1)
+    await scene.produce('orders', ['kept'])
+    expect(await adopt(scene, true)).toEqual([expect.stringContaining('the history begins again')])
+    await scene.untilRemote('orders')
+    expect(await scene.consume('orders')).toEqual(['kept'])
+    expect(scene.problemOf()).toBeUndefined()
+  }),
+)
+
 test('a repair that cuts a damaged log keeps what the bucket has after the cut', system, () =>
   TierScene.play(async scene => {
     await scene.createTopic('orders', { 'local.retention.ms': -2 })

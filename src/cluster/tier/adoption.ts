@@ -6,18 +6,19 @@
  *     the log           ├─ common ──┼──────── skipped by the restore ────────┼── written since ──┤
  *
  * Invariants:
- * - It only reads the store. The operator has said that the other cluster is gone.
+ * - The operator has said that the other cluster is gone.
+ * - It only reads the store, but for the marks of a history that is given up.
  * - If records of either side would be lost, it refuses and names them, unless it is forced.
  */
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing } from '../../base/objects/object-store.ts'
+import { isMissing, listPages } from '../../base/objects/object-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
-import { pieceName, versionOfId } from '../../storage/remote/names.ts'
+import { MARKS, pieceName, versionOfId, versionOfName } from '../../storage/remote/names.ts'
 import { NO_TIER, type TierRecord } from '../metadata/tier-table.ts'
 import { skipOffsets } from '../partitions/offset-jump.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -66,6 +67,7 @@ export async function adopt(
   await cluster.tierRecords.propose(proposal)
   if (tier.record.version !== version || tier.record.manifest !== record.manifest)
     throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
+  if (!manifest) await deleteMarks(archive, version)
   await tier.catchUp()
   const outcome = manifest ? `the bucket ends at offset ${record.endOffset}` : 'the history begins again'
   return [outcome, ...losses.map(loss => `given up: ${loss}`)].join('; ')
@@ -78,6 +80,13 @@ function findManifest(archive: Archive, id: string): Promise<Manifest | undefine
     if (isMissing(error) || error instanceof CorruptionError) return undefined
     throw error
   })
+}
+
+/** A round would stop at these marks. Without them, the sweep takes their objects for orphans. */
+async function deleteMarks(archive: Archive, lastVersion: number): Promise<void> {
+  for await (const marks of listPages(archive.store, archive.prefix + MARKS))
+    for (const name of marks.map(({ name }) => name.slice(archive.prefix.length)))
+      if ((versionOfName(name) ?? Infinity) <= lastVersion) await archive.delete(name)
 }
 
 function planFreshStart({ tier }: Partition, id: string): Adoption {
