@@ -23,5 +23,5 @@ export interface World {
   /** Returns a new thread for long computations. Without this, they run on the event loop. */
   openThread?: (() => Thread) | undefined
   /** Returns a client for a bucket of S3. Without this, only a folder can be an object store. */
-  openBucket?: ((options: BucketOptions) => ObjectStore) | undefined
+  openBucket?: ((options: BucketOptions, clock: Clock) => ObjectStore) | undefined
 }

@@ -144,7 +144,7 @@ export class KillableWorld implements World {
     this.host = host
     this.readAsset = readAsset
     this.openThread = openThread && (() => threadOf(this.#life, openThread()))
-    this.openBucket = openBucket && (options => storeOf(this.#life, openBucket(options)))
+    this.openBucket = openBucket && ((...args) => storeOf(this.#life, openBucket(...args)))
   }
 
   get isKilled(): boolean {

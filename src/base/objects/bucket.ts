@@ -20,7 +20,8 @@ export interface BucketOptions {
 
 export type StoreLocation = { readonly folder: string } | Pick<BucketOptions, 'bucket' | 'prefix'>
 
-export const STORE_URL_FORMS = 's3://BUCKET/PREFIX or file:///FOLDER, without credentials or a query'
+export const STORE_URL_FORMS =
+  's3://BUCKET/PREFIX or file:///FOLDER with an absolute path, and have no credentials or query'
 
 /** Returns the place that a URL names, or undefined if it is not one of `STORE_URL_FORMS`. */
 export function parseStoreUrl(url: string): StoreLocation | undefined {

@@ -25,7 +25,7 @@ export function openStore(
   const access = accessOf(settings)
   if ('folder' in location)
     return new FolderObjectStore(world, location.folder, { timeoutMs: access.timeoutMs, isUnused })
-  return world.openBucket?.({ ...location, ...access }) ?? refusing(`${url} cannot be reached`)
+  return world.openBucket?.({ ...location, ...access }, world.clock) ?? refusing(`${url} cannot be reached`)
 }
 
 function accessOf(settings: SettingsReader): Omit<BucketOptions, 'bucket' | 'prefix'> {
@@ -49,5 +49,5 @@ function accessOf(settings: SettingsReader): Omit<BucketOptions, 'bucket' | 'pre
 
 function refusing(message: string): ObjectStore {
   const refuse = () => Promise.reject(new ObjectStoreError('refused', message))
-  return { url: 'no store', put: refuse, get: refuse, list: refuse, delete: refuse, close() {} }
+  return { url: 'its store', put: refuse, get: refuse, list: refuse, delete: refuse, close() {} }
 }

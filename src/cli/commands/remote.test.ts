@@ -1,7 +1,9 @@
 /** @module-tag system */
 
+import { execFile } from 'node:child_process'
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
@@ -129,4 +131,14 @@ test('refuses a command line that names no store', async () => {
   expect(await cli('remote list')).toMatchObject({ code: 2, notes: [expect.stringContaining('--config')] })
   const { code, notes } = await cli('remote list s3://ann:secret@bucket')
   expect([code, notes.join().includes('secret')]).toEqual([2, false])
+})
+
+test('fails if the bucket cannot be reached, and does not end silently during a back-off', async () => {
+  const bin = join(import.meta.dirname, '../../../bin/loggerhead.js')
+  const args = [bin, 'remote', 'check', 's3://bucket', '--endpoint', 'http://127.0.0.1:1']
+  const env = { ...process.env, AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' }
+  await expect(promisify(execFile)(process.execPath, args, { env })).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('ECONNREFUSED'),
+  })
 })

@@ -1,10 +1,11 @@
 /** Implements `World.openBucket`. The S3 library is large, so it is loaded only when a bucket is opened. */
+import type { Clock } from '../../clock.ts'
 import { type BucketOptions, urlOf } from '../../objects/bucket.ts'
 import { type ObjectStore, ObjectStoreError } from '../../objects/object-store.ts'
 
-export function openBucket(options: BucketOptions): ObjectStore {
+export function openBucket(options: BucketOptions, clock?: Clock): ObjectStore {
   const opened = import('./s3-object-store.ts')
-    .then(({ S3ObjectStore }) => new S3ObjectStore(options))
+    .then(({ S3ObjectStore }) => new S3ObjectStore(options, clock))
     .catch((error: Error) => {
       throw new ObjectStoreError('refused', `${urlOf(options)} cannot be opened: ${error.message}`)
     })
