@@ -117,8 +117,10 @@ async function findClusters(
     try {
       const snapshot = { ...(await readSnapshot(source, object.name)), ...object }
       // Growing from one broker and a forced recovery give a cluster a new UUID, but keep its topic ids.
-      if (object === named || !idsOf(snapshot).some(id => seen.has(id))) clusters.push(snapshot)
-      for (const id of [object.clusterUuid, ...idsOf(snapshot)]) seen.add(id)
+      // A snapshot without topics is most likely that of the new cluster, which has only its first users.
+      const ids = idsOf(snapshot)
+      if (object === named || (ids.length > 0 && !ids.some(id => seen.has(id)))) clusters.push(snapshot)
+      for (const id of [object.clusterUuid, ...ids]) seen.add(id)
     } catch (error) {
       if (!isDamage(error) || object === named) throw error
       report.notes.push(`a snapshot was passed over: ${error.message}`)

@@ -213,6 +213,23 @@ test('the user chooses between several lost clusters', () =>
     expect(await scene.consume('orders')).toEqual(['first'])
   }))
 
+test('the snapshot of the new cluster is no choice, although it has only users', () =>
+  play(
+    async scene => {
+      await scene.createTopic('orders')
+      await upload(scene, 'orders', 'a')
+      await loseAllDisks(scene)
+      const before = await snapshotsOf(scene)
+      await setPassword(scene.cluster.client, 'admin', 'secret', scene.cluster.client.random)
+      await scene.cluster.pause(2_500)
+      expect(await snapshotsOf(scene)).not.toEqual(before)
+      await restore(scene)
+      expect(await scene.consume('orders')).toEqual(['a'])
+    },
+    1,
+    { 'loggerhead.remote.copy.secrets': true },
+  ))
+
 test('a snapshot is written only after a change, and a cluster keeps six', () =>
   play(async scene => {
     await scene.cluster.pause(5_000)
