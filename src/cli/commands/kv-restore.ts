@@ -35,6 +35,7 @@ const examples = `
 FILE is a snapshot that etcdctl has saved, from etcd or from Loggerhead. Keys, values,
 their revisions and leases are as they were. The snapshot goes to a running broker or
 cluster. With --data, --config or --set, it goes to the folder of a broker that is stopped.
+If a running broker needs a login, set ETCDCTL_USER=NAME:PASSWORD.
 
 Clients may have seen revisions after those of the snapshot. So the revision of the store
 jumps, and the history counts as compacted. If nothing was written after the snapshot,
