@@ -91,6 +91,12 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   const shown = terminal ?? processTerminal()
   const program = newProgram(shown)
   let words = args
+  // If only timers that do not keep a process alive are left, Node ends it as if the command had succeeded.
+  const endEarly = () => {
+    shown.note('loggerhead: the command has ended before it was done. This is a defect; please report it')
+    shown.exit(1)
+  }
+  if (!terminal) process.once('beforeExit', endEarly)
   try {
     words = await prepare(program, args, shown)
     await program.parseAsync(words, { from: 'user' })
@@ -100,6 +106,7 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
     for (const line of lines) shown.note(withOwnCommand(line, shown.command))
     shown.exit(exitCode)
   }
+  process.off('beforeExit', endEarly)
   // A name server that does not answer would keep the process alive for many seconds.
   if (!terminal) cancelLookups()
 }
