@@ -25,8 +25,8 @@ import { TierWorkload, TOPICS } from './workload.ts'
 const START_MS = 20_000
 const RUN_MS_MAX = 300_000
 const SETTLE_MS = 30_000
-/** A sweep may need the delay, the daily listing, and a version that forgets what was swept. */
-const QUIET_DAYS = 6
+/** The last cleanings, their delays and the daily listing may each need a day. */
+const QUIET_DAYS = 12
 const DAY_WORK_MS = 2_000
 
 const SETTINGS = {

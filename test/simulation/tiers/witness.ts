@@ -89,7 +89,8 @@ export class Witness {
       this.#copy(partition, seen)
       const name = `${log.folder} on node ${nodeId}`
       if (seen.highestStart > seen.allowedStart) this.#allowExpired(seen)
-      if (seen.highestStart > seen.allowedStart)
+      // After a restart, retention may be quicker than the copy, which reads from the disk.
+      if (seen.highestStart > seen.allowedStart && seen.highestStart <= seen.log.endOffset)
         this.#fail(`${log.folder} begins at ${seen.highestStart}, but only ${seen.allowedStart} is allowed`)
       if (log.startOffset > Math.max(seen.highestStart, seen.tieredEnd))
         this.#fail(`${name} begins at ${log.startOffset}, but the bucket ends at ${seen.tieredEnd}`)
