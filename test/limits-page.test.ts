@@ -182,6 +182,18 @@ test('fixed limits have the values of the source', () => {
     ],
     'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
     'connections to health checks and metrics': ['src/server/health-port.ts', 'connectionsMax: 100'],
+    'reads from the object store that clients wait for': [
+      'src/cluster/tier/bucket-reader.ts',
+      'LOADS_MAX = 1_000',
+    ],
+    'requests to the object store for read-ahead': [
+      'src/storage/remote/remote-read-ahead.ts',
+      'REQUESTS_MAX = 16',
+    ],
+    'searches by time that wait for the object store': [
+      'src/cluster/tier/bucket-reader.ts',
+      'SEARCHES_MAX = 20_000',
+    ],
     'group offsets in a snapshot of the cluster': [
       'src/broker/tiering/take-snapshot.ts',
       'OFFSETS_MAX = 500_000',

@@ -113,7 +113,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     },
   },
   'topics, with their partitions, settings and reassignments': {
-    sources: ['record TOPIC', 'record PARTITION', 'settings TOPIC'],
+    sources: ['record TOPIC', 'record PARTITION', 'record TIER', 'record PURGE', 'settings TOPIC'],
     async create(scene) {
       const { broker } = scene
       const { id } = await broker.createTopic('extra')

@@ -174,11 +174,14 @@ test('progress changes in the middle of a large response', async ({ skip }) => {
   })
   connection.send([Buffer.alloc(64 << 20)])
   await until(() => received >= 1_000_000)
-  await sleep(50)
-  const { pendingBytes, sendProgress } = connection
+  // The kernel goes on filling its buffers for a while, and longer on a busy machine.
+  let sendProgress: number
+  do {
+    sendProgress = connection.sendProgress
+    await sleep(100)
+  } while (connection.sendProgress !== sendProgress)
+  const { pendingBytes } = connection
   expect(pendingBytes).toBeGreaterThan(0)
-  await sleep(50)
-  expect(connection.sendProgress).toBe(sendProgress)
   limit = 20_000_000
   socket.resume()
   await until(() => connection.sendProgress !== sendProgress)

@@ -50,7 +50,7 @@ test('a topic that is only compacted refuses the deletion, as in Kafka', async (
 test('a read below the log start offset is out of range', async () => {
   const { partition } = await openPartition()
   await partition.deleteRecordsBefore(3)
-  expect(() => partition.read(2, 1_000, 0, true)).toThrow(expect.objectContaining({ code: 1 }))
+  expect(() => partition.tryRead(2, 1_000, 0, true)).toThrow(expect.objectContaining({ code: 1 }))
 })
 
 test('an acknowledged deletion survives a power cut', async () => {

@@ -155,7 +155,7 @@ test('a consumer gets nothing above the high watermark, and no error below the l
   expect([partition.highWatermark, one.log.endOffset]).toEqual([0, 1])
   expect(await partition.read(0, 1_000, 0, true)).toMatchObject({ bytes: 0, nextOffset: 0 })
   expect(await partition.read(1, 1_000, 0, true)).toMatchObject({ bytes: 0, nextOffset: 1 })
-  expect(() => partition.read(2, 1_000, 0, true)).toThrow('OFFSET_OUT_OF_RANGE')
+  expect(() => partition.tryRead(2, 1_000, 0, true)).toThrow('OFFSET_OUT_OF_RANGE')
 })
 
 test('until its first term is durable, a new leader serves nobody', async () => {
