@@ -372,3 +372,12 @@ test('after a restore was ended by hand, a late take-over hides no records', () 
     await tier.propose(tier.record, { ...tier.record, version: 7, manifest: '7-0', endOffset: 100 }, 5_000)
     expect(tier.record.endOffset).toBe(0)
   }))
+
+test('the report has one line for the losses of a topic with many partitions', () =>
+  play(async scene => {
+    await scene.createTopic('wide', {}, 20)
+    await upload(scene, 'wide', 'a')
+    await loseAllDisks(scene)
+    const { lost } = await restore(scene)
+    expect(lost.filter(line => line.includes('wide'))).toEqual([expect.stringContaining('19 have none')])
+  }))

@@ -61,6 +61,8 @@ const NOT_SAVED: Readonly<Record<string, string>> = {
 }
 /** They name the brokers of the lost cluster. */
 const THROTTLES = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
+/** A topic with more partitions gets one line in the report. */
+const LISTED_PARTITIONS_MAX = 12
 const REQUESTS_AT_ONCE = 8
 const POLL_MS = 500
 /** Longer than a leader's longest back-off, and the election after it. */
@@ -265,6 +267,14 @@ async function finishTopic(topic: Filled, client: KafkaClient, report: Report): 
   })
   const bytes = uploaded.reduce((sum, one) => sum + one.bytes, 0)
   report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(bytes)}`)
+  if (partitions > LISTED_PARTITIONS_MAX) {
+    const oldestMs = uploaded.reduce((oldest, one) => Math.min(oldest, one.writtenAtMs), Infinity)
+    const without = partitions > uploaded.length ? `; ${partitions - uploaded.length} have none` : ''
+    report.lost.push(
+      `any records of ${name} after the last upload of each partition, the oldest at ${timeText(oldestMs)}${without}; see loggerhead remote list`,
+    )
+    return
+  }
   const byIndex = new Map(uploaded.map(one => [one.partition, one]))
   for (let index = 0; index < partitions; index++) {
     const one = byIndex.get(index)
