@@ -19,7 +19,7 @@ import { newestManifest } from '../../storage/remote/catalog.ts'
 import { Draft, type Origin } from '../../storage/remote/draft.ts'
 import { formatPage, type Manifest, type Page, type Piece, spansOf } from '../../storage/remote/manifest.ts'
 import { indexName, newObjectId, pageName, pieceName, versionOfId } from '../../storage/remote/names.ts'
-import { PieceBuilder, parseIndex } from '../../storage/remote/piece.ts'
+import { checkedBlocks, PieceBuilder, parseIndex } from '../../storage/remote/piece.ts'
 import { isDamage } from './plan.ts'
 
 export const PIECES_AT_ONCE = 4
@@ -102,17 +102,14 @@ async function copySpans(copy: PartitionCopy, manifest: Manifest, present: Set<s
 }
 
 async function copyPiece(from: Archive, to: Archive, piece: Piece): Promise<void> {
-  const get = (name: string) => from.store.get(from.prefix + name)
-  const [batches, index] = await Promise.all([get(pieceName(piece)), get(indexName(piece))])
+  const [batches, index] = await Promise.all([
+    from.piece(piece),
+    from.store.get(from.prefix + indexName(piece)),
+  ])
   if (crc32c(index, 0, index.length) !== piece.indexCrc)
     throw new CorruptionError(from.urlOf(indexName(piece)), 0, 'its checksum does not match')
   const url = from.urlOf(pieceName(piece))
-  if (batches.length !== piece.bytes) throw new CorruptionError(url, 0, `it must have ${piece.bytes} bytes`)
-  const { blocks } = parseIndex(index, url)
-  for (const [at, { position, crc }] of blocks.entries())
-    if (crc32c(batches, position, blocks[at + 1]?.position ?? piece.bytes) !== crc)
-      throw new CorruptionError(url, position, 'its checksum does not match')
-  await to.put(pieceName(piece), [batches])
+  await to.put(pieceName(piece), [...checkedBlocks(batches, parseIndex(index, url), url)])
   await to.put(indexName(piece), [index])
 }
 

@@ -17,11 +17,12 @@ import { KafkaError } from '../../protocol/errors.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
-import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
+import type { Manifest } from '../../storage/remote/manifest.ts'
 import { MARKS, pieceName, versionOfId, versionOfName } from '../../storage/remote/names.ts'
 import { NO_TIER, type TierRecord } from '../metadata/tier-table.ts'
 import { skipOffsets } from '../partitions/offset-jump.ts'
 import type { Partition } from '../partitions/partition.ts'
+import { recordOf } from './record-of.ts'
 import type { TierContext } from './tier-context.ts'
 
 interface Adoption {
@@ -131,10 +132,8 @@ async function planAdoption(
   // Two copies may use the same epoch. Without one, the log gives way to the bucket, even after a crash.
   const head = startOffset < endOffset ? await headAt(log, endOffset - 1) : undefined
   const isLacking = head !== undefined && !(await hasBatch(archive, manifest, head, log))
-  const epoch = isLacking ? -1 : (manifest.epochs.at(-1)?.epoch ?? -1)
-  const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
-  const sizes = { bytes, largestTimestamp, retainedFromMs }
-  return { record: { ...base, manifest: manifest.id, startOffset, endOffset, epoch, ...sizes }, losses }
+  const record = recordOf(manifest, base.version)
+  return { record: { ...record, startOffset, epoch: isLacking ? -1 : record.epoch }, losses }
 }
 
 /** Returns the last batch in a range that has records for consumers, and where they end in the range. */

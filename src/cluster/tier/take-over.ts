@@ -14,10 +14,11 @@
 import type { Clock } from '../../base/clock.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
-import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
+import type { Manifest } from '../../storage/remote/manifest.ts'
 import { versionOfId } from '../../storage/remote/names.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { producerIdAfterLoss } from '../partitions/producer-ids.ts'
+import { recordOf } from './record-of.ts'
 
 /** Leaves room for elections. A term is an int32. */
 const EPOCH_MAX = 2_100_000_000
@@ -34,8 +35,9 @@ export async function takeOver(partition: Partition, archive: Archive, clock: Cl
   const isRestore = tier!.isRestoring
   if (id === '' || (id === base.manifest && !isRestore)) return
   const manifest = await archive.manifest(id)
-  const { startOffset, endOffset } = manifest
-  const epoch = manifest.epochs.at(-1)?.epoch ?? -1
+  // After a restore, the names of new objects must have later versions than those that were copied.
+  const record = recordOf(manifest, Math.max(base.version + 1, versionOfId(id)))
+  const { startOffset, endOffset, epoch } = record
   if (epoch > EPOCH_MAX)
     throw new Error(`${archive.urlOf('')} has the leader epoch ${epoch}, which is too high`)
   if (Math.max(startOffset, endOffset) < base.endOffset)
@@ -46,19 +48,6 @@ export async function takeOver(partition: Partition, archive: Archive, clock: Cl
   // The leader of the new term goes on.
   if (replica.term <= epoch) return replica.raiseTerm(epoch + 1)
   if (id !== base.manifest) {
-    const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
-    // After a restore, the names of new objects must have later versions than those that were copied.
-    const version = Math.max(base.version + 1, versionOfId(id))
-    const record = {
-      version,
-      manifest: id,
-      startOffset,
-      endOffset,
-      epoch,
-      bytes,
-      largestTimestamp,
-      retainedFromMs,
-    }
     const nextProducerId = isRestore
       ? producerIdAfterLoss(manifest.largestProducerId, clock.wall())
       : undefined

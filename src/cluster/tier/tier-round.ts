@@ -27,6 +27,7 @@ import { ConfigResource } from '../metadata/metadata.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
+import { recordOf } from './record-of.ts'
 import type { Together } from './round-slots.ts'
 import type { TierContext } from './tier-context.ts'
 import { type Expirable, findStart } from './total-retention.ts'
@@ -241,13 +242,12 @@ export class TierRound {
   /** Steps 1 to 3. Throws if the controller has accepted another version. */
   async #commit(draft: Draft, base: TierRecord, together: Together): Promise<Manifest> {
     const manifest = await draft.write(this.#origin())
-    const { id, startOffset, endOffset, epochs } = manifest
-    const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
+    const { id, endOffset } = manifest
     const { log } = this.#partition
-    const epoch = endOffset === base.endOffset ? base.epoch : (epochs.at(-1)?.epoch ?? -1)
-    const sizes = { bytes, largestTimestamp, retainedFromMs }
-    const record = { version: base.version + 1, manifest: id, startOffset, endOffset, epoch, ...sizes }
-    await together(() => this.#tier.propose(base, record))
+    const record = recordOf(manifest, base.version + 1)
+    // An adoption may have given the record another epoch than that of its manifest.
+    const epoch = endOffset === base.endOffset ? base.epoch : record.epoch
+    await together(() => this.#tier.propose(base, { ...record, epoch }))
     if (this.#tier.record.manifest !== id) throw new SupersededError()
     this.#tier.isVerified = true
     this.#needsVersion = false

@@ -20,7 +20,7 @@ import {
   parsePage,
   spansOf,
 } from './manifest.ts'
-import { idOfMark, indexName, MARKS, manifestName, markName, pageName } from './names.ts'
+import { idOfMark, indexName, MARKS, manifestName, markName, pageName, pieceName } from './names.ts'
 import { type PieceIndex, parseIndex } from './piece.ts'
 
 /** A parsed object takes about this many times its bytes in the store. */
@@ -112,6 +112,14 @@ export class Archive {
       if (crc32c(bytes, 0, bytes.length) === piece.indexCrc) return index
       throw new CorruptionError(url, 0, 'it is the index of another piece')
     })
+  }
+
+  /** Returns all bytes of a piece, without caching them. Only their number is checked. */
+  async piece(piece: Piece): Promise<Buffer> {
+    const name = pieceName(piece)
+    const bytes = await this.store.get(this.prefix + name)
+    if (bytes.length === piece.bytes) return bytes
+    throw new CorruptionError(this.urlOf(name), 0, `it has ${bytes.length} bytes instead of ${piece.bytes}`)
   }
 
   /** Yields the pieces that end after `offset`, in order. Reads a page only when it is reached. */

@@ -6,7 +6,6 @@
  * It only reads, and a broker may go on meanwhile. A missing object is damage only if a manifest that was
  * read afterwards still needs it. An object that no manifest names is no damage, because a sweep deletes it.
  */
-import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { isMissing, listPages } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
@@ -17,6 +16,7 @@ import type { Archive } from './archive.ts'
 import { isUnreadable, newestManifest } from './catalog.ts'
 import { isPage, type Manifest, type Page, type Piece, type Span, spansOf } from './manifest.ts'
 import { indexName, pieceName, versionOfName } from './names.ts'
+import { checkedBlocks } from './piece.ts'
 import { namesIn } from './sweep.ts'
 
 /** Each holds a piece in memory. */
@@ -70,11 +70,10 @@ export async function checkArchive(archive: Archive, options: RemoteCheckOptions
 }
 
 /** Returns the batches of a piece, after checking each one. It needs no index. */
-export async function readPiece(archive: Archive, piece: Piece): Promise<Buffer> {
-  const name = pieceName(piece)
-  const bytes = await archive.store.get(archive.prefix + name)
-  const damage = (at: number, reason: string) => new CorruptionError(archive.urlOf(name), at, reason)
-  if (bytes.length !== piece.bytes) throw damage(0, `it has ${bytes.length} bytes instead of ${piece.bytes}`)
+export async function readBatches(archive: Archive, piece: Piece): Promise<Buffer> {
+  const bytes = await archive.piece(piece)
+  const damage = (at: number, reason: string) =>
+    new CorruptionError(archive.urlOf(pieceName(piece)), at, reason)
   for (let at = 0, next = piece.startOffset; at < bytes.length; at += batchBytesOf(bytes, at)) {
     const reason = findDamage(bytes, at, bytes.length)
     if (reason) throw damage(at, reason)
@@ -87,11 +86,8 @@ export async function readPiece(archive: Archive, piece: Piece): Promise<Buffer>
 
 /** The checksum of a batch leaves out its offset and its epoch. That of a block has them. */
 async function checkPiece(archive: Archive, piece: Piece): Promise<void> {
-  const bytes = await readPiece(archive, piece)
-  const { blocks } = await archive.index(piece)
-  for (const [i, { position, crc }] of blocks.entries())
-    if (crc32c(bytes, position, blocks[i + 1]?.position ?? bytes.length) !== crc)
-      throw new CorruptionError(archive.urlOf(pieceName(piece)), position, 'the block has another checksum')
+  const bytes = await readBatches(archive, piece)
+  Array.from(checkedBlocks(bytes, await archive.index(piece), archive.urlOf(pieceName(piece))))
 }
 
 /** Returns whether the newest manifest names a page or a piece. */

@@ -10,6 +10,7 @@
  * The first batch may begin before the piece's start, and the last one may end before the piece's end.
  */
 import { crc32c } from '../../base/crc32c.ts'
+import { CorruptionError } from '../../base/disk.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { batchBytesOf, lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
 import { arrayOf, type DecodedOf, int64, message, uint32 } from '../../protocol/schema.ts'
@@ -39,6 +40,16 @@ export function formatIndex(index: PieceIndex): Buffer {
 
 export function parseIndex(bytes: Buffer, file: string): PieceIndex {
   return decode(IndexBody, 0, openSealedFile(MAGIC, VERSION, bytes, file).body)
+}
+
+/** Yields the blocks of a whole piece. Throws `CorruptionError` at one that is not as it was written. */
+export function* checkedBlocks(piece: Buffer, { blocks }: PieceIndex, file: string): Generator<Buffer> {
+  for (const [i, { position, crc }] of blocks.entries()) {
+    const block = piece.subarray(position, blocks[i + 1]?.position)
+    if (crc32c(block, 0, block.length) !== crc)
+      throw new CorruptionError(file, position, 'the checksum of a block is wrong')
+    yield block
+  }
 }
 
 /** Collects the batches of a piece. It does not copy them. */

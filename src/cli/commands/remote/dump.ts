@@ -9,7 +9,7 @@ import { type FetchedRecords, readFetched } from '../../../client/fetched-record
 import type { OffsetPlace } from '../../../client/offsets.ts'
 import type { Archive } from '../../../storage/remote/archive.ts'
 import { newestManifest, type StoredPartition } from '../../../storage/remote/catalog.ts'
-import { readPiece } from '../../../storage/remote/check.ts'
+import { readBatches } from '../../../storage/remote/check.ts'
 import type { Manifest, Piece } from '../../../storage/remote/manifest.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { parseList, parseWhole } from '../../numbers.ts'
@@ -124,7 +124,7 @@ async function* recordsOf(
   from: number,
   isCommitted = false,
 ): AsyncGenerator<FetchedRecords> {
-  const bytes = await readPiece(archive, piece)
+  const bytes = await readBatches(archive, piece)
   const aborted = isCommitted ? (await archive.index(piece)).aborted : []
   // A pass ends before a batch that it cannot decode. The next one throws its error.
   for (let next = Math.max(from, piece.startOffset), before = -1; before < next && next < piece.endOffset; ) {
