@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { commit } from './test/support/commit.ts'
 import { byEffort } from './test/support/effort.ts'
+import { slowFilesLeftOut } from './test/support/rotation.ts'
 import { listFiles, root } from './test/support/source-files.ts'
 
 const files = [...listFiles('src'), ...listFiles('test')].filter(path => path.endsWith('.test.ts'))
@@ -36,7 +37,9 @@ const tiers: Record<string, string[]> = {
   system: having(/@module-tag|\btags\b/).filter(path => !browser.includes(path)),
   browser,
 }
-const chosen = tiers[process.env.TEST_TIER ?? ''] ?? files
+const tier = process.env.TEST_TIER ?? ''
+const leftOut = tier === 'system' || tier === 'browser' ? slowFilesLeftOut() : []
+const chosen = (tiers[tier] ?? files).filter(path => !leftOut.includes(path))
 
 export default defineConfig({
   test: {
@@ -59,7 +62,7 @@ export default defineConfig({
     // With a large young generation, the processes spend less time on garbage collection.
     execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
     // Some tests mostly wait, so there are more processes than cores. A browser has processes of its own.
-    maxWorkers: Math.ceil(availableParallelism() * (chosen === browser ? 0.75 : 1.5)),
+    maxWorkers: Math.ceil(availableParallelism() * (tier === 'browser' ? 0.75 : 1.5)),
     projects: [
       { extends: true, test: { name: 'isolated', include: chosen.filter(path => isolated.includes(path)) } },
       {

@@ -10,6 +10,7 @@
  */
 import { commit } from '../test/support/commit.ts'
 import { byEffort } from '../test/support/effort.ts'
+import { printLeftOut, slowFilesLeftOut } from '../test/support/rotation.ts'
 import { printSlowestFiles, runNode, runVitest } from '../test/support/vitest-run.ts'
 
 const [tier, ...filters] = process.argv.slice(2)
@@ -32,6 +33,8 @@ const tests = await runVitest([`--tags-filter=${isSystem ? 'system' : '!system'}
 printSlowestFiles(tests.files)
 if (isQuick && byEffort({ quick: true, ci: false, long: false })) printSlowTests()
 if (filters.length === 0) printSkippedTests()
+const isOfTier = (path: string) => path.startsWith('test/browser/') === (tier === 'browser')
+if (!isQuick) printLeftOut('slow files of the other slices', slowFilesLeftOut().filter(isOfTier))
 if (tests.passed === 0 && filters.length > 0)
   console.log(`The tests may be in another tier. This runs all: npm run unit -- ${filters.join(' ')}`)
 const broken = checked.filter(({ isGood }) => !isGood)

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { SimulatedHost } from '../../test/simulation/simulation.ts'
 import { DamagedPartition, UNCACHED } from '../../test/support/damaged-partition.ts'

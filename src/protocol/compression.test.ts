@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { readFileSync } from 'node:fs'
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
@@ -56,7 +59,7 @@ describe.each(codecs)('%s', name => {
     expect(compress(codec, random).length).toBeLessThan(200_000 * 1.01)
   })
 
-  test('stops a decompression bomb at the limit, not after it', { tags: 'system' }, () => {
+  test('stops a decompression bomb at the limit, not after it', () => {
     const bomb = compress(codec, Buffer.alloc(40 * MIB))
     const before = process.memoryUsage().arrayBuffers
     expect(errorOf(() => decompress(codec, bomb))).toBe('INVALID_RECORD')
@@ -92,7 +95,7 @@ describe.each(codecs)('%s', name => {
     }
   })
 
-  test('returns an output within the limits or INVALID_RECORD for corrupted data', { tags: 'system' }, () => {
+  test('returns an output within the limits or INVALID_RECORD for corrupted data', () => {
     const seed = 0xf00d + codec
     const random = new SeededRandom(seed)
     const input = compress(codec, Buffer.concat([text.subarray(0, 2_000), random.bytes(100)]))

@@ -1,5 +1,8 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { rotate } from './rotation.ts'
+import { rotate, slowFilesLeftOut } from './rotation.ts'
+import { root } from './source-files.ts'
 
 const names = [...'abcdefgh']
 const isAlwaysRun = (name: string) => name === 'c'
@@ -18,4 +21,11 @@ test.each(['0', '4', '1.5', 'all'])('the slice %s is refused', slice => {
   expect(() => rotate(names, slice, isAlwaysRun)).toThrow(
     `--slice is "${slice}", but it must be a number from 1 to 3`,
   )
+})
+
+test('each slow file exists, and is left out of two slices', () => {
+  const leftOut = ['1', '2', '3'].flatMap(slice => slowFilesLeftOut(slice))
+  expect(leftOut.filter(path => !existsSync(join(root, path)))).toEqual([])
+  expect(leftOut).toHaveLength(2 * new Set(leftOut).size)
+  expect(slowFilesLeftOut('all')).toEqual([])
 })

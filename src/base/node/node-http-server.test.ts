@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
@@ -83,7 +86,7 @@ const crowds: Crowd[] = [
   },
 ]
 
-test.each(crowds)('no client starves among $who', { tags: 'system' }, crowd =>
+test.each(crowds)('no client starves among $who', crowd =>
   SimulatedCluster.play(async cluster => {
     const { clock } = cluster.client
     const open = (nodeId: number) => cluster.brokers.get(nodeId)!.context.store.open()

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { QueueMember } from '../../../test/support/heartbeat-member.ts'
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'

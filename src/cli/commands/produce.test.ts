@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
@@ -194,7 +197,7 @@ test('does not move or delete a group with a member; Ctrl-C commits and leaves t
   )
 })
 
-test('commits what it has printed, even if no more records arrive', { tags: 'system' }, async () => {
+test('commits what it has printed, even if no more records arrive', async () => {
   const { cli } = await start()
   await cli('produce t', { input: 'one\ntwo\n' })
   const printed = Promise.withResolvers<() => void>()

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { SimulatedHost } from '../../../test/simulation/simulation.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'

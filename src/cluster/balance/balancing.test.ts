@@ -1,4 +1,8 @@
-/** Tests the balancer in whole brokers, in virtual time. */
+/**
+ * Tests the balancer in whole brokers, in virtual time.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'

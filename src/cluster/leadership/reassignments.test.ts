@@ -1,4 +1,8 @@
-/** Tests moves of partitions to other brokers, with whole brokers in virtual time. */
+/**
+ * Tests moves of partitions to other brokers, with whole brokers in virtual time.
+ *
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { type Caller, ConsoleScene } from '../../../../test/support/console-scene.ts'
 import { createTransactionTopics, PLACE, startProducer } from '../../../../test/support/transaction-scenes.ts'
