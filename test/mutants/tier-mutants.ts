@@ -19,8 +19,9 @@ export const tierMutants: readonly Mutant[] = [
   {
     breaks: 'a leader proposes its refused pieces on top of the version that has won',
     file: 'src/cluster/tier/tier-round.ts',
-    text: 'this.#tier.propose(base, record)',
-    instead: 'this.#tier.propose(this.#tier.record, { ...record, version: this.#tier.record.version + 1 })',
+    text: 'this.#tier.propose(base, { ...record, epoch })',
+    instead:
+      'this.#tier.propose(this.#tier.record, { ...record, epoch, version: this.#tier.record.version + 1 })',
   },
   {
     breaks: 'a sweep deletes the objects of the next version',
