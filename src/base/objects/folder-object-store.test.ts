@@ -84,6 +84,18 @@ test('removes empty folders, and repeats a PUT whose new folder has gone that wa
   expect(await disk.list('/mnt/store')).toEqual(['.uploads'])
 })
 
+test('repeats a PUT whose folder another broker removes while it is being created', async () => {
+  const disk = new MemoryDisk()
+  const store = open(disk)
+  await store.put('a/1', bytes)
+  const exists = Object.assign(new Error('EEXIST: file already exists'), { code: 'EEXIST' })
+  const make = disk.makeDirectory.bind(disk)
+  let failures = 1
+  disk.makeDirectory = path => (path.endsWith('/b') && failures-- > 0 ? Promise.reject(exists) : make(path))
+  await store.put('b/1', bytes)
+  expect(await store.list('b/', 10)).toHaveLength(1)
+})
+
 test.each(['../x', 'a/../../x', '/x', 'a\\..\\..\\x', '.uploads/x'])('refuses the name %s', async name => {
   const store = open(new MemoryDisk())
   const calls = [store.put(name, bytes), store.get(name), store.delete(name), store.list(`${name}/`, 1)]

@@ -206,7 +206,8 @@ export class FolderObjectStore implements ObjectStore {
         await this.#world.disk.makeDirectory(parentOf(to))
         return await this.#world.disk.rename(from, to)
       } catch (error) {
-        if (!hasCode(error, 'ENOENT') || attempt === 3) throw error
+        // With EEXIST, the folder was removed between the attempt to create it and the look at it.
+        if (!(hasCode(error, 'ENOENT') || hasCode(error, 'EEXIST')) || attempt === 3) throw error
       }
     }
   }
