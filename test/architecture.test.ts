@@ -485,6 +485,15 @@ test('only a test file names the tag of a tier, because vitest.config.ts looks f
   ).toEqual([])
 })
 
+test('no helper registers a hook when it is loaded, because many test files share one load', () => {
+  const helpers = sources.filter(
+    ({ path }) => /^(?:src|test)\//.test(path) && !/(?:\.test|\/vitest-setup)\.ts$/.test(path),
+  )
+  const hook = /^(?:before|after|around)(?:Each|All)\(/gm
+  const remedy = 'runs for the first file only; use onTestFinished'
+  expect(helpers.flatMap(({ path }) => linesMatching(path, hook, remedy))).toEqual([])
+})
+
 test('what is to be done has an issue', () => {
   const word = ['TO', 'DO|FIX', 'ME'].join('')
   const pattern = new RegExp(`\\b(?:${word})\\b(?!\\(#\\d+\\))`, 'g')

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
-import { afterEach } from 'vitest'
+import { onTestFinished } from 'vitest'
 import type { Clock } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import type { MemoryDisk } from '../../src/base/memory-disk.ts'
@@ -29,9 +29,9 @@ export interface LiveBroker {
 
 const open: { close(): Promise<void> }[] = []
 
-afterEach(async () => {
+async function closeAll(): Promise<void> {
   for (const one of open.splice(0).reverse()) await one.close()
-})
+}
 
 /** Starts a broker. If a test passes a disk, the test can make this disk slow or make it fail. */
 export async function startLiveBroker(
@@ -49,6 +49,7 @@ export async function startLiveBroker(
       })
     : await createBroker(local)
   open.push(broker)
+  onTestFinished(closeAll)
   const connect = async (tls?: ConnectionOptions) => {
     const client = await RawClient.connect(broker.port, '127.0.0.1', tls)
     open.push(client)
@@ -61,6 +62,7 @@ export async function startLiveBroker(
 export async function temporaryFolder(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'loggerhead-test-'))
   open.unshift({ close: () => rm(path, { recursive: true, force: true }) })
+  onTestFinished(closeAll)
   return path
 }
 

@@ -1,6 +1,6 @@
 /** Starts brokers with a key-value store, and sends requests to it as a client of etcd does. */
 
-import { afterEach } from 'vitest'
+import { onTestFinished } from 'vitest'
 import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
@@ -33,12 +33,6 @@ import { startServedBroker } from '../../src/server/served-broker.ts'
 import { PortClient } from './port-client.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 import { callStore } from './store-calls.ts'
-
-const open: Broker[] = []
-
-afterEach(async () => {
-  for (const broker of open.splice(0)) await broker.close()
-})
 
 /** With a small window, the store notices at once that a test does not read a watch. */
 const WATCH_WINDOW_BYTES = 1_000
@@ -76,7 +70,7 @@ export class StoreBroker {
       logger: silentLogger,
     })
     const broker = { ...served.broker, close: served.close }
-    open.push(broker)
+    onTestFinished(() => broker.close())
     return new StoreBroker(broker, new PortClient(world.network, served.ports.kv![0]!))
   }
 

@@ -59,10 +59,9 @@ test('a write ends with a whole page, and fills it with zeros', async () => {
   const one = await openOneLog()
   await fill(one, 1, 3_000) // leaves other bytes in the buffer of the frames
   await fill(one, 1, 5_000)
-  const write = vi.spyOn(Object.getPrototypeOf(await one.disk.open(`${ROOT}/x`, { mode: 'create' })), 'write')
+  const spies = Array.from(one.disk.openFiles, file => vi.spyOn(file, 'write'))
   await fill(one, 1, 1)
-  const [position, [frame]] = write.mock.calls[0] as [number, [Buffer]]
-  write.mockRestore()
+  const [position, [frame]] = spies.flatMap(({ mock }) => mock.calls)[0] as [number, [Buffer]]
   expect((position + frame.length) % 4_096).toBe(0)
   expect(frame.subarray(512)).toEqual(Buffer.alloc(frame.length - 512))
 })
