@@ -182,6 +182,18 @@ describe('while a partition has no coordinator', () => {
     expect(warnings).toHaveLength(2)
   })
 
+  test('leaves no timer for the next attempt when it resigns', async () => {
+    const { coordinator, clock, engine } = await openCoordinator()
+    const unreadable = new MemoryCoordinatorLog()
+    unreadable.read = () => {
+      throw new KafkaError('KAFKA_STORAGE_ERROR')
+    }
+    await coordinator.runtime.lead(0, unreadable, engine)
+    const timers = clock.timers
+    coordinator.runtime.resign(0)
+    expect(clock.timers).toBe(timers - 1)
+  })
+
   test('the groups of a failed attempt to load them expire nothing', async () => {
     const { coordinator, clock, log } = await openCoordinator()
     const memberId = await joinAlone(coordinator, clock, 'a')

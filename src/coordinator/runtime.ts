@@ -8,7 +8,7 @@
  *
  * Invariant: a dropped coordinator sends no successful responses.
  */
-import type { Clock } from '../base/clock.ts'
+import type { Clock, Timer } from '../base/clock.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
@@ -48,6 +48,8 @@ interface Led<C> {
   coordinator: C | null
   /** When the coordinator was last loaded again after a failed append, on the monotonic clock. */
   reloadedAt: number
+  /** The timer for the next attempt to load the coordinator. */
+  retry?: Timer
 }
 
 /** Manages the coordinators of all partitions that this node leads. */
@@ -99,6 +101,7 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
   #drop(partitionIndex: number): void {
     const led = this.#led.get(partitionIndex)
     this.#led.delete(partitionIndex)
+    led?.retry?.cancel()
     led?.coordinator?.drop(ErrorCode.NOT_COORDINATOR)
   }
 
@@ -174,10 +177,8 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
   }
 
   #loadLater(partitionIndex: number, led: Led<C>, delayMs: number): void {
-    const load = () => {
-      if (this.#led.get(partitionIndex) === led) void this.#load(partitionIndex, led)
-    }
-    this.clock.after(delayMs, load, 'coordinator reload')
+    if (this.#led.get(partitionIndex) !== led) return
+    led.retry = this.clock.after(delayMs, () => void this.#load(partitionIndex, led), 'coordinator reload')
   }
 }
 
