@@ -4,6 +4,7 @@ import { errorOf } from '../../client/error-response.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { SHARE_STATE_TOPIC } from '../../coordinator/share-coordinator.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { DeleteGroups } from '../../protocol/messages/delete-groups.ts'
 
@@ -110,6 +111,38 @@ describe('on one broker', () => {
       await scene.cluster.pause(100)
       await deleteTopics(scene.cluster.client, ['jobs'])
       expect([await fetching, queues.size]).toEqual(['UNKNOWN_TOPIC_ID', 0])
+    }))
+
+  /** Deletes `jobs` just before the next call reaches the share coordinator, and times `request`. */
+  async function whileDeleting<T>(scene: QueueScene, request: () => Promise<T>) {
+    const { sharing, cluster } = scene.leader.context
+    const serve = sharing.coordinator.serve.bind(sharing.coordinator)
+    vi.spyOn(sharing.coordinator, 'serve').mockImplementationOnce(async (...call) => {
+      await cluster.admin.deleteTopic(cluster.metadata.findTopic('jobs')!)
+      return await serve(...call)
+    })
+    const { clock } = scene.cluster.client
+    const begun = clock.mono()
+    return { response: await request(), ms: clock.mono() - begun }
+  }
+
+  test('a change of offsets learns at once that its topic was deleted meanwhile', () =>
+    QueueScene.play({}, async scene => {
+      const { response, ms } = await whileDeleting(scene, () => seek(scene, 1))
+      expect(response.responses[0]!.partitions).toMatchObject([
+        { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION },
+      ])
+      expect(ms).toBeLessThan(1_000)
+    }))
+
+  test('a group is deleted at once although its topic was deleted meanwhile', () =>
+    QueueScene.play({}, async scene => {
+      await seek(scene, 1)
+      const { response, ms } = await whileDeleting(scene, () =>
+        scene.cluster.client.askCoordinator('g', DeleteGroups, { groupsNames: ['g'] }, () => undefined),
+      )
+      expect(response.results).toMatchObject([{ errorCode: ErrorCode.NONE }])
+      expect(ms).toBeLessThan(1_000)
     }))
 
   test(

@@ -59,9 +59,12 @@ export class StateClient {
     this.#budget = new TurnBudget(options.clock)
   }
 
-  /** Rejects with a refusal (`isRefusal`), or with COORDINATOR_NOT_AVAILABLE if the outcome is unknown. */
+  /**
+   * Rejects with a refusal (`isRefusal`), with UNKNOWN_TOPIC_OR_PARTITION if the topic was deleted, or with
+   * COORDINATOR_NOT_AVAILABLE if the outcome is unknown.
+   */
   async call<M extends ShareMethod>(method: M, key: ShareKey, input: InputOf<M>): Promise<OutputOf<M>> {
-    const { clock, timeoutMs } = this.#options
+    const { cluster, clock, timeoutMs } = this.#options
     const deadline = clock.mono() + timeoutMs
     for (let delayMs = RETRY_MS_MIN; ; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
       // A summary on this broker needs no I/O, and its callers ask for thousands.
@@ -70,6 +73,9 @@ export class StateClient {
         return await this.#send(method, key, input)
       } catch (error) {
         if (isRefusal(error)) throw error
+        // The coordinator's word is not enough, because it may not have heard of a new topic yet.
+        if (!cluster.metadata.findTopicById(key.topicId))
+          throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'The topic was deleted.')
         const text = `The share coordinator is not available: ${(error as Error).message}`
         if (this.#isClosed || clock.mono() >= deadline)
           throw new KafkaError('COORDINATOR_NOT_AVAILABLE', text)

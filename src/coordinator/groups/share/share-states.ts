@@ -8,14 +8,18 @@
  */
 import { type Clock, withinTime } from '../../../base/clock.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
-import { KafkaError } from '../../../protocol/errors.ts'
+import { errorCodeOf } from '../../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import type { CoordinatorLogger } from '../../coordinator-logger.ts'
 import { FIRST_STATE_EPOCH, type ShareKey } from '../../share-state/share-state.ts'
 import type { Group } from '../group.ts'
 import type { ShareGroup } from './share-group.ts'
 import type { StateChange } from './share-topics.ts'
 
-/** The calls to the share coordinator. Each tries for some seconds, and then rejects. */
+/**
+ * The calls to the share coordinator. Each tries for some seconds, and then rejects. If the topic was
+ * deleted, it rejects at once with UNKNOWN_TOPIC_OR_PARTITION.
+ */
 export interface ShareStateCalls {
   initialize(key: ShareKey, start: { stateEpoch: number; startOffset: number }): Promise<unknown>
   delete(key: ShareKey): Promise<unknown>
@@ -128,7 +132,7 @@ export class ShareStates {
       // A coordinator that was replaced must not delete the states of a new group with the same id.
       await this.#owner.confirm()
       await forEachConcurrently(CALLS_AT_ONCE, calls, async ({ change, partition }) => {
-        await this.#call(group, change, partition)
+        await this.#call(group, change, partition).catch(ignoreDeletedTopic)
         left.set(change, left.get(change)! - 1)
       })
       hasSucceeded = true
@@ -159,6 +163,11 @@ export class ShareStates {
     this.#tasks.set(group, tasks)
     return tasks
   }
+}
+
+/** The states of a deleted topic go with it, so no change is left to do. */
+function ignoreDeletedTopic(error: unknown): void {
+  if (errorCodeOf(error) !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw error
 }
 
 interface Tasks {
