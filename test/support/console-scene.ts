@@ -1,6 +1,5 @@
 /** Brokers with the console in virtual time, and callers of its API, with the types of its routes. */
 import type { InferInput } from 'valibot'
-import { Producer } from '../../src/client/producer.ts'
 import { loadWork } from '../../src/client/records/tasks.ts'
 import type { Failure } from '../../src/services/api/failure.ts'
 import type { ROUTES } from '../../src/services/console/routes.ts'
@@ -150,13 +149,8 @@ export class ConsoleScene extends Caller {
   }
 
   /** Writes one record without a key for each value. */
-  async produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
-    const { client } = this.cluster
-    await client.requireTopic(topic)
-    const producer = new Producer(client)
-    const record = { key: null, headers: [], timestamp: client.clock.wall(), partition }
-    for (const value of values) await producer.send(topic, { ...record, value: Buffer.from(value) })
-    await producer.flush()
+  produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
+    return this.cluster.produce(topic, values, partition)
   }
 }
 

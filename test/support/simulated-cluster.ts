@@ -7,6 +7,7 @@ import { pause } from '../../src/base/clock.ts'
 import { type Logger, silentLogger } from '../../src/base/logger.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
+import { Producer } from '../../src/client/producer.ts'
 import { type LevelRange, OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
@@ -194,6 +195,16 @@ export class SimulatedCluster {
       configs: [],
     }
     return (await this.ask(askedNode, CreateTopics, { topics: [topic], timeoutMs })).topics[0]!
+  }
+
+  /** Writes one record without a key for each value. */
+  async produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
+    const { client } = this
+    await client.requireTopic(topic)
+    const producer = new Producer(client)
+    const record = { key: null, headers: [], timestamp: client.clock.wall(), partition }
+    for (const value of values) await producer.send(topic, { ...record, value: Buffer.from(value) })
+    await producer.flush()
   }
 
   /** Returns who leads each partition of a topic, according to one broker. −1 means nobody. */

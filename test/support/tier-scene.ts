@@ -3,7 +3,6 @@
  * record is only in the bucket after a few seconds.
  */
 import type { Logger } from '../../src/base/logger.ts'
-import { Producer } from '../../src/client/producer.ts'
 import { Reader, type ReaderOptions } from '../../src/client/reader.ts'
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
@@ -78,13 +77,8 @@ export class TierScene {
   }
 
   /** Writes one record without a key for each value. */
-  async produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
-    const { client } = this.cluster
-    await client.requireTopic(topic)
-    const producer = new Producer(client)
-    const record = { key: null, headers: [], timestamp: client.clock.wall(), partition }
-    for (const value of values) await producer.send(topic, { ...record, value: Buffer.from(value) })
-    await producer.flush()
+  produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
+    return this.cluster.produce(topic, values, partition)
   }
 
   /** Returns the values from an offset to the present end. The default is the start. */
