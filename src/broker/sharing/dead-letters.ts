@@ -24,9 +24,9 @@ import {
 } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
+import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from '../requests/broker-request.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import type { TopicCreation } from '../topic-creation.ts'
-import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from './leaders.ts'
 import { readBatches } from './log-batches.ts'
 import type { QueueSettings } from './queue-settings.ts'
 

@@ -7,7 +7,7 @@ import { SHARE_STATE_TOPIC } from '../../coordinator/share-coordinator.ts'
 import { NO_SUMMARY } from '../../coordinator/share-state/share-state-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
-import { type Leaders, requireSuccess } from './leaders.ts'
+import { type Leaders, requireSuccess } from '../requests/broker-request.ts'
 import type { StateClient } from './state-client.ts'
 
 export interface ShareOffset {

@@ -17,7 +17,7 @@ import { ReadShareGroupStateSummary } from '../../protocol/messages/read-share-g
 import { WriteShareGroupState } from '../../protocol/messages/write-share-group-state.ts'
 import { shareStateTopic } from '../internal-topics/broker-topics.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
-import { type Leaders, requireSuccess } from './leaders.ts'
+import { type Leaders, requireSuccess } from '../requests/broker-request.ts'
 
 const APIS = {
   initialize: InitializeShareGroupState,

@@ -11,7 +11,7 @@ import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
 import { PieceCache } from '../../storage/remote/piece-cache.ts'
 import type { BrokerContext } from '../context.ts'
 import type { HealthCheck } from '../metrics/health.ts'
-import { Leaders } from '../sharing/leaders.ts'
+import { Leaders } from '../requests/broker-request.ts'
 import { openStore } from './open-store.ts'
 import { Snapshots } from './snapshots.ts'
 import { StoreCheck } from './store-check.ts'
@@ -84,7 +84,7 @@ export class RunningTiering {
   }
 
   get problem(): string | undefined {
-    const [first, ...others] = [...this.reader.problems, ...this.tiers.problems]
+    const [first, ...others] = [...this.reader.problems, ...this.tiers.problems, ...this.#snapshots.problems]
     const more = others.length > 0 ? ` and ${others.length} more` : ''
     return (
       this.tiers.whyReadOnly() ?? (first ? `${first.subject}${more}: ${first.problem}` : this.#check.problem)

@@ -17,13 +17,15 @@ import {
   snapshotName,
 } from '../../storage/remote/cluster-snapshot.ts'
 import type { BrokerContext } from '../context.ts'
-import type { Leaders } from '../sharing/leaders.ts'
+import type { Leaders } from '../requests/broker-request.ts'
 import { takeSnapshot } from './take-snapshot.ts'
 
 const SNAPSHOTS_KEPT = 6
 const KV_PART_BYTES = 8 << 20
 /** Time before the first snapshot, and after a failure. A new controller also notices its duty within it. */
 const CHECK_MS = 30_000
+/** One attempt may fail only because a coordinator is moving, and that needs no alert. */
+const FAILURES_TOLERATED = 1
 
 export interface SnapshotsOptions {
   readonly broker: BrokerContext
@@ -39,10 +41,19 @@ export class Snapshots {
   #dueAt = 0
   /** The revision of the key-value store that this broker has written last. */
   #kvRevision = -1
+  /** The attempts that have failed in a row, and the error of the last one. */
+  #failed: { count: number; problem: string } | undefined
 
   constructor(options: SnapshotsOptions) {
     this.#options = options
     this.#schedule()
+  }
+
+  /** Why the snapshots keep failing. A restore would lack all that has changed since the last one. */
+  get problems(): { subject: string; problem: string }[] {
+    const failed = this.#failed
+    if (!failed || failed.count <= FAILURES_TOLERATED) return []
+    return [{ subject: 'snapshots of the cluster', problem: failed.problem }]
   }
 
   close(): void {
@@ -61,6 +72,7 @@ export class Snapshots {
   async #check(intervalMs: number): Promise<void> {
     const { cluster, clock, logger } = this.#options.broker
     const beganAt = clock.mono()
+    if (!cluster.isController) this.#failed = undefined
     if (!cluster.isController || beganAt < this.#dueAt) return
     try {
       const store = this.#options.writableStore()
@@ -68,9 +80,12 @@ export class Snapshots {
       await this.#writeCluster(store)
       await this.#writeKv(store)
       this.#dueAt = beganAt + intervalMs
+      this.#failed = undefined
     } catch (error) {
       if (this.#closing.signal.aborted) return
-      const text = `could not write a snapshot of the cluster, and will try again: ${(error as Error).message}`
+      const problem = (error as Error).message
+      this.#failed = { count: (this.#failed?.count ?? 0) + 1, problem }
+      const text = `could not write a snapshot of the cluster, and will try again: ${problem}`
       logger.limited('snapshot-failed', { event: 'cluster-snapshot-failed' }, text)
     }
   }

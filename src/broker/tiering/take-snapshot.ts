@@ -12,7 +12,7 @@ import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { type ClusterSnapshot, emptySnapshot, SCHEMAS_TOPIC } from '../../storage/remote/cluster-snapshot.ts'
 import type { BrokerContext } from '../context.ts'
 import { PartitionSharedLog } from '../internal-topics/partition-shared-log.ts'
-import { type Leaders, requireSuccess } from '../sharing/leaders.ts'
+import { type Leaders, requireSuccess } from '../requests/broker-request.ts'
 
 const GROUPS_AT_ONCE = 20
 /** Characters of all schemas, and number of group offsets, above which a snapshot leaves the rest out. */
