@@ -39,6 +39,9 @@ const SLOW_FILES = [
   'test/browser/pages.test.ts',
   'test/browser/records.test.ts',
   'test/browser/keys.test.ts',
+  'test/package.test.ts',
+  'test/guides.test.ts',
+  'test/commands.test.ts',
 ]
 
 /**
