@@ -75,6 +75,7 @@ export function serviceHostOf(
         Buffer.concat([Buffer.from(`${name}\0`), request]),
         timeoutMs,
       ),
+    blobLogs: () => Promise.reject(new Error('not wired')),
     leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
     kv: () => context.store.node(),
   }

@@ -4,7 +4,14 @@
 import { eventBus } from './bus/definition.ts'
 import { webConsole } from './console/definition.ts'
 import { etcd } from './etcd/definition.ts'
+import { objectStore } from './objects/definition.ts'
 import { registry } from './registry/definition.ts'
 import type { ServiceDefinition } from './service.ts'
 
-export const SERVICES = [etcd, registry, eventBus, webConsole] as const satisfies readonly ServiceDefinition[]
+export const SERVICES = [
+  etcd,
+  registry,
+  eventBus,
+  webConsole,
+  objectStore,
+] as const satisfies readonly ServiceDefinition[]

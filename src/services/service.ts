@@ -16,6 +16,7 @@ import type { Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
 import type { Thread } from '../base/threads/thread.ts'
 import type { World } from '../base/world.ts'
+import type { BlobLogs, BlobMachine, Leadership } from '../blob-log/blob-log.ts'
 import type { Insight } from '../broker/insight/insight.ts'
 import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import type { SharedLog, SharedTopic } from '../broker/internal-topics/shared-log.ts'
@@ -66,6 +67,8 @@ export interface ServiceDefinition {
   /** Answers on these paths while the broker does not run, and the service cannot be opened. */
   standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
+  /** The kind of its blob logs, whose topics are `PREFIXNAME`. It then needs `Service.blobMachine`. */
+  readonly blobLog?: { readonly prefix: `__${string}.`; readonly featureLevel: number }
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
   readonly sharedTopic?: SharedTopic
   /** Whether it has `Service.checkRecords`. It is then loaded with the first batch that needs the check. */
@@ -96,7 +99,11 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
 }
 
 /** A running service. If it cannot be opened, its clients get status 503, and the broker goes on. */
-export interface Service extends Partial<PortHandlers> {
+export interface Service<Machine extends BlobMachine = BlobMachine> extends Partial<PortHandlers> {
+  /** The rules of the blob logs in its definition. */
+  readonly blobMachine?: Machine
+  /** Called when this broker begins to lead one of them. */
+  leadBlobLog?(leadership: Leadership<Machine>): void
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
   /** Answers `ServiceHost.callBroker` and `SharedLog.callLeader`. Callers get only the code of an error. */
@@ -210,6 +217,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * docs/internals/peer-calls.md says. In a cluster, it needs feature level 16.
    */
   callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
+  /** Returns the blob logs of the definition's `blobLog`. They check no rights. */
+  blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>>
   /** Returns the log of a partition. It checks no rights, and throws unless this broker leads it. */
   leaderLog(topic: string, partition: number): LeaderLog
   /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */

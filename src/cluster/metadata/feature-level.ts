@@ -72,6 +72,8 @@ export const FeatureLevel = {
   EVENT_BUS: 16,
   /** Tiered storage. An older broker would take the local start of a partition for its start. */
   TIERED_STORAGE: 17,
+  /** Buckets and access keys. An older broker would compact a blob log without regard to its index. */
+  OBJECTS: 18,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -93,10 +95,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   15: 'the console of each broker can look inside the others',
   16: 'the event bus: subscriptions, mirrors, and requests that any broker serves',
   17: 'tiered storage',
+  18: "the object store with Amazon's S3 API",
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 17
+export const NEWEST_LEVEL = 18
 
 /** The levels that a build supports. */
 export interface LevelRange {

@@ -1,0 +1,140 @@
+/**
+ * Defines a blob log: a replicated map from keys to values that may be as large as a disk. It is one compacted
+ * partition, and an index in an engine (the idea of Bitcask, under Raft). A bucket is a blob log.
+ * docs/internals/blob-log.md follows a write and a deletion through its parts.
+ *
+ *     write(command) ─► leader: command(transaction) ─► one batch ─► majority ─► index on each replica
+ *     read(query)    ─► any replica: ReadIndex ─► query(snapshot of the index) ─► data from the log
+ *
+ * Invariants:
+ * - Commands run one at a time, and each sees the effects of all earlier ones. A command is one batch.
+ * - Writes and reads are linearizable, also those that end with a `Refusal`.
+ * - A view never changes, and the log keeps its data for as long as it is open.
+ */
+import type { Logger } from '../base/logger.ts'
+import type { Entry, KeyRange } from '../storage/engine.ts'
+
+/** The records of a blob log at one moment. Keys are ordered as unsigned bytes. */
+export interface View {
+  /** Returns the value of a key. That of a data record comes from the log. The caller must not change it. */
+  get(key: Buffer): Promise<Buffer | undefined>
+  /** Returns whether a key has a value, and reads no data. */
+  has(key: Buffer): Promise<boolean>
+  /** Returns the first entries of a range, at most `limit`. The value of a data record is empty here. */
+  scan(range: Required<KeyRange>, limit: number): Promise<Entry[]>
+}
+
+/** The view of a command. `get` and `has` see the command's own changes, and `scan` does not. */
+export interface Transaction extends View {
+  /** The leader's wall clock. */
+  readonly nowMs: number
+  /** The offset that the batch gets. It is above that of every earlier command with records. */
+  readonly offset: number
+  /** Throws KAFKA_STORAGE_ERROR if the disk is too full for new data. A command that frees space goes on. */
+  requireRoom(): void
+  put(key: Buffer, value: Buffer): void
+  delete(key: Buffer): void
+}
+
+/**
+ * The answer "no" of a command or a query. It reaches the caller on any broker, and the command changes
+ * nothing.
+ */
+export class Refusal extends Error {
+  override name = 'Refusal'
+  readonly code: string
+  readonly details: Readonly<Record<string, string>>
+
+  constructor(code: string, message: string, details: Readonly<Record<string, string>> = {}) {
+    super(message)
+    this.code = code
+    this.details = details
+  }
+}
+
+/**
+ * Functions by name. Their inputs and outputs travel between brokers as JSON, but for a `Buffer` in the
+ * property `data`. So a name and its shapes never change without a feature level.
+ */
+type Operations<Source> = Readonly<Record<string, (source: Source, input: never) => Promise<unknown>>>
+
+/** The rules of one kind of blob log. Commands and queries use nothing but their arguments. */
+export interface BlobMachine {
+  /** Returns whether the value of a key is data. The index has only the position of such a value. */
+  isData(key: Buffer): boolean
+  readonly commands: Operations<Transaction>
+  /** The commands that may be sent again if nobody knows whether they have run. */
+  readonly idempotent: ReadonlySet<string>
+  readonly queries: Operations<View>
+}
+
+type Call<Table> = <Name extends keyof Table & string>(
+  name: Name,
+  input: Table[Name] extends (source: never, input: infer Input) => unknown ? Input : never,
+) => Promise<Table[Name] extends (...all: never[]) => Promise<infer Output> ? Output : never>
+
+/** A view that stays open for several queries. It ends by itself after an hour, or on a full disk. */
+export interface BlobReader<Machine extends BlobMachine> {
+  readonly read: Call<Machine['queries']>
+  close(): void
+}
+
+/**
+ * A blob log as any broker can use it, also one without a replica. While there is no leader, its methods try
+ * for five seconds. They reject with a `Refusal`, or with one of these `KafkaError`s:
+ *
+ *     LEADER_NOT_AVAILABLE, NOT_ENOUGH_REPLICAS   nothing was done
+ *     KAFKA_STORAGE_ERROR                         the disk is full, or has failed
+ *     UNKNOWN_TOPIC_ID                            the log is deleted
+ *     CORRUPT_MESSAGE                             this replica cannot read a data record
+ *     any other                                   a command may have run
+ *
+ * @example
+ * await bucket.write('configure', { kind: 'versioning', value: 'Enabled' })
+ * const { objects } = await bucket.read('listObjects', { prefix: 'logs/', max: 1_000 })
+ */
+export interface BlobLog<Machine extends BlobMachine> {
+  /** The name of its topic, without the prefix of its kind. */
+  readonly name: string
+  readonly topic: string
+  /** The id of its topic. A later log with the same name has another one. */
+  readonly id: string
+  /** Runs a command, and resolves when a majority has its records. */
+  readonly write: Call<Machine['commands']>
+  readonly read: Call<Machine['queries']>
+  /** Opens a view with all writes that have ended before. Close it. */
+  open(): Promise<BlobReader<Machine>>
+  /** Asks the leader how large the log is. */
+  usage(): Promise<BlobUsage>
+  /** Deletes the topic, and with it all records. */
+  delete(): Promise<void>
+}
+
+export interface BlobUsage {
+  /** Size of the log on the leader's disk. */
+  readonly logBytes: number
+  /** Size of the records that are still needed. The rest is garbage. */
+  readonly liveBytes: number
+}
+
+/** All blob logs of one kind. */
+export interface BlobLogs<Machine extends BlobMachine> {
+  /** Returns them in the order of their names, after this broker has caught up with the controller. */
+  list(): Promise<BlobLog<Machine>[]>
+  /** Asks the controller before it returns undefined, or if `isFresh` is set. */
+  find(name: string, isFresh?: boolean): Promise<BlobLog<Machine> | undefined>
+  /** Creates an empty one. Rejects like CreateTopics, for example with TOPIC_ALREADY_EXISTS. */
+  create(name: string): Promise<BlobLog<Machine>>
+  /** Returns the size of each one that has a replica on this broker. */
+  usages(): Iterable<BlobUsage & { readonly name: string }>
+}
+
+/** The time for which this broker leads a blob log. Background work on the log belongs here. */
+export interface Leadership<Machine extends BlobMachine> {
+  readonly log: BlobLog<Machine>
+  readonly logger: Logger
+  /** Aborted when the leadership ends. */
+  readonly signal: AbortSignal
+  /** Calls `notify` with the key of each value that a command puts from now on, when that is committed. */
+  watch(notify: (key: Buffer) => void): void
+}

@@ -1,0 +1,22 @@
+/**
+ * The object store: Amazon's S3 API, with a blob log for each bucket. docs/internals/objects.md follows a PUT
+ * through its parts.
+ */
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { ServiceDefinition } from '../service.ts'
+import { settings } from './settings.ts'
+
+export const objectStore = {
+  name: 'objects',
+  settings,
+  port: {
+    name: 's3',
+    title: 'the object store',
+    setting: 'loggerhead.s3.listeners',
+    localStep: 100,
+    contents: 'S3',
+    clients: 'objects',
+  },
+  blobLog: { prefix: '__bucket.', featureLevel: FeatureLevel.OBJECTS },
+  load: () => import('./objects.ts'),
+} satisfies ServiceDefinition

@@ -1,0 +1,73 @@
+/** Describes an operation of the S3 API, and what its handler gets. `operations` is the table of all. */
+import type { HttpResponse } from '../../../base/http.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { settings } from '../settings.ts'
+import type { Bucket } from '../state/machine.ts'
+import type { Cause, Checksum, ChecksumAlgorithm } from '../state/model.ts'
+import type { BlobWriter } from '../store/blob-writer.ts'
+import type { Buckets } from '../store/buckets.ts'
+
+/** The parts that all requests share. */
+export interface S3Context {
+  readonly host: ServiceHost<typeof settings>
+  readonly buckets: Buckets
+  readonly blobWriter: BlobWriter
+}
+
+/** An operation of Kafka's access rules, on the topic of a bucket. */
+export type Right = 'READ' | 'WRITE' | 'DELETE' | 'DESCRIBE' | 'CREATE' | 'ALTER_CONFIGS' | 'DESCRIBE_CONFIGS'
+
+export interface Operation {
+  /** Amazon's name, such as `PutObject`. */
+  readonly name: string
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE'
+  readonly target: 'service' | 'bucket' | 'object'
+  /** The parameters of the query that select this operation, such as `uploadId`. */
+  readonly subresources?: readonly string[]
+  /** The other parameters that it understands. */
+  readonly parameters?: readonly string[]
+  /** A header that selects this operation: `x-amz-copy-source`. */
+  readonly header?: string
+  /** What the caller needs on the bucket. Without it, the handler checks. */
+  readonly right?: Right
+  /** Throws a `Refusal` of `s3Error` for an error of S3. */
+  handle(call: S3Call): Promise<HttpResponse>
+}
+
+/** A request whose signature is right, and whose caller has the operation's right. */
+export interface S3Call extends S3Context {
+  /** Decoded. Empty if the target has none. */
+  readonly bucketName: string
+  readonly key: string
+  /** Decoded. A parameter without a value has an empty one. */
+  readonly query: ReadonlyMap<string, string>
+  /** By their names in lower case, with the `x-amz-*` headers that a presigned URL has in its query. */
+  readonly headers: ReadonlyMap<string, string>
+  readonly principal: Principal
+  /** False for a request without a signature. */
+  readonly isSigned: boolean
+  readonly cause: Cause
+  readonly signal: AbortSignal
+  /** Returns the bucket of the request, or throws NoSuchBucket. */
+  bucket(): Promise<Bucket>
+  /** Throws AccessDenied unless the caller has a right on a bucket. With `key`, a public prefix counts. */
+  authorize(right: Right, bucketName: string, key?: string): Promise<void>
+  /** Returns the body. It also gets a checksum with `algorithm`, if the client has sent none. Call it once. */
+  payload(algorithm?: ChecksumAlgorithm): Payload
+  /** Returns a whole body, which is checked like a `Payload`. Call this instead of `payload`. */
+  readBody(bytesMax: number): Promise<Buffer>
+}
+
+/**
+ * The decoded bytes of a body. If a signature, a checksum or the length is wrong, the iteration throws
+ * instead of ending. A client with `Expect: 100-continue` sends the body when the iteration begins.
+ */
+export interface Payload extends AsyncIterable<Buffer> {
+  /** The size that the client has announced, if it has. */
+  readonly size: number | undefined
+  /** The algorithm of the checksum that `digests` will have. */
+  readonly algorithm: ChecksumAlgorithm | undefined
+  /** Returns the MD5 in hex, and the checksum. Call it after the iteration has ended. */
+  digests(): { readonly etag: string; readonly checksum: Checksum | undefined }
+}

@@ -1,0 +1,59 @@
+/** The configuration of a bucket, and its life: created, in use, closed. */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { s3Error } from './errors.ts'
+import { getValue, type Letter, nameKey, putValue, rangeOf } from './keys.ts'
+import type { Tags } from './model.ts'
+
+/** Each part is one record, which is missing until a client sets it. */
+export interface Configuration {
+  readonly versioning?: 'Enabled' | 'Suspended'
+  readonly tags?: Tags
+  readonly created?: { readonly atMs: number; readonly owner: string }
+  /** Set when the bucket is deleted. Its topic goes next. */
+  readonly closed?: true
+}
+
+export type Kind = keyof Configuration
+
+export function configurationOf<K extends Kind>(view: View, kind: K): Promise<Configuration[K]> {
+  return getValue(view, nameKey('s', kind))
+}
+
+/** Returns some parts of the configuration. */
+export async function configuration(
+  view: View,
+  { kinds }: { kinds: readonly Kind[] },
+): Promise<Configuration> {
+  const found: Record<string, unknown> = {}
+  for (const kind of kinds) found[kind] = await configurationOf(view, kind)
+  return found
+}
+
+type Change = { [K in Kind]-?: { kind: K; value: Configuration[K] } }[Exclude<Kind, 'created' | 'closed'>]
+
+/** Replaces a part of the configuration. Without a value, deletes it. */
+export async function configure(transaction: Transaction, { kind, value }: Change): Promise<void> {
+  if (value === undefined) transaction.delete(nameKey('s', kind))
+  else putValue(transaction, nameKey('s', kind), value)
+}
+
+/** Notes who has created the bucket, and when. The first call counts. */
+export async function initialize(transaction: Transaction, { owner }: { owner: string }): Promise<void> {
+  if (await configurationOf(transaction, 'created')) return
+  putValue(transaction, nameKey('s', 'created'), { atMs: transaction.nowMs, owner })
+}
+
+/** Closes an empty bucket. Uploads in progress end with it, as at Amazon. */
+export async function close(transaction: Transaction, _: object): Promise<void> {
+  const hasAny = async (letter: Letter) => (await transaction.scan(rangeOf(letter), 1)).length > 0
+  if ((await hasAny('c')) || (await hasAny('v'))) throw s3Error('BucketNotEmpty')
+  if (await hasAny('e'))
+    throw s3Error('OperationAborted', 'The bucket has notifications that are not delivered yet. Try again.')
+  putValue(transaction, nameKey('s', 'closed'), true)
+}
+
+const CLOSED_KEY = nameKey('s', 'closed')
+
+export async function requireOpen(view: View): Promise<void> {
+  if (await view.has(CLOSED_KEY)) throw s3Error('NoSuchBucket')
+}

@@ -1,0 +1,79 @@
+/**
+ * Counts the references to contents, and deletes what has none. Large work is noted under `g`, and the leader
+ * sweeps it in steps. So a deletion is one small batch, and a new leader goes on where the last one stopped.
+ */
+import type { Transaction } from '../../../blob-log/blob-log.ts'
+import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { type BlobGarbage, deleteBlob } from './blobs.ts'
+import { chunkKey, getValue, idKey, idOf, parseValue, partKey, putValue, rangeOf } from './keys.ts'
+import { partNumbersOf } from './manifest.ts'
+import type { Content, Part } from './model.ts'
+
+/** Number of tombstones after which a step of the sweep ends. */
+const STEP_RECORDS = 500
+const PAGE = 100
+
+/** The parts of an upload, from a number on, that no manifest lists. */
+interface UploadGarbage {
+  readonly fromPart: number
+}
+
+export async function retain(transaction: Transaction, { id }: Content): Promise<void> {
+  putValue(transaction, idKey('r', id), ((await getValue<number>(transaction, idKey('r', id))) ?? 1) + 1)
+}
+
+export async function release(transaction: Transaction, content: Content): Promise<void> {
+  const { id, partCount } = content
+  const references = (await getValue<number>(transaction, idKey('r', id))) ?? 1
+  if (references > 2) putValue(transaction, idKey('r', id), references - 1)
+  else if (references === 2) transaction.delete(idKey('r', id))
+  else if (partCount === undefined) deleteBlob(transaction, content)
+  else {
+    transaction.delete(idKey('m', id))
+    transaction.delete(idKey('f', id))
+    deleteUnlistedParts(transaction, id)
+  }
+}
+
+export function deleteUnlistedParts(transaction: Transaction, uploadId: string): void {
+  putValue(transaction, idKey('g', uploadId), { fromPart: 0 } satisfies UploadGarbage)
+}
+
+/** Deletes some garbage. Returns whether there was any. */
+export async function sweep(transaction: Transaction, _: object): Promise<{ hasSwept: boolean }> {
+  const entries = await transaction.scan(rangeOf('g'), PAGE)
+  let budget = STEP_RECORDS
+  for (const { key, value } of entries) {
+    if (budget <= 0) break
+    const garbage = parseValue<BlobGarbage | UploadGarbage>(value)
+    const { cost, rest } =
+      'fromPart' in garbage
+        ? await sweepParts(transaction, idOf(key), garbage, budget)
+        : sweepChunks(transaction, idOf(key), garbage, budget)
+    if (rest) putValue(transaction, key, rest)
+    else transaction.delete(key)
+    budget -= cost + 1
+  }
+  return { hasSwept: entries.length > 0 }
+}
+
+function sweepChunks(transaction: Transaction, id: string, { from, to }: BlobGarbage, budget: number) {
+  const end = Math.min(to, from + budget)
+  for (let chunk = from; chunk < end; chunk++) transaction.delete(chunkKey(id, chunk))
+  return { cost: end - from, rest: end < to && { from: end, to } }
+}
+
+async function sweepParts(transaction: Transaction, id: string, { fromPart }: UploadGarbage, budget: number) {
+  const listed = partNumbersOf(await transaction.get(idKey('m', id)))
+  const range = { from: partKey(id, fromPart), to: prefixRange(idKey('p', id)).to }
+  let cost = 0
+  // One more than the budget can pay for, so that the loop ends by itself only after the last part.
+  for (const { key, value } of await transaction.scan(range, budget + 1)) {
+    const part = parseValue<Part>(value)
+    if (cost++ >= budget) return { cost, rest: { fromPart: part.partNumber } }
+    if (listed.has(part.partNumber)) continue
+    transaction.delete(key)
+    cost += deleteBlob(transaction, part)
+  }
+  return { cost, rest: false }
+}

@@ -1,0 +1,126 @@
+/**
+ * The keys of a bucket's records. The first byte is a letter.
+ *
+ *     s kind                    a part of the bucket's configuration
+ *     c name                    the current version, unless it is a delete marker
+ *     v name 00 00 ~number      older versions and delete markers, newest first
+ *     n name                    the number of the `null` version, while that is under `v`
+ *     u name 00 00 upload       an upload in progress
+ *     p upload part(2)          a part
+ *     m upload                  the manifest of a completed upload: its parts in their order
+ *     f upload                  the answer to its completion, for a client that repeats it
+ *     w blob                    a blob that is being written
+ *     d blob chunk(4)           data
+ *     r id                      the number of references to a blob or an upload, if there are several
+ *     g id                      garbage that still needs tombstones
+ *     e sequence(8)             an event that is not delivered yet
+ *
+ * A name is UTF-8 with FF after each 00. So keys have the order of their names' bytes, whatever follows.
+ * Ids have 16 bytes, and are never used again.
+ */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { readUnsigned, writeUnsigned } from '../../../storage/int64.ts'
+
+export type Letter = 's' | 'c' | 'v' | 'n' | 'u' | 'p' | 'm' | 'f' | 'w' | 'd' | 'r' | 'g' | 'e'
+
+export const ID_BYTES = 16
+const END_OF_NAME = Buffer.of(0, 0)
+const NUMBER_MAX = Number.MAX_SAFE_INTEGER
+
+export function hasLetter(key: Buffer, letter: Letter): boolean {
+  return key[0] === letter.charCodeAt(0)
+}
+
+/** Returns a letter and a name. The keys of all names that begin with this one begin with the result. */
+export function nameKey(letter: Letter, name: string): Buffer {
+  const key = Buffer.from(letter + name)
+  return key.includes(0) ? Buffer.from(key.toString('latin1').replaceAll('\0', '\0\xff'), 'latin1') : key
+}
+
+/** Returns the beginning of all keys of `v` or `u` with exactly this name. */
+export function wholeNameKey(letter: Letter, name: string): Buffer {
+  return Buffer.concat([nameKey(letter, name), END_OF_NAME])
+}
+
+/** Returns the name in a key of `c`, `v` or `u`. */
+export function nameOf(key: Buffer): string {
+  const suffixBytes = hasLetter(key, 'c') ? 0 : END_OF_NAME.length + (hasLetter(key, 'v') ? 8 : ID_BYTES)
+  const name = key.subarray(1, key.length - suffixBytes)
+  if (!name.includes(0)) return name.toString()
+  return Buffer.from(name.toString('latin1').replaceAll('\0\xff', '\0'), 'latin1').toString()
+}
+
+export function versionKey(name: string, number: number): Buffer {
+  return Buffer.concat([wholeNameKey('v', name), uint64(NUMBER_MAX - number)])
+}
+
+export function uploadKey(name: string, uploadId: string): Buffer {
+  return Buffer.concat([wholeNameKey('u', name), Buffer.from(uploadId, 'hex')])
+}
+
+/** Returns a letter and an id, with room for `suffixBytes` more. */
+export function idKey(letter: Letter, id: string, suffixBytes = 0): Buffer {
+  const key = Buffer.allocUnsafe(1 + ID_BYTES + suffixBytes).fill(0)
+  key[0] = letter.charCodeAt(0)
+  key.write(id, 1, ID_BYTES, 'hex')
+  return key
+}
+
+/** Returns the id with which a key ends. */
+export function idOf(key: Buffer): string {
+  return key.toString('hex', key.length - ID_BYTES)
+}
+
+export function isId(text: string): boolean {
+  return /^[0-9a-f]{32}$/.test(text)
+}
+
+export function partKey(uploadId: string, partNumber: number): Buffer {
+  const key = idKey('p', uploadId, 2)
+  key.writeUInt16BE(partNumber, 1 + ID_BYTES)
+  return key
+}
+
+export function chunkKey(blobId: string, chunk: number): Buffer {
+  const key = idKey('d', blobId, 4)
+  key.writeUInt32BE(chunk, 1 + ID_BYTES)
+  return key
+}
+
+export function eventKey(sequence: number): Buffer {
+  return Buffer.concat([Buffer.from('e'), uint64(sequence)])
+}
+
+export function sequenceOf(key: Buffer): number {
+  return readUnsigned(key, 1)
+}
+
+/** Returns the range of all keys with a letter. */
+export function rangeOf(letter: Letter) {
+  return prefixRange(Buffer.from(letter))
+}
+
+/** Returns the smallest key after this one. */
+export function keyAfter(key: Buffer): Buffer {
+  return Buffer.concat([key, Buffer.of(0)])
+}
+
+export function parseValue<Value>(value: Buffer): Value {
+  return JSON.parse(value.toString())
+}
+
+export async function getValue<Value>(view: View, key: Buffer): Promise<Value | undefined> {
+  const value = await view.get(key)
+  return value && parseValue<Value>(value)
+}
+
+export function putValue(transaction: Transaction, key: Buffer, value: unknown): void {
+  transaction.put(key, Buffer.from(JSON.stringify(value)))
+}
+
+function uint64(value: number): Buffer {
+  const bytes = Buffer.allocUnsafe(8)
+  writeUnsigned(bytes, value, 0)
+  return bytes
+}

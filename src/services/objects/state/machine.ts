@@ -1,0 +1,72 @@
+/** The state machine of a bucket: the one list of its commands and queries. All of them are pure. */
+import type { BlobLog, BlobMachine, BlobReader, View } from '../../../blob-log/blob-log.ts'
+import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts'
+import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
+import { sweep } from './garbage.ts'
+import { hasLetter } from './keys.ts'
+import { listObjects, listUploads, listVersions } from './listing.ts'
+import { copyObject, deleteObject, headObject, putObject, tagObject } from './objects.ts'
+import {
+  abortUpload,
+  completeUpload,
+  createUpload,
+  findCompletion,
+  headUpload,
+  listParts,
+  putPart,
+  readManifest,
+} from './uploads.ts'
+
+export const bucketMachine = {
+  isData: key => hasLetter(key, 'd'),
+  commands: whileOpen({
+    initialize,
+    configure,
+    close,
+    writeChunk,
+    discardBlob,
+    discardAbandoned,
+    sweep,
+    putObject,
+    copyObject,
+    deleteObject,
+    tagObject,
+    createUpload,
+    putPart,
+    completeUpload,
+    abortUpload,
+  }),
+  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload']),
+  queries: {
+    ...whileOpen({
+      configuration,
+      headObject,
+      headUpload,
+      findCompletion,
+      listObjects,
+      listVersions,
+      listUploads,
+      listParts,
+    }),
+    readChunk,
+    readManifest,
+    isClosed: async (view: View, _: object) => (await configurationOf(view, 'closed')) === true,
+  },
+} satisfies BlobMachine
+
+export type BucketMachine = typeof bucketMachine
+export type Bucket = BlobLog<BucketMachine>
+export type BucketReader = BlobReader<BucketMachine>
+
+/** Lets operations answer NoSuchBucket from the moment at which the bucket is closed. */
+function whileOpen<Table extends Record<string, (source: never, input: never) => Promise<unknown>>>(
+  table: Table,
+): Table {
+  const guard = (run: Table[string]) => async (source: View, input: never) => {
+    await requireOpen(source)
+    return run(source as never, input)
+  }
+  return Object.fromEntries(
+    Object.entries(table).map(([name, run]) => [name, guard(run as Table[string])]),
+  ) as unknown as Table
+}

@@ -1,0 +1,79 @@
+/**
+ * The values of a bucket's records, which are stored as JSON. docs/formats/bucket.md describes them. A later
+ * version may add properties, and never changes one.
+ */
+
+/** Size of a data record. A read of a range checks and moves whole chunks. */
+export const CHUNK_BYTES = 256 << 10
+
+export type ChecksumAlgorithm = 'CRC32' | 'CRC32C' | 'CRC64NVME' | 'SHA1' | 'SHA256'
+export type ChecksumType = 'FULL_OBJECT' | 'COMPOSITE'
+
+export interface Checksum {
+  readonly algorithm: ChecksumAlgorithm
+  readonly type: ChecksumType
+  /** As in the header: base64, and for a composite one `-` and the number of parts. */
+  readonly value: string
+}
+
+/** Bytes that never change. Copies within a bucket share them. */
+export interface Content {
+  /** The id of a blob, or with `partCount` that of a completed upload: 32 hex digits. */
+  readonly id: string
+  readonly size: number
+  /** Without quotes. */
+  readonly etag: string
+  readonly checksum?: Checksum | undefined
+  readonly partCount?: number | undefined
+}
+
+export type Tags = readonly (readonly [key: string, value: string])[]
+
+/** What a client says about an object. */
+export interface Attributes {
+  /** The headers that GET returns, such as `content-type` and `x-amz-meta-*`, with names in lower case. */
+  readonly headers: Readonly<Record<string, string>>
+  readonly tags?: Tags | undefined
+}
+
+/** A version of an object, or without `content` a delete marker. */
+export interface Version extends Attributes {
+  /** The offset of the batch that has created it. This orders the versions, and no clock does. */
+  readonly number: number
+  /** Set if it was written with versioning enabled. Otherwise its id is `null`. */
+  readonly hasId?: true | undefined
+  readonly modifiedMs: number
+  readonly content?: Content | undefined
+}
+
+export interface ObjectVersion extends Version {
+  readonly content: Content
+}
+
+/** A multipart upload in progress. */
+export interface Upload extends Attributes {
+  readonly initiatedMs: number
+  readonly initiator: string
+  readonly checksum?: Pick<Checksum, 'algorithm' | 'type'> | undefined
+}
+
+export interface Part extends Content {
+  readonly partNumber: number
+  readonly modifiedMs: number
+}
+
+/** Who has caused a change, for its event. A rule of the lifecycle has no `user`. */
+export interface Cause {
+  readonly user?: string
+  readonly host?: string
+  readonly requestId?: string
+}
+
+/** Returns the id of a version, as clients see it. */
+export function versionIdOf({ number, hasId }: Pick<Version, 'number' | 'hasId'>): string {
+  return hasId ? number.toString(16).padStart(16, '0') : 'null'
+}
+
+export function chunkCountOf(size: number): number {
+  return Math.ceil(size / CHUNK_BYTES)
+}

@@ -1,0 +1,114 @@
+/** The commands and queries for single objects. Each command checks its condition in its own batch. */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { finishBlob, type NewBlob } from './blobs.ts'
+import {
+  failed,
+  isModified,
+  type ReadConditions,
+  requireWritable,
+  type WriteConditions,
+} from './conditions.ts'
+import { configurationOf } from './configuration.ts'
+import { recordEvent } from './events.ts'
+import { retain } from './garbage.ts'
+import { putValue } from './keys.ts'
+import { type Attributes, type Cause, type ObjectVersion, type Tags, versionIdOf } from './model.ts'
+import { type Address, addVersion, currentOf, findVersion, removeVersion, requireObject } from './versions.ts'
+
+export interface Write {
+  readonly key: string
+  readonly conditions?: WriteConditions | undefined
+  readonly cause: Cause
+}
+
+/** `versionId` is the value of `x-amz-version-id`. A bucket that never had versioning shows none. */
+export interface Found {
+  readonly version: ObjectVersion
+  readonly versionId?: string | undefined
+}
+
+export async function headObject(view: View, address: Address): Promise<Found> {
+  const { version } = await requireObject(view, address)
+  const showsId = version.hasId || (await configurationOf(view, 'versioning'))
+  return { version, versionId: showsId ? versionIdOf(version) : undefined }
+}
+
+/** Gives a blob a name. `via` is the last word of the event's name. */
+export async function putObject(
+  transaction: Transaction,
+  input: Write & NewBlob & Attributes & { via: 'Put' | 'Post' | 'Copy' },
+): Promise<Found> {
+  const { content, headers, tags } = input
+  await finishBlob(transaction, input)
+  return createObject(transaction, input, input.via, { content, headers, tags })
+}
+
+/** Copies an object within its bucket, and moves no bytes. Attributes that are not given are copied. */
+export async function copyObject(
+  transaction: Transaction,
+  input: Write & Partial<Attributes> & { source: Address & { conditions: ReadConditions } },
+): Promise<Found & { sourceVersionId?: string | undefined }> {
+  transaction.requireRoom()
+  const { version: source, versionId: sourceVersionId } = await headObject(transaction, input.source)
+  if (!isModified(source, input.source.conditions)) throw failed('x-amz-copy-source-If-None-Match')
+  const { headers = source.headers, tags = source.tags } = input
+  await retain(transaction, source.content)
+  const copy = await createObject(transaction, input, 'Copy', { content: source.content, headers, tags })
+  return { ...copy, sourceVersionId }
+}
+
+/** Adds a version with content, if the conditions hold. */
+export async function createObject(
+  transaction: Transaction,
+  { key, conditions, cause }: Write,
+  via: string,
+  fields: Pick<ObjectVersion, 'content' | 'headers' | 'tags'>,
+): Promise<Found> {
+  if (conditions) requireWritable(key, await currentOf(transaction, key), conditions)
+  const version = await addVersion(transaction, key, fields)
+  await recordEvent(transaction, { name: `ObjectCreated:${via}`, key, version, cause })
+  return { version, versionId: version.hasId && versionIdOf(version) }
+}
+
+export interface Deletion extends Address {
+  readonly ifMatch?: string | undefined
+  readonly cause: Cause
+}
+
+/** `isMarker` says that the version with `versionId` is, or was, a delete marker. */
+export interface Deleted {
+  readonly versionId?: string | undefined
+  readonly isMarker: boolean
+}
+
+/** Deletes an object or a version. It is no error if there is none. */
+export async function deleteObject(transaction: Transaction, input: Deletion): Promise<Deleted> {
+  const { key, versionId, ifMatch, cause } = input
+  const family = cause.user === undefined ? 'LifecycleExpiration' : 'ObjectRemoved'
+  if (versionId === undefined && (await configurationOf(transaction, 'versioning'))) {
+    const current = await currentOf(transaction, key)
+    if (current) requireWritable(key, current, { ifMatch })
+    const version = await addVersion(transaction, key, { headers: {} })
+    await recordEvent(transaction, { name: `${family}:DeleteMarkerCreated`, key, version, cause })
+    return { versionId: versionIdOf(version), isMarker: true }
+  }
+  const stored = await findVersion(transaction, key, versionId ?? 'null')
+  if (!stored) return { versionId, isMarker: false }
+  const { version } = stored
+  if (version.content) requireWritable(key, version as ObjectVersion, { ifMatch })
+  await removeVersion(transaction, key, stored)
+  await recordEvent(transaction, { name: `${family}:Delete`, key, version, cause })
+  return { versionId, isMarker: !version.content }
+}
+
+/** Replaces the tags of a version. Without `tags`, deletes them. */
+export async function tagObject(
+  transaction: Transaction,
+  input: Address & { tags?: Tags | undefined; cause: Cause },
+): Promise<Found> {
+  const { key, tags, cause } = input
+  const { version, place } = await requireObject(transaction, input)
+  putValue(transaction, place, { ...version, tags })
+  await recordEvent(transaction, { name: `ObjectTagging:${tags ? 'Put' : 'Delete'}`, key, version, cause })
+  return headObject(transaction, input)
+}

@@ -1,0 +1,123 @@
+/**
+ * Multipart uploads. A completion is one batch: it writes the manifest and the version, and ends the upload.
+ * No bytes move.
+ *
+ * Invariant: the parts belong either to the upload or to the object, never to both. So an abort after a
+ * completion finds no upload, and a repeated completion adds no second version.
+ */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { deleteBlob, finishBlob, type NewBlob } from './blobs.ts'
+import { s3Error } from './errors.ts'
+import { deleteUnlistedParts } from './garbage.ts'
+import { getValue, idKey, isId, parseValue, partKey, putValue, uploadKey } from './keys.ts'
+import { formatManifest } from './manifest.ts'
+import type { Content, Part, Upload } from './model.ts'
+import { createObject, type Found, type Write } from './objects.ts'
+
+export const PARTS_MAX = 10_000
+const PAGE = 1_000
+
+export interface UploadAddress {
+  readonly key: string
+  readonly uploadId: string
+}
+
+export async function createUpload(
+  transaction: Transaction,
+  { key, uploadId, ...upload }: UploadAddress & Omit<Upload, 'initiatedMs'>,
+): Promise<void> {
+  transaction.requireRoom()
+  putValue(transaction, uploadKey(key, uploadId), { ...upload, initiatedMs: transaction.nowMs })
+}
+
+/** Returns an upload in progress, or throws NoSuchUpload. */
+export async function headUpload(view: View, { key, uploadId }: UploadAddress): Promise<Upload> {
+  const upload = isId(uploadId) && (await getValue<Upload>(view, uploadKey(key, uploadId)))
+  if (!upload) throw s3Error('NoSuchUpload', undefined, { UploadId: uploadId })
+  return upload
+}
+
+/** Returns what the completion of an upload has answered, as long as its object exists. */
+export async function findCompletion(
+  view: View,
+  { key, uploadId }: UploadAddress,
+): Promise<Found | undefined> {
+  const found = isId(uploadId) && (await getValue<Found & { key: string }>(view, idKey('f', uploadId)))
+  return found && found.key === key ? found : undefined
+}
+
+/** Adds a part to an upload, or replaces one. */
+export async function putPart(
+  transaction: Transaction,
+  input: UploadAddress & NewBlob & { partNumber: number },
+): Promise<Part> {
+  const { uploadId, partNumber, content } = input
+  await headUpload(transaction, input)
+  await finishBlob(transaction, input)
+  const key = partKey(uploadId, partNumber)
+  const old = await getValue<Part>(transaction, key)
+  if (old) deleteBlob(transaction, old)
+  const part = { ...content, partNumber, modifiedMs: transaction.nowMs }
+  putValue(transaction, key, part)
+  return part
+}
+
+/** Returns parts after a number. Those of a completed upload may include some that its manifest leaves out. */
+export async function listParts(
+  view: View,
+  { uploadId, after, max }: { uploadId: string; after: number; max: number },
+): Promise<{ parts: Part[]; isTruncated: boolean }> {
+  const range = {
+    ...prefixRange(idKey('p', uploadId)),
+    from: partKey(uploadId, Math.min(after, PARTS_MAX) + 1),
+  }
+  const entries = await view.scan(range, max + 1)
+  return { parts: entries.slice(0, max).map(({ value }) => parseValue(value)), isTruncated: max in entries }
+}
+
+/**
+ * The caller has read the parts, checked them, and computed the ETag and the checksum. So the leader only
+ * makes sure that none of them was replaced since.
+ */
+export interface Completion extends Write, UploadAddress, Pick<Content, 'etag' | 'checksum'> {
+  /** The blobs of the chosen parts, in the order of their numbers. */
+  readonly blobIds: readonly string[]
+}
+
+export async function completeUpload(transaction: Transaction, input: Completion): Promise<Found> {
+  const { key, uploadId: id, etag, checksum } = input
+  const earlier = await findCompletion(transaction, input)
+  if (earlier) return earlier
+  const { headers, tags } = await headUpload(transaction, input)
+  const chosen = new Set(input.blobIds)
+  const parts: Part[] = []
+  for (let after = 0, hasMore = true; hasMore; ) {
+    const page = await listParts(transaction, { uploadId: id, after, max: PAGE })
+    parts.push(...page.parts.filter(part => chosen.has(part.id)))
+    if (page.parts.some(part => !chosen.has(part.id))) deleteUnlistedParts(transaction, id)
+    after = page.parts.at(-1)?.partNumber ?? after
+    hasMore = page.isTruncated
+  }
+  if (parts.length !== chosen.size) throw s3Error('InvalidPart', undefined, { UploadId: id })
+  const size = parts.reduce((sum, part) => sum + part.size, 0)
+  const content = { id, size, etag, checksum, partCount: parts.length }
+  const found = await createObject(transaction, input, 'CompleteMultipartUpload', { content, headers, tags })
+  transaction.delete(uploadKey(key, id))
+  transaction.put(idKey('m', id), formatManifest(parts))
+  putValue(transaction, idKey('f', id), { ...found, key })
+  return found
+}
+
+export async function abortUpload(transaction: Transaction, address: UploadAddress): Promise<void> {
+  await headUpload(transaction, address)
+  transaction.delete(uploadKey(address.key, address.uploadId))
+  deleteUnlistedParts(transaction, address.uploadId)
+}
+
+/** Returns the manifest of a content with `partCount`. */
+export async function readManifest(view: View, { id }: { id: string }): Promise<{ data: Buffer }> {
+  const data = await view.get(idKey('m', id))
+  if (!data) throw s3Error('InternalError', 'The list of parts is lost. `loggerhead check` names all such.')
+  return { data }
+}

@@ -1,0 +1,132 @@
+/**
+ * The versions of one name. A bucket without versioning is the simplest case: each name has only the `null`
+ * version.
+ *
+ * Invariants:
+ * - The newest version is under `c` if it has content. All others, and all delete markers, are under `v`.
+ * - A name has at most one `null` version, which has its place in the order like any other.
+ */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { configurationOf } from './configuration.ts'
+import { s3Error } from './errors.ts'
+import { release } from './garbage.ts'
+import { getValue, nameKey, parseValue, putValue, versionKey, wholeNameKey } from './keys.ts'
+import { type ObjectVersion, type Version, versionIdOf } from './model.ts'
+
+/** Names an object, or one of its versions. */
+export interface Address {
+  readonly key: string
+  readonly versionId?: string | undefined
+}
+
+/** A version, and the key of its record. */
+export interface Stored<Value = Version> {
+  readonly version: Value
+  readonly place: Buffer
+}
+
+export function currentOf(view: View, key: string): Promise<ObjectVersion | undefined> {
+  return getValue(view, nameKey('c', key))
+}
+
+/** Returns the newest versions under `v`. */
+export async function olderOf(view: View, key: string, limit: number): Promise<Stored[]> {
+  const entries = await view.scan(prefixRange(wholeNameKey('v', key)), limit)
+  return entries.map(({ key, value }) => ({ version: parseValue(value), place: key }))
+}
+
+/** Returns the number in an id other than `null`. */
+export function numberOf(versionId: string): number {
+  const number = /^[0-9a-f]{16}$/.test(versionId) ? Number.parseInt(versionId, 16) : Number.NaN
+  if (Number.isSafeInteger(number)) return number
+  throw s3Error('InvalidArgument', 'Invalid version id specified', { ArgumentName: 'versionId' })
+}
+
+export async function findVersion(view: View, key: string, versionId: string): Promise<Stored | undefined> {
+  const current = await currentOf(view, key)
+  if (current && versionIdOf(current) === versionId) return { version: current, place: nameKey('c', key) }
+  const number = versionId === 'null' ? await getValue<number>(view, nameKey('n', key)) : numberOf(versionId)
+  if (number === undefined) return undefined
+  const place = versionKey(key, number)
+  const version = await getValue<Version>(view, place)
+  return version && versionIdOf(version) === versionId ? { version, place } : undefined
+}
+
+/** Returns a version with content, or throws the error that S3 has for its absence. */
+export async function requireObject(view: View, { key, versionId }: Address): Promise<Stored<ObjectVersion>> {
+  if (versionId === undefined) {
+    const version = await currentOf(view, key)
+    if (version) return { version, place: nameKey('c', key) }
+    const [marker] = (await configurationOf(view, 'versioning')) ? await olderOf(view, key, 1) : []
+    throw s3Error('NoSuchKey', undefined, { Key: key, ...(marker && markerHeaders(marker.version)) })
+  }
+  const found = await findVersion(view, key, versionId)
+  if (!found) throw s3Error('NoSuchVersion', undefined, { Key: key, VersionId: versionId })
+  if (found.version.content) return found as Stored<ObjectVersion>
+  throw s3Error('MethodNotAllowed', 'This version is a delete marker.', {
+    ...markerHeaders(found.version),
+    'last-modified': new Date(found.version.modifiedMs).toUTCString(),
+  })
+}
+
+/** Makes a new version the newest one. It takes over the caller's reference to its content. */
+export async function addVersion<Fields extends Pick<Version, 'content' | 'headers' | 'tags'>>(
+  transaction: Transaction,
+  key: string,
+  fields: Fields,
+): Promise<Version & Fields> {
+  const versioning = await configurationOf(transaction, 'versioning')
+  const hasId = versioning === 'Enabled' || undefined
+  const version = { ...fields, number: transaction.offset, hasId, modifiedMs: transaction.nowMs }
+  const current = await currentOf(transaction, key)
+  if (current && (hasId || current.hasId)) putOlder(transaction, key, current)
+  else if (current) await release(transaction, current.content)
+  const oldNull =
+    versioning === 'Suspended' && (!current || current.hasId) && (await olderNull(transaction, key))
+  if (oldNull) await dropOlder(transaction, key, oldNull)
+  if (version.content) putValue(transaction, nameKey('c', key), version)
+  else {
+    if (current) transaction.delete(nameKey('c', key))
+    putOlder(transaction, key, version)
+  }
+  return version
+}
+
+/** Removes a version for good. If it was the newest, the next one takes its place. */
+export async function removeVersion(transaction: Transaction, key: string, stored: Stored): Promise<void> {
+  const currentKey = nameKey('c', key)
+  if (stored.place.equals(currentKey)) {
+    transaction.delete(currentKey)
+    await release(transaction, stored.version.content!)
+  } else await dropOlder(transaction, key, stored.version)
+  if ((await transaction.has(currentKey)) || !(await configurationOf(transaction, 'versioning'))) return
+  const next = (await olderOf(transaction, key, 2)).find(({ place }) => !place.equals(stored.place))
+  if (!next?.version.content) return
+  deleteOlder(transaction, key, next.version)
+  putValue(transaction, currentKey, next.version)
+}
+
+async function olderNull(view: View, key: string): Promise<Version | undefined> {
+  const number = await getValue<number>(view, nameKey('n', key))
+  return number === undefined ? undefined : getValue(view, versionKey(key, number))
+}
+
+function putOlder(transaction: Transaction, key: string, version: Version): void {
+  putValue(transaction, versionKey(key, version.number), version)
+  if (!version.hasId) putValue(transaction, nameKey('n', key), version.number)
+}
+
+function deleteOlder(transaction: Transaction, key: string, version: Version): void {
+  transaction.delete(versionKey(key, version.number))
+  if (!version.hasId) transaction.delete(nameKey('n', key))
+}
+
+async function dropOlder(transaction: Transaction, key: string, version: Version): Promise<void> {
+  deleteOlder(transaction, key, version)
+  if (version.content) await release(transaction, version.content)
+}
+
+function markerHeaders(marker: Version): Record<string, string> {
+  return { 'x-amz-delete-marker': 'true', 'x-amz-version-id': versionIdOf(marker) }
+}

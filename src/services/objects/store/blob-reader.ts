@@ -1,0 +1,52 @@
+/** Reads the bytes of an object from an open view of its bucket. It yields the right bytes, or it throws. */
+import { s3Error } from '../state/errors.ts'
+import type { BucketReader } from '../state/machine.ts'
+import { type Extent, extentsOf } from '../state/manifest.ts'
+import { CHUNK_BYTES, type Content } from '../state/model.ts'
+
+/** Number of chunks that are read before the client wants them. */
+const READ_AHEAD = 2
+
+/** Returns the parts of a content from a position on. One that was put as a whole is a single part. */
+export async function readExtents(
+  reader: BucketReader,
+  content: Content,
+  from = 0,
+): Promise<Iterable<Extent>> {
+  const { id, size, partCount } = content
+  if (partCount === undefined) return [{ id, size, partNumber: 1, start: 0 }]
+  return extentsOf((await reader.read('readManifest', { id })).data, from)
+}
+
+/** Yields the bytes from `start` up to, but without, `end`. */
+export async function* readContent(
+  reader: BucketReader,
+  content: Content,
+  start = 0,
+  end = content.size,
+): AsyncGenerator<Buffer> {
+  const ahead: Promise<Buffer>[] = []
+  for (const extent of await readExtents(reader, content, start)) {
+    if (extent.start >= end) break
+    const to = Math.min(extent.size, end - extent.start)
+    for (
+      let from = Math.max(0, start - extent.start);
+      from < to;
+      from += CHUNK_BYTES - (from % CHUNK_BYTES)
+    ) {
+      const reading = readWithinChunk(reader, extent.id, from, to)
+      reading.catch(() => {}) // the client may go before its turn
+      ahead.push(reading)
+      if (ahead.length > READ_AHEAD) yield await ahead.shift()!
+    }
+  }
+  for (const reading of ahead) yield await reading
+}
+
+async function readWithinChunk(reader: BucketReader, id: string, from: number, to: number): Promise<Buffer> {
+  const chunk = Math.floor(from / CHUNK_BYTES)
+  const { data } = await reader.read('readChunk', { id, chunk })
+  const end = Math.min(CHUNK_BYTES, to - chunk * CHUNK_BYTES)
+  if (data.length < end) throw s3Error('InternalError', 'A chunk of the object is too short.')
+  return data.subarray(from % CHUNK_BYTES, end)
+}

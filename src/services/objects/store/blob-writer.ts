@@ -1,0 +1,81 @@
+/**
+ * Writes a stream into a bucket, chunk by chunk. The memory of an upload does not depend on its size.
+ *
+ * Invariants:
+ * - The last chunk travels with the command that names the blob. So a small object needs only that command.
+ * - That command runs only if the stream has ended without an error, and all other chunks are committed.
+ */
+import type { Random } from '../../../base/random.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
+import { ID_BYTES } from '../state/keys.ts'
+import type { Bucket } from '../state/machine.ts'
+import { CHUNK_BYTES } from '../state/model.ts'
+
+/** Number of chunks that one upload, and all together, may have sent without an answer. */
+const UPLOAD_CHUNKS = 4
+const BROKER_CHUNKS = 32
+
+/** A blob whose stream has ended. `data` is its last chunk. */
+export interface WrittenBlob {
+  readonly id: string
+  readonly size: number
+  readonly data: Buffer | undefined
+}
+
+export class BlobWriter {
+  readonly #random: Random
+  readonly #inFlight = new Semaphore(BROKER_CHUNKS)
+
+  constructor(random: Random) {
+    this.#random = random
+  }
+
+  /**
+   * Stores a stream, and then calls `finish`, which must write the command that takes the blob into use. If
+   * anything throws, the blob becomes garbage. A stream that has a wrong checksum throws instead of ending.
+   *
+   * @example
+   * await writer.write(bucket, body, ({ id, size, data }) =>
+   *   bucket.write('putPart', { key, uploadId, partNumber, data, content: { id, size, etag: body.etag } }))
+   */
+  async write<Result>(
+    bucket: Bucket,
+    body: AsyncIterable<Buffer> | Iterable<Buffer>,
+    finish: (blob: WrittenBlob) => Promise<Result>,
+  ): Promise<Result> {
+    const id = this.#random.bytes(ID_BYTES).toString('hex')
+    const sent: Promise<void>[] = []
+    let chunk = 0
+    let parts: Buffer[] = []
+    let bytes = 0
+    try {
+      for await (let part of body) {
+        while (bytes + part.length > CHUNK_BYTES) {
+          const data = Buffer.concat([...parts, part], CHUNK_BYTES)
+          part = part.subarray(CHUNK_BYTES - bytes)
+          parts = []
+          bytes = 0
+          if (sent.length === UPLOAD_CHUNKS) await sent.shift()
+          await this.#inFlight.acquire()
+          const sending = bucket.write('writeChunk', { id, chunk: chunk++, data })
+          sending.catch(() => {}).then(() => this.#inFlight.release())
+          sent.push(sending)
+        }
+        // A client that sends byte by byte must not cost an object for each.
+        parts = parts.length < 256 ? parts : [Buffer.concat(parts)]
+        parts.push(part)
+        bytes += part.length
+      }
+      if (sent.length > 0) await Promise.all(sent)
+      const data = bytes === 0 ? undefined : parts.length === 1 ? parts[0] : Buffer.concat(parts)
+      return await finish({ id, size: chunk * CHUNK_BYTES + bytes, data })
+    } catch (error) {
+      // If this fails too, the leader finds the blob after some minutes.
+      if (chunk > 0)
+        Promise.allSettled(sent)
+          .then(() => bucket.write('discardBlob', { id }))
+          .catch(() => {})
+      throw error
+    }
+  }
+}

@@ -1,0 +1,30 @@
+/** Creates, finds and deletes buckets. It checks no rights. */
+import type { BlobLogs } from '../../../blob-log/blob-log.ts'
+import { s3Error } from '../state/errors.ts'
+import type { Bucket, BucketMachine } from '../state/machine.ts'
+
+export type Buckets = BlobLogs<BucketMachine>
+
+export async function requireBucket(buckets: Buckets, name: string): Promise<Bucket> {
+  const bucket = await buckets.find(name)
+  if (!bucket) throw s3Error('NoSuchBucket', undefined, { BucketName: name })
+  return bucket
+}
+
+/** Returns false if the bucket exists already. The caller has checked the name. */
+export async function createBucket(buckets: Buckets, name: string, owner: string): Promise<boolean> {
+  const present = await buckets.find(name, true)
+  if (present && !(await present.read('isClosed', {}))) return false
+  await present?.delete()
+  const bucket = await buckets.create(name).catch(async error => {
+    if (!(await buckets.find(name, true))) throw error
+  })
+  await bucket?.write('initialize', { owner })
+  return bucket !== undefined
+}
+
+/** Deletes an empty bucket. It is gone once it is closed, and its leader sees to the topic if this fails. */
+export async function deleteBucket(bucket: Bucket): Promise<void> {
+  await bucket.write('close', {})
+  await bucket.delete().catch(() => {})
+}
