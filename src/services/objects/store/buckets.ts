@@ -11,6 +11,12 @@ export async function requireBucket(buckets: Buckets, name: string): Promise<Buc
   return bucket
 }
 
+/** Throws unless a name follows Amazon's rules, which let it be part of a host name. */
+export function requireBucketName(name: string): void {
+  if (!/^[a-z\d][a-z\d.-]{1,61}[a-z\d]$/.test(name) || /\.[.-]|-\.|^(?:\d+\.){3}\d+$/.test(name))
+    throw s3Error('InvalidBucketName', undefined, { BucketName: name })
+}
+
 /** Returns false if the bucket exists already. The caller has checked the name. */
 export async function createBucket(buckets: Buckets, name: string, owner: string): Promise<boolean> {
   const present = await buckets.find(name, true)

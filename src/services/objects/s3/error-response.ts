@@ -1,0 +1,50 @@
+/**
+ * Turns what a handler has thrown into an error of S3. A client repeats a request after status 500 or 503.
+ * The text of an unexpected error goes only to the log, because it may have secrets.
+ */
+import { isError } from '../../../base/built-ins.ts'
+import { HttpError, type HttpResponse } from '../../../base/http.ts'
+import type { Logger } from '../../../base/logger.ts'
+import { Refusal } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { ERRORS, type ErrorCode, s3Error } from '../state/errors.ts'
+import { xmlResponse } from './xml.ts'
+
+/** By the name of a `KafkaError`, or by the status of an `HttpError`. All others are ServiceUnavailable. */
+const CODES: Readonly<Record<string, ErrorCode>> = {
+  CORRUPT_MESSAGE: 'InternalError',
+  KAFKA_STORAGE_ERROR: 'InsufficientStorage',
+  POLICY_VIOLATION: 'InvalidRequest',
+  THROTTLING_QUOTA_EXCEEDED: 'SlowDown',
+  TOPIC_AUTHORIZATION_FAILED: 'AccessDenied',
+  UNKNOWN_SERVER_ERROR: 'InternalError',
+  UNKNOWN_TOPIC_ID: 'NoSuchBucket',
+  UNSUPPORTED_VERSION: 'NotImplemented',
+  400: 'IncompleteBody',
+  401: 'AccessDenied',
+  403: 'AccessDenied',
+  408: 'RequestTimeout',
+  413: 'MaxMessageLengthExceeded',
+}
+
+export function refusalFor(error: unknown, logger: Logger): Refusal {
+  if (error instanceof Refusal) return error
+  if (error instanceof HttpError) return s3Error(CODES[error.response.status] ?? 'ServiceUnavailable')
+  if (error instanceof KafkaError) {
+    const code = CODES[error.error] ?? 'ServiceUnavailable'
+    return s3Error(code, code === 'NoSuchBucket' ? undefined : error.message)
+  }
+  if (isError(error) && ['AbortError', 'ConnectionError'].includes(error.name))
+    return s3Error('ServiceUnavailable')
+  const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
+  logger.limited('service objects', fields, `the service objects has a bug: ${String(error)}`, 'error')
+  return s3Error('InternalError')
+}
+
+export function errorResponse({ code, message, details }: Refusal, requestId: string): HttpResponse {
+  const [status] = ERRORS[code as ErrorCode] ?? ERRORS.InternalError
+  const headers: Record<string, string> = status === 503 ? { 'retry-after': '1' } : {}
+  const fields: Record<string, string> = { Code: code, Message: message }
+  for (const [name, value] of Object.entries(details)) (/^[a-z]/.test(name) ? headers : fields)[name] = value
+  return { ...xmlResponse('Error', { ...fields, RequestId: requestId }, headers), status }
+}

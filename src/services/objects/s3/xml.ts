@@ -1,0 +1,156 @@
+/**
+ * Writes and reads the XML of S3. Text is never trimmed or converted, because it may be a key.
+ *
+ * Invariant: the parser, which recurses and does not pause, gets only small and shallow pieces of a document.
+ */
+import { isUtf8 } from 'node:buffer'
+import { parseXml, XmlElement } from '@rgrove/parse-xml'
+import type { TurnBudget } from '../../../base/clock.ts'
+import type { HttpResponse } from '../../../base/http.ts'
+import { s3Error } from '../state/errors.ts'
+import type { S3Call } from './operation.ts'
+
+/**
+ * Elements by name. An array repeats its element, and undefined leaves it out. Attributes may follow a name.
+ * The content of the name `''` has no element around it, so it can mix several names.
+ */
+export interface XmlFields {
+  readonly [name: string]: XmlValue | readonly XmlValue[]
+}
+
+type XmlValue = string | number | boolean | Date | XmlFields | undefined
+
+const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/'
+const ENTITIES: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }
+const ESCAPED = /[&<>"]|[^ -\ufffd]/g
+
+/**
+ * @example
+ * xmlResponse('Tagging', { TagSet: { Tag: tags.map(([Key, Value]) => ({ Key, Value })) } })
+ */
+export function xmlResponse(
+  root: string,
+  content: XmlValue,
+  headers?: HttpResponse['headers'],
+): HttpResponse {
+  // Some clients do not recognize an error that has a namespace.
+  const element = elementOf(root === 'Error' ? root : `${root} xmlns="${NAMESPACE}"`, content)
+  const body = `<?xml version="1.0" encoding="UTF-8"?>\n${element}`
+  return { status: 200, headers: { 'content-type': 'application/xml', ...headers }, body }
+}
+
+function elementOf(name: string, value: XmlValue | readonly XmlValue[]): string {
+  if (value === undefined) return ''
+  if (Array.isArray(value)) return value.map(one => elementOf(name, one)).join('')
+  let content = ''
+  if (value instanceof Date) content = value.toISOString()
+  else if (typeof value !== 'object') content = String(value).replace(ESCAPED, referenceTo)
+  else for (const child in value) content += elementOf(child, (value as XmlFields)[child])
+  const space = name.indexOf(' ')
+  return name === '' ? content : `<${name}>${content}</${space < 0 ? name : name.slice(0, space)}>`
+}
+
+/** XML 1.0 forbids most control characters even so. Amazon sends them too, and has `encoding-type` for them. */
+function referenceTo(character: string): string {
+  return ENTITIES[character] ?? `&#x${character.charCodeAt(0).toString(16)};`
+}
+
+/** An element that a client has sent. Its methods throw MalformedXML. */
+export class XmlNode {
+  /** Without the prefix of a namespace. */
+  readonly name: string
+  readonly children: readonly XmlNode[]
+  /** Empty if the element has children. */
+  readonly text: string
+
+  constructor(element: XmlElement, earlier: readonly XmlNode[] = []) {
+    const elements = element.children.filter(child => child instanceof XmlElement)
+    this.name = element.name.slice(element.name.indexOf(':') + 1)
+    this.children = earlier.concat(elements.map(child => new XmlNode(child)))
+    this.text = this.children.length > 0 ? '' : element.text
+  }
+
+  all(name: string): XmlNode[] {
+    return this.children.filter(child => child.name === name)
+  }
+
+  /** Returns a child that may occur once. */
+  find(name: string): XmlNode | undefined {
+    const [first, second] = this.all(name)
+    if (second) throw malformed(`${this.name} has more than one ${name}.`)
+    return first
+  }
+
+  /** Returns a child that must occur once. */
+  require(name: string): XmlNode {
+    const child = this.find(name)
+    if (!child) throw malformed(`${this.name} needs ${name}.`)
+    return child
+  }
+
+  /** Throws NotImplemented for a child with another name, so that nothing is ignored. */
+  only(...names: string[]): this {
+    const other = this.children.find(({ name }) => !names.includes(name))
+    if (other) throw s3Error('NotImplemented', `Loggerhead does not implement ${other.name} in ${this.name}.`)
+    return this
+  }
+}
+
+export function malformed(message?: string) {
+  return s3Error('MalformedXML', message)
+}
+
+/**
+ * Reads the body of a request, whose root must have a name.
+ *
+ * @example
+ * const keys = (await readXml(call, 'Delete', 2 << 20)).all('Object').map(one => one.require('Key').text)
+ */
+export async function readXml(call: S3Call, root: string, bytesMax = 64 << 10): Promise<XmlNode> {
+  return parseDocument(await call.readBody(bytesMax), root, call.host.turnBudget)
+}
+
+const DEPTH_MAX = 16
+const MARKUPS_MAX = 200_000
+const PIECE_LENGTH = 8 << 10
+/** Maximum length of one child of the root. */
+const CHILD_LENGTH_MAX = 64 << 10
+/** A comment, a CDATA section, an instruction, a tag, or a stray `<`. No alternative reads a text twice. */
+const MARKUP =
+  /<!--.*?(?:-->|$)|<!\[CDATA\[.*?(?:\]\]>|$)|<\?.*?(?:\?>|$)|(<(?!!)(?:[^<>"']|"[^<"]*"|'[^<']*'){1,1000}>)|</gs
+
+export async function parseDocument(body: Buffer, root: string, budget: TurnBudget): Promise<XmlNode> {
+  if (!isUtf8(body)) throw malformed('The XML is not UTF-8.')
+  const text = body.toString()
+  const earlier: XmlNode[] = []
+  /** The text up to the end of the root's first tag, and the start of what is not parsed yet. */
+  let head = ''
+  let from = 0
+  let depth = 0
+  let count = 0
+  for (const { 0: markup, 1: tag, index } of text.matchAll(MARKUP)) {
+    const end = index + markup.length
+    if (markup === '<') throw malformed() // such as a DOCTYPE
+    if (tag && !tag.endsWith('/>')) depth += tag[1] === '/' ? -1 : 1
+    if (depth > DEPTH_MAX || ++count > MARKUPS_MAX || end - from > PIECE_LENGTH + CHILD_LENGTH_MAX)
+      throw malformed('The XML is too deep or too large.')
+    if (depth === 0 && head) break
+    if (depth !== 1 || (head && end - from < PIECE_LENGTH)) continue
+    if (head) earlier.push(...parse(`<_>${text.slice(from, end)}</_>`).children)
+    else head = text.slice(0, end)
+    from = end
+    await budget.pause()
+  }
+  if (text.length - from > PIECE_LENGTH + CHILD_LENGTH_MAX) throw malformed('The XML is too large.')
+  const node = parse(head + text.slice(from), earlier)
+  if (node.name !== root) throw malformed(`The root of the XML must be ${root}.`)
+  return node
+}
+
+function parse(text: string, earlier?: readonly XmlNode[]): XmlNode {
+  try {
+    return new XmlNode(parseXml(text).root!, earlier)
+  } catch {
+    throw malformed()
+  }
+}
