@@ -44,6 +44,7 @@ const verbs: Record<string, Verb> = {
   subscription: { group: 'records', load: () => import('./commands/subscription.ts') },
   schema: { group: 'records', load: () => import('./commands/schema.ts') },
   kv: { group: 'records', load: () => import('./commands/kv.ts') },
+  s3: { group: 'records', load: () => import('./commands/s3.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
   remote: { group: 'cluster', load: () => import('./commands/remote.ts') },
   transaction: { group: 'cluster', load: () => import('./commands/transaction.ts') },

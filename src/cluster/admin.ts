@@ -14,7 +14,7 @@ import {
 import type { Charge, Controller, NewTopic, Placement, ReplicaPlace } from './controller/controller.ts'
 import { raiseLevel } from './controller/level-change.ts'
 import type { ChangeMetadata } from './leadership/assignments.ts'
-import type { AccessChange } from './metadata/access-records.ts'
+import { type AccessChange, withKeysOfDeleted } from './metadata/access-records.ts'
 import { FeatureLevel } from './metadata/feature-level.ts'
 import type { Metadata, TopicImage } from './metadata/metadata.ts'
 import type { MetadataChange } from './metadata/metadata-records.ts'
@@ -125,7 +125,8 @@ export class ClusterAdmin {
   changeAccess<T>(decide: () => { changes: readonly AccessChange[]; result: T }): Promise<T> {
     return this.#change(() => {
       this.#metadata.requireLevel(FeatureLevel.ACCESS_RULES)
-      return decide()
+      const { changes, result } = decide()
+      return { changes: withKeysOfDeleted(changes, this.#metadata.accessKeys), result }
     })
   }
 

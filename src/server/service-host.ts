@@ -4,7 +4,8 @@ import type { Address } from '../base/network.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { leaderLogOf } from '../broker/leader-log.ts'
-import { askingOf, isAllowed, isGranted } from '../broker/requests/access.ts'
+import { findAccessKey, isProtected } from '../broker/logins/access-keys.ts'
+import { askingOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
 import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
@@ -12,7 +13,7 @@ import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
-import { authenticateAsListener, canLogIn, needsLogin } from './authentication.ts'
+import { authenticateAsListener, canLogIn, listenersOf, needsLogin } from './authentication.ts'
 import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
@@ -50,10 +51,7 @@ export function serviceHostOf(
     get needsLogin() {
       return needsLogin(context)
     },
-    authorize: (principal, operation, { type, name }) =>
-      isGranted(askingOf(context, principal), operation, type, name),
-    allows: (principal, operation, { type, name }) =>
-      isAllowed(askingOf(context, principal), operation, type, name),
+    ...rightsOf(broker),
     findTopic: topic => context.cluster.metadata.findTopic(topic),
     checkBatch: (topic, batch) => context.cluster.partitions.check(topic, batch),
     chargeFetch: ({ user }, bytes) =>
@@ -78,6 +76,23 @@ export function serviceHostOf(
     blobLogs: () => Promise.reject(new Error('not wired')),
     leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
     kv: () => context.store.node(),
+  }
+}
+
+type Rights = 'authorize' | 'allows' | 'authorizeBlobLog' | 'accessKeys' | 'hasListenerFor'
+
+function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
+  return {
+    authorize: (principal, operation, { type, name }) =>
+      isGranted(askingOf(context, principal), operation, type, name),
+    allows: (principal, operation, { type, name }) =>
+      isAllowed(askingOf(context, principal), operation, type, name),
+    authorizeBlobLog: (principal, ...rest) => isGrantedByRules(askingOf(context, principal), ...rest),
+    accessKeys: {
+      areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || isProtected(context),
+      find: accessKeyId => findAccessKey(context, accessKeyId),
+    },
+    hasListenerFor: clientHost => listenersOf(clientHost, context).reachable.length > 0,
   }
 }
 

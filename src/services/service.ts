@@ -192,6 +192,16 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   authorize(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
   /** Like `authorize`, but logs nothing. What a list hides from its reader is no refusal. */
   allows(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
+  /** Like `authorize` for the topic of a blob log, which Kafka's clients cannot use whatever the rules say. */
+  authorizeBlobLog(principal: Principal, operation: number, topic: string, isQuiet: boolean): boolean
+  /** The access keys of the S3 API. */
+  readonly accessKeys: {
+    /** Returns whether the cluster has a key, logins or access rules. */
+    areNeeded(): boolean
+    find(accessKeyId: string): { readonly user: string; readonly secret: string } | undefined
+  }
+  /** Returns whether a Kafka listener serves a client's address. If not, the client must reach no topic. */
+  hasListenerFor(clientHost: string): boolean
   /** Returns a topic as this broker knows it now. It checks no rights, so the service must. */
   findTopic(name: string): TopicImage | undefined
   /**

@@ -1,5 +1,6 @@
 /** Creates each kind of state in a broker, as its clients would, and finds out later whether it is there. */
 import { NodeRandom } from '../../src/base/node/node-random.ts'
+import { createAccessKey, listAccessKeys } from '../../src/client/admin/access-keys.ts'
 import { createAcls, findAcls } from '../../src/client/admin/acls.ts'
 import { alterConfigs, type ConfigResource, describeConfigs } from '../../src/client/admin/configs.ts'
 import { alterQuotas, findQuotas } from '../../src/client/admin/quotas.ts'
@@ -110,6 +111,13 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       await client.request(CreateDelegationToken, 2, { renewers: [], maxLifetimeMs: -1 })
       return async () =>
         (await client.request(DescribeDelegationToken, 2, { owners: null })).tokens.length > 0
+    },
+  },
+  'access keys': {
+    sources: ['record ACCESS_KEY'],
+    async create({ admin }) {
+      await createAccessKey(admin, 'admin')
+      return async () => (await listAccessKeys(admin)).length > 0
     },
   },
   'topics, with their partitions, settings and reassignments': {

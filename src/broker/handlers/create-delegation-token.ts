@@ -1,8 +1,14 @@
-/** CreateDelegationToken: creates a token with which others can log in as the client, or as another user. */
+/**
+ * CreateDelegationToken: creates a token with which others can log in as the client, or as another user. It
+ * also creates the access keys of the S3 API; see `security/access-keys`.
+ */
 import { KafkaError } from '../../protocol/errors.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
+import type { Decoded } from '../../protocol/schema.ts'
+import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import type { Session } from '../context.ts'
+import type { RequestContext, Session } from '../context.ts'
+import { createAccessKey, mayCreateKey } from '../logins/access-keys.ts'
 import { isAllowed, isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal, USER_TYPE } from '../requests/token-requests.ts'
@@ -11,6 +17,8 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const createDelegationToken = handler(CreateDelegationToken, {
   versions: [1, 3],
   isForController: (request, context) => {
+    if (request.ownerPrincipalType === ACCESS_KEY_TYPE)
+      return mayCreateKey(context, request.ownerPrincipalName || context.session.user)
     const owner = ownerOf(request, context.session)
     const isOwn = owner === principalOf(context.session)
     const hasRight = isOwn || isAllowed(context, Operation.CREATE_TOKENS, ResourceType.USER, owner)
@@ -19,21 +27,16 @@ export const createDelegationToken = handler(CreateDelegationToken, {
   notes:
     'Needs delegation.token.secret.key. A client that has logged in with a token cannot create another one.',
   async handle(request, context) {
-    const { renewers, maxLifetimeMs } = request
     const { broker, session } = context
-    const requester = principalOf(session)
     const owner = ownerOf(request, session)
     const [principalType, principalName] = splitPrincipal(owner)
-    const [tokenRequesterPrincipalType, tokenRequesterPrincipalName] = splitPrincipal(requester)
+    const [tokenRequesterPrincipalType, tokenRequesterPrincipalName] = splitPrincipal(principalOf(session))
     const people = { principalType, principalName, tokenRequesterPrincipalType, tokenRequesterPrincipalName }
     try {
-      if (!isTokenRequestAllowed(session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
-      if (owner !== requester && !isGranted(context, Operation.CREATE_TOKENS, ResourceType.USER, owner))
-        throw new KafkaError('DELEGATION_TOKEN_AUTHORIZATION_FAILED')
-      if ([principalType, ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
-        throw new KafkaError('INVALID_PRINCIPAL_TYPE')
-      const names = renewers.map(renewer => `${USER_TYPE}:${renewer.principalName}`)
-      const issued = await broker.tokens.create({ owner, requester, renewers: names }, maxLifetimeMs)
+      const issued =
+        request.ownerPrincipalType === ACCESS_KEY_TYPE
+          ? await createAccessKey(context, principalName)
+          : await createToken(request, owner, context)
       const { issuedAt, expiresAt, endsAt } = issued.token
       return {
         errorCode: 0,
@@ -51,6 +54,21 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     }
   },
 })
+
+function createToken(
+  { renewers, maxLifetimeMs }: Decoded<typeof CreateDelegationToken.request.fields>,
+  owner: string,
+  context: RequestContext,
+) {
+  const requester = principalOf(context.session)
+  if (!isTokenRequestAllowed(context.session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
+  if (owner !== requester && !isGranted(context, Operation.CREATE_TOKENS, ResourceType.USER, owner))
+    throw new KafkaError('DELEGATION_TOKEN_AUTHORIZATION_FAILED')
+  if ([splitPrincipal(owner)[0], ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
+    throw new KafkaError('INVALID_PRINCIPAL_TYPE')
+  const names = renewers.map(renewer => `${USER_TYPE}:${renewer.principalName}`)
+  return context.broker.tokens.create({ owner, requester, renewers: names }, maxLifetimeMs)
+}
 
 function ownerOf(
   request: { readonly ownerPrincipalType: string | null; readonly ownerPrincipalName: string | null },

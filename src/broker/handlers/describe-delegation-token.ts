@@ -4,10 +4,12 @@
  */
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { DescribeDelegationToken } from '../../protocol/messages/describe-delegation-token.ts'
+import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
 import { isRenewer } from '../../security/token-terms.ts'
 import type { RequestContext } from '../context.ts'
+import { listAccessKeys } from '../logins/access-keys.ts'
 import { isAllowed } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal } from '../requests/token-requests.ts'
@@ -20,6 +22,8 @@ export const describeDelegationToken = handler(DescribeDelegationToken, {
     const { broker, session } = context
     const wanted = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)
     try {
+      if (owners?.[0]?.principalType === ACCESS_KEY_TYPE)
+        return { errorCode: ErrorCode.NONE, tokens: listAccessKeys(context).map(describe) }
       if (!isTokenRequestAllowed(session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
       const tokens = broker.tokens
         .list()

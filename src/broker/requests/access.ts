@@ -45,6 +45,22 @@ export function operationsOn(asking: Asking, resourceType: number, name: string)
   return (operations & HARMLESS) | (isAdministrator(asking) ? ~HARMLESS : 0)
 }
 
+/**
+ * Returns what the access rules alone say about the topic of a blob log. That is what its service allows, and
+ * more than a client of Kafka may do with the topic.
+ */
+export function isGrantedByRules(
+  asking: Asking,
+  operation: number,
+  topic: string,
+  isQuiet: boolean,
+): boolean {
+  const { authorizer } = asking.broker
+  if (!authorizer || authorizer.allows(clientOf(asking), operation, ResourceType.TOPIC, topic)) return true
+  if (!isQuiet) authorizer.noteRefusal(clientOf(asking), operation, ResourceType.TOPIC, topic, true)
+  return false
+}
+
 /** Returns whether an operation needs an administrator, whatever the rules for its resource say. */
 export function isForAdministrators(
   asking: Pick<Asking, 'broker'>,

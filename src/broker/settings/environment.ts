@@ -40,11 +40,19 @@ const notSettings = [
   /^KAFKA_((CONTROLLER|INTER_BROKER)_(USER|PASSWORD)(_FILE)?|CLIENT_LISTENER_NAME)$/,
 ]
 
+/** The variables with which compose files give MinIO its key. Ours take precedence. */
+const minioVariables = {
+  MINIO_ROOT_USER: 'loggerhead.s3.access.key',
+  MINIO_ROOT_PASSWORD: 'loggerhead.s3.secret.key',
+}
+
 /** In the name of a variable, one underscore means a dot, two mean an underscore, and three mean a hyphen. */
 const separators = ['.', '_', '-']
 
 export function environmentSettings(env: NodeJS.ProcessEnv): EnvironmentSetting[] {
   const found: EnvironmentSetting[] = []
+  for (const [variable, name] of Object.entries(minioVariables))
+    if (env[variable]) found.push({ name, text: env[variable], variable })
   for (const variable of Object.keys(env).sort()) {
     const text = env[variable]
     if (text === undefined || isServiceLink(variable, text)) continue

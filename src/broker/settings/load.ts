@@ -40,7 +40,7 @@ import {
   registeredAddress,
   requireSecretForLogin,
 } from './quorum.ts'
-import { idleSecurityWarnings } from './security/idle-settings.ts'
+import { findHalfKey, idleSecurityWarnings } from './security/idle-settings.ts'
 import { LONG_MAX, type Setting, SettingError } from './setting.ts'
 import { storeProblems, storeWarnings } from './tiering/store-checks.ts'
 import { withStoreSynonyms } from './tiering/store-synonyms.ts'
@@ -187,7 +187,7 @@ export class Config implements SettingsReader {
     this.logDirs = this.value('log.dirs') ?? this.value('log.dir')
     const problems = contradictions(this)
     const { listeners, quorum, notices } = this.#listen(problems)
-    problems.push(...loginProblems(listeners, this), ...storeProblems(this))
+    problems.push(...loginProblems(listeners, this), ...storeProblems(this), ...findHalfKey(this.given))
     if (problems.length > 0) throw new ConfigError(problems)
     this.listeners = listeners
     this.quorum = quorum

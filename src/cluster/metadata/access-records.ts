@@ -1,6 +1,8 @@
 /** Converts the changes of users and access rules to records of the metadata log, and back. */
 import { decode, encode } from '../../protocol/codec.ts'
 import {
+  AccessKeyMetadataKey,
+  AccessKeyMetadataValue,
   AclMetadataKey,
   AclMetadataValue,
   DelegationTokenMetadataKey,
@@ -15,6 +17,7 @@ import {
   StoreUserMetadataKey,
   StoreUserMetadataValue,
 } from '../../protocol/internal/cluster-metadata.ts'
+import type { AccessKey } from '../../security/access-keys.ts'
 import type { Acl } from '../../security/acl.ts'
 import type { ScramCredential } from '../../security/credentials.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
@@ -26,6 +29,7 @@ export type AccessChange =
   | { type: 'scramCredential'; user: string; mechanism: number; value: ScramCredential | null }
   | { type: 'acl'; acl: Acl; isRemoved: boolean }
   | { type: 'delegationToken'; tokenId: string; value: DelegationToken | null }
+  | { type: 'accessKey'; accessKeyId: string; value: AccessKey | null }
   | { type: 'storeRole'; name: string; value: readonly StorePermission[] | null }
   | { type: 'storeUser'; name: string; value: readonly string[] | null }
   | { type: 'storeLogin'; isEnabled: boolean }
@@ -60,6 +64,11 @@ export function encodeAccessChange(change: AccessChange): KeyedBytes {
         value: value && tagged(VERSION, encode(DelegationTokenMetadataValue, VERSION, value)),
       }
     }
+    case 'accessKey':
+      return {
+        key: tagged(MetadataRecordType.ACCESS_KEY, encode(AccessKeyMetadataKey, VERSION, change)),
+        value: change.value && tagged(VERSION, encode(AccessKeyMetadataValue, VERSION, change.value)),
+      }
     case 'storeRole': {
       const { name, value: permissions } = change
       return {
@@ -103,6 +112,10 @@ export function decodeAccessChange(
       const token = value ? decode(DelegationTokenMetadataValue, VERSION, value) : null
       return { type: 'delegationToken', ...decode(DelegationTokenMetadataKey, VERSION, key), value: token }
     }
+    case MetadataRecordType.ACCESS_KEY: {
+      const accessKey = value ? decode(AccessKeyMetadataValue, VERSION, value) : null
+      return { type: 'accessKey', ...decode(AccessKeyMetadataKey, VERSION, key), value: accessKey }
+    }
     case MetadataRecordType.STORE_ROLE: {
       const permissions = value ? decode(StoreRoleMetadataValue, VERSION, value).permissions : null
       return { type: 'storeRole', ...decode(StoreRoleMetadataKey, VERSION, key), value: permissions }
@@ -118,4 +131,20 @@ export function decodeAccessChange(
     default:
       return undefined
   }
+}
+
+/**
+ * Adds the removal of the access keys of each user whom the changes delete. Whoever deletes a user also
+ * removes its roles in the store, so that change is the sign.
+ */
+export function withKeysOfDeleted(
+  changes: readonly AccessChange[],
+  keys: ReadonlyMap<string, AccessKey>,
+): readonly AccessChange[] {
+  const deleted = new Set(changes.flatMap(one => (one.type === 'storeUser' && !one.value ? one.name : [])))
+  const ended = deleted.size === 0 ? [] : [...keys].filter(([, { user }]) => deleted.has(user))
+  return [
+    ...changes,
+    ...ended.map(([accessKeyId]) => ({ type: 'accessKey', accessKeyId, value: null }) as const),
+  ]
 }

@@ -10,6 +10,7 @@
  */
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { AccessKey } from '../../security/access-keys.ts'
 import { Acls } from '../../security/acls.ts'
 import { Credentials } from '../../security/credentials.ts'
 import { DelegationTokens } from '../../security/delegation-tokens.ts'
@@ -83,6 +84,7 @@ export class Metadata {
   readonly credentials = new Credentials()
   readonly acls = new Acls()
   readonly tokens = new DelegationTokens()
+  readonly accessKeys = new Map<string, AccessKey>()
   readonly storeAccess = new StoreAccess()
   readonly tiers = new TierTable()
   readonly #registrations = new Map<number, BrokerImage>()
@@ -301,6 +303,10 @@ export class Metadata {
         return
       case 'delegationToken':
         this.tokens.replay(change.tokenId, change.value)
+        return
+      case 'accessKey':
+        if (change.value) this.accessKeys.set(change.accessKeyId, change.value)
+        else this.accessKeys.delete(change.accessKeyId)
         return
       case 'storeRole':
         this.storeAccess.replayRole(change.name, change.value)

@@ -29,14 +29,18 @@ export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
   })
 }
 
-/** Removes ACLs, delegation tokens, and the roles of the key-value store. */
+/** Removes ACLs, delegation tokens, access keys, and the roles of the key-value store. */
 export function removeAccessRules({ nodes }: ResetTarget): Promise<void> {
   return nodes.onController(context => {
-    const { acls, tokens, storeAccess } = context.cluster.metadata
+    const { acls, tokens, accessKeys, storeAccess } = context.cluster.metadata
     const { isEnabled, users, roles } = storeAccess
     return change(context, [
       ...acls.all.map(acl => ({ type: 'acl', acl, isRemoved: true }) as const),
       ...Array.from(tokens.all, ([tokenId]) => ({ type: 'delegationToken', tokenId, value: null }) as const),
+      ...Array.from(
+        accessKeys.keys(),
+        accessKeyId => ({ type: 'accessKey', accessKeyId, value: null }) as const,
+      ),
       ...(isEnabled ? [{ type: 'storeLogin', isEnabled: false } as const] : []),
       ...Array.from(users.keys(), name => ({ type: 'storeUser', name, value: null }) as const),
       ...Array.from(roles.keys(), name => ({ type: 'storeRole', name, value: null }) as const),

@@ -35,6 +35,7 @@ export const STATE_KINDS = [
   kind('users and passwords', restoreUsers, KEPT),
   kind('ACLs', removeAccessRules, KEPT),
   kind('delegation tokens', removeAccessRules, KEPT),
+  kind('access keys', removeAccessRules, KEPT),
   kind('schemas, with the settings of subjects', retireSchemaIds, KEPT),
   kind('push subscriptions, with their retries, and mirrors', replaceTopics, KEPT),
   kind('topics, with their partitions, settings and reassignments', replaceTopics, KEPT),

@@ -40,6 +40,7 @@ export const MetadataRecordType = {
   CLUSTER_UUID: 14,
   TIER: 15,
   PURGE: 16,
+  ACCESS_KEY: 17,
 } as const
 
 export const TopicMetadataKey = message('TopicMetadataKey', {
@@ -263,6 +264,18 @@ export const DelegationTokenMetadataValue = message('DelegationTokenMetadataValu
     expiresAt: int64,
     endsAt: int64,
   },
+})
+
+export const AccessKeyMetadataKey = message('AccessKeyMetadataKey', {
+  versions: [0, 0],
+  flexibleSince: 1,
+  fields: { accessKeyId: string },
+})
+
+export const AccessKeyMetadataValue = message('AccessKeyMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: { user: string, createdAt: int64, seed: bytes.nullable() },
 })
 
 export const StoreRoleMetadataKey = message('StoreRoleMetadataKey', {

@@ -32,6 +32,15 @@ export function findIdleUsers(settings: NodeSettings): string | undefined {
   return `loggerhead.users (${origin}): no listener asks for a login, so everyone could connect without one; ${USE_SASL}, as in ${example}`
 }
 
+/** Returns a message if the S3 API is served with only one half of its fixed key. The broker must not start. */
+export function findHalfKey(given: NodeSettings['given']): string[] {
+  const names = ['loggerhead.s3.access.key', 'loggerhead.s3.secret.key']
+  const [half, other] = names.flatMap(name => (given.get(name)?.text ? given.get(name)! : []))
+  if (!half || other || !given.get('loggerhead.s3.listeners')?.text) return []
+  const missing = names.find(name => name !== half.name)
+  return [`${half.name} (${half.origin}): a key has an id and a secret; set ${missing} too, or neither`]
+}
+
 /** Returns a warning for each kind of protection that the settings prepare, but do not turn on. */
 export function idleSecurityWarnings(settings: NodeSettings): string[] {
   const all = [...settings.listeners, ...(settings.quorum ? [settings.quorum.listener] : [])]

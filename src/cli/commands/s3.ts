@@ -1,0 +1,56 @@
+/** `loggerhead s3 key …`: creates, lists and deletes the access keys with which clients of S3 sign. */
+import type { Command } from 'commander'
+import { createAccessKey, deleteAccessKey, listAccessKeys } from '../../client/admin/access-keys.ts'
+import {
+  type ClusterOptions,
+  clusterAction,
+  withClient,
+  withClusterOptions,
+} from '../connect/cluster-options.ts'
+import { printOutcomes } from '../output/outcomes.ts'
+import { printResult } from '../output/results.ts'
+import { tableLines, timeText } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+
+const examples = `
+Examples:
+  loggerhead s3 key create --user ann                 log in as ann, and create a key for her
+  loggerhead s3 key create --owner ann > ann.env      create one for another user
+  loggerhead s3 key list
+  loggerhead s3 key delete ID`
+
+export function register(program: Command, terminal: Terminal): void {
+  const s3 = program.command('s3').description('manage the access keys of the S3 API')
+  const key = s3.command('key').description('create, list and delete access keys')
+  for (const command of [s3, key]) command.addHelpText('after', examples)
+  withClusterOptions(
+    key
+      .command('create')
+      .description('create an access key, and print its id and its secret')
+      .option('--owner <user>', 'the user whose rights the key has (default: the one who logs in)'),
+  ).action((options: ClusterOptions & { owner?: string }) =>
+    withClient(options, terminal, async client => {
+      const created = await createAccessKey(client, options.owner?.replace(/^User:/, ''))
+      terminal.note(`this key has the rights of ${created.user}. Its secret is shown only once:`)
+      await printResult(terminal, options, created, () => [
+        `AWS_ACCESS_KEY_ID=${created.accessKeyId}`,
+        `AWS_SECRET_ACCESS_KEY=${created.secretAccessKey}`,
+      ])
+    }),
+  )
+  withClusterOptions(key.command('list').description('list access keys, without their secrets')).action(
+    async (options: ClusterOptions) => {
+      const keys = await withClient(options, terminal, listAccessKeys)
+      const rows = keys.map(one => [one.accessKeyId, one.user, timeText(one.createdAt)])
+      await printResult(terminal, options, keys, () => tableLines(['ACCESS KEY', 'USER', 'CREATED'], rows))
+    },
+  )
+  clusterAction(
+    terminal,
+    key.command('delete').description('end an access key at once').argument('<id>', 'the id of the key'),
+    async (client, _, name: string, options) => {
+      await deleteAccessKey(client, name)
+      await printOutcomes(terminal, options, [{ name, error: undefined }], { kind: 'key', done: 'OK' })
+    },
+  )
+}

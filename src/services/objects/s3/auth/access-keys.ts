@@ -1,0 +1,41 @@
+/**
+ * Finds the access key of a request: the fixed one of the settings, or one of the cluster.
+ *
+ * Invariant: a client on another machine always needs a key. So the port does not open to the network when
+ * its last key is deleted.
+ */
+import type { HttpRequest } from '../../../../base/http.ts'
+import { canonicalIp } from '../../../../base/ip-address.ts'
+import { isLoopback } from '../../../../broker/settings/listeners.ts'
+import type { S3Context } from '../operation.ts'
+
+type Host = S3Context['host']
+
+export interface KeyLookup {
+  /** Whether the client is ANONYMOUS with any key, or with none, and may do everything. */
+  readonly isOpen: boolean
+  find(accessKeyId: string): { readonly user: string; readonly secret: string } | undefined
+}
+
+/** A proxy on this machine adds one of these for a client that may be anywhere. */
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip']
+
+/** Returns whether every client needs a key. Then the port need not check the name in `Host`. */
+export function needsKeys({ settings, accessKeys }: Host): boolean {
+  return Boolean(settings.value('loggerhead.s3.access.key')) || accessKeys.areNeeded()
+}
+
+export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost' | 'header'>): KeyLookup {
+  const { settings, accessKeys } = host
+  const isLocal = () =>
+    isLoopback(canonicalIp(request.clientHost) ?? request.clientHost) &&
+    PROXY_HEADERS.every(name => request.header(name) === undefined)
+  return {
+    isOpen: !needsKeys(host) && isLocal(),
+    find(accessKeyId) {
+      const secret = settings.value('loggerhead.s3.secret.key')
+      const isFixed = secret && accessKeyId === settings.value('loggerhead.s3.access.key')
+      return isFixed ? { user: accessKeyId, secret } : accessKeys.find(accessKeyId)
+    },
+  }
+}

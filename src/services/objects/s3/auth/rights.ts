@@ -1,0 +1,24 @@
+/**
+ * Decides what the user of an access key may do with a bucket: what the access rules allow on the bucket's
+ * topic. Without an authorizer that is everything, so the caller must not ask for an unsigned request, unless
+ * the port is open.
+ */
+import { CLUSTER_NAME, Operation, ResourceType } from '../../../../security/acl.ts'
+import type { Principal } from '../../../../security/authorizer.ts'
+import { objectStore } from '../../definition.ts'
+import type { Right, S3Context } from '../operation.ts'
+
+const CLUSTER = { type: ResourceType.CLUSTER, name: CLUSTER_NAME }
+
+/** Logs a refusal, unless `isQuiet` is set: what a list hides from its reader is no refusal. */
+export function allows(
+  host: S3Context['host'],
+  principal: Principal,
+  right: Right,
+  bucketName: string,
+  isQuiet = false,
+): boolean {
+  // As for topics, the right to create on the cluster covers all names.
+  if (right === 'CREATE' && host.allows(principal, Operation.CREATE, CLUSTER)) return true
+  return host.authorizeBlobLog(principal, Operation[right], objectStore.blobLog.prefix + bucketName, isQuiet)
+}
