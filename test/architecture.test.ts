@@ -305,10 +305,12 @@ describe('the world outside is handed in:', () => {
         /^src\/security\/key-store\//,
         // So is the checksum of a snapshot.
         /^src\/kv\/backup\/sha256\.ts$/,
+        // So are the checksums of objects.
+        /^src\/services\/objects\/s3\/payload\/checksums\.ts$/,
       ],
     },
-    // Compression is deterministic, so simulations do not need to replace it.
-    { what: 'node:zlib', in: [/^src\/protocol\/compression\.ts$/] },
+    // Compression is deterministic, so simulations do not need to replace it. So is CRC32.
+    { what: 'node:zlib', in: [/^src\/protocol\/compression\.ts$/, /\/s3\/payload\/checksums\.ts$/] },
     // These files call `createRequire`: to load native libraries that may be missing, to load a library for
     // regular expressions when the first pattern arrives, and to read the package's version.
     {

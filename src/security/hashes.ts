@@ -24,7 +24,7 @@ export function fingerprint(name: HashName | 'md5', content: Uint8Array | string
   return crypto().hash(name, content)
 }
 
-export function hmac(name: HashName, key: Uint8Array, text: Uint8Array | string): Buffer {
+export function hmac(name: HashName | 'sha1', key: Uint8Array, text: Uint8Array | string): Buffer {
   return crypto().createHmac(name, key).update(text).digest()
 }
 

@@ -1,0 +1,86 @@
+/**
+ * Builds the texts that a client may have signed for a request.
+ *
+ * Clients spell a path or a header in different ways, so a request may have several texts. The usual one
+ * comes first, and the others cost nothing unless its signature is wrong.
+ *
+ * Invariant: all texts of a request mean the same bucket, key and parameters.
+ */
+
+export interface SignedRequest {
+  readonly method: string
+  /** As the client has sent it. `URL` would resolve the dots in a key. */
+  readonly rawPath: string
+  /** Decoded, and complete. */
+  readonly query: ReadonlyMap<string, string>
+  /** By their names in lower case, with one character for each byte. `host` is `:authority` in HTTP/2. */
+  readonly headers: ReadonlyMap<string, string>
+  /** The bucket, if it is in the name of the host. */
+  readonly hostBucket?: string | undefined
+}
+
+/** The headers that clients repeat. They sign the values joined by `,`, and Node joins them by `, `. */
+const REPEATABLE = /^(x-amz-(?:meta-[^:]*|(?:optional-)?object-attributes):)(.*)$/gm
+
+/** The parameters that version 2 signs. */
+const V2_PARAMETERS = new Set(
+  `accelerate acl analytics cors delete inventory lifecycle location logging metrics notification object-lock
+  partNumber policy replication requestPayment restore select select-type tagging torrent uploadId uploads
+  versionId versioning versions website response-cache-control response-content-disposition
+  response-content-encoding response-content-language response-content-type response-expires`.split(/\s+/),
+)
+
+/** Yields the canonical requests of version 4. `names` are those of the signed headers. */
+export function* textsV4(request: SignedRequest, names: readonly string[], payloadHash: string) {
+  const { method, rawPath, query, headers } = request
+  const parameters = [...query]
+    .filter(([name]) => name !== 'X-Amz-Signature')
+    .map(([name, value]) => [encode(name), encode(value)] as const)
+    .sort(byName)
+    .map(pair => pair.join('='))
+  // Not `\s`, which matches the byte 0xA0 inside a character of UTF-8.
+  const lines = names.map(name => `${name}:${(headers.get(name) ?? '').replace(/[\t ]+/g, ' ')}\n`)
+  const rest = `${parameters.join('&')}\n${lines.join('')}\n${names.join(';')}\n${payloadHash}`
+  yield* spellingsOf(`${method}\n${rawPath}\n${rest}`)
+  // Browsers and proxies change which characters of a path are escaped.
+  const path = encode(decodeURIComponent(rawPath)).replaceAll('%2F', '/')
+  if (path !== rawPath) yield* spellingsOf(`${method}\n${path}\n${rest}`)
+}
+
+/** Yields the strings to sign of version 2. `time` is the date, or the expiry of a presigned URL. */
+export function* textsV2({ method, rawPath, query, headers, hostBucket }: SignedRequest, time: string) {
+  const lines = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(byName)
+  const head = [method, headers.get('content-md5'), headers.get('content-type'), time]
+  const parameters = [...query]
+    .filter(([name]) => V2_PARAMETERS.has(name))
+    .sort(byName)
+    .map(([name, value]) => (value ? `${name}=${headerValueOf(value)}` : name))
+  const path = hostBucket ? `/${hostBucket}${rawPath}` : rawPath
+  // boto3 signs the path of a bucket with a slash that it does not send.
+  for (const signed of /^\/[^/]+$/.test(path) ? [path, `${path}/`] : [path]) {
+    const resource = parameters.length > 0 ? `${signed}?${parameters.join('&')}` : signed
+    yield* spellingsOf([...head, ...lines.map(line => line.join(':')), resource].join('\n'))
+  }
+}
+
+/** Returns a text as the value of a header: one character for each byte of its UTF-8. */
+export function headerValueOf(text: string): string {
+  return Buffer.from(text).toString('latin1')
+}
+
+function* spellingsOf(text: string): Generator<Buffer> {
+  yield Buffer.from(text, 'latin1')
+  const joined = text.replace(REPEATABLE, (_, name, value) => name + value.replaceAll(', ', ','))
+  if (joined !== text) yield Buffer.from(joined, 'latin1')
+  // Python and JavaScript send a header in Latin-1, and sign it in UTF-8.
+  if (/[\x80-\xff]/.test(text)) yield Buffer.from(text)
+}
+
+function encode(text: string): string {
+  const escaped = (character: string) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`
+  return encodeURIComponent(text).replace(/[!'()*]/g, escaped)
+}
+
+function byName([a]: readonly [string, string], [b]: readonly [string, string]): number {
+  return a < b ? -1 : 1
+}

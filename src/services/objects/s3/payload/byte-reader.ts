@@ -1,0 +1,70 @@
+/**
+ * Reads a stream by lengths and delimiters, for the parsers of `aws-chunked` and of forms.
+ *
+ * Invariant: it holds one part of the stream and at most the bytes that its caller allows.
+ */
+import { s3Error } from '../../state/errors.ts'
+
+export class ByteReader {
+  readonly #parts: AsyncIterator<Buffer>
+  #held: Buffer
+
+  /** `prefix` is read before the stream. */
+  constructor(source: AsyncIterable<Buffer>, prefix = '') {
+    this.#parts = source[Symbol.asyncIterator]()
+    this.#held = Buffer.from(prefix)
+  }
+
+  /** Returns at least one byte. Throws IncompleteBody at the end of the stream. */
+  async some(bytesMax: number): Promise<Buffer> {
+    while (this.#held.length === 0) if (!(await this.#fill())) throw s3Error('IncompleteBody')
+    return this.#take(bytesMax)
+  }
+
+  /** Yields the bytes before a delimiter, and skips it. Throws IncompleteBody if the stream has none. */
+  async *until(delimiter: string): AsyncGenerator<Buffer> {
+    for (;;) {
+      const position = this.#held.indexOf(delimiter, 0, 'latin1')
+      // The last bytes may be the beginning of the delimiter.
+      const bytes = position >= 0 ? position : this.#held.length - delimiter.length + 1
+      if (bytes > 0) yield this.#take(bytes)
+      if (position >= 0) return void this.#take(delimiter.length)
+      if (!(await this.#fill())) throw s3Error('IncompleteBody')
+    }
+  }
+
+  /** Like `until`, but returns the bytes as UTF-8, or undefined if they are too many. */
+  async text(delimiter: string, bytesMax: number): Promise<string | undefined> {
+    for (let searched = 0; searched <= bytesMax; ) {
+      const position = this.#held.indexOf(delimiter, searched, 'latin1')
+      if (position > bytesMax) break
+      if (position >= 0) return this.#take(position + delimiter.length).toString('utf8', 0, position)
+      searched = Math.max(0, this.#held.length - delimiter.length + 1)
+      if (searched <= bytesMax && !(await this.#fill())) throw s3Error('IncompleteBody')
+    }
+    return undefined
+  }
+
+  /** Returns the rest of the stream as UTF-8, or undefined if it is too long. */
+  async rest(bytesMax: number): Promise<string | undefined> {
+    while (this.#held.length <= bytesMax) if (!(await this.#fill())) return String(this.#held)
+    return undefined
+  }
+
+  /** Lets the stream free its timer. */
+  async close(): Promise<void> {
+    await this.#parts.return?.()
+  }
+
+  async #fill(): Promise<boolean> {
+    const { done, value } = await this.#parts.next()
+    if (!done) this.#held = this.#held.length === 0 ? value : Buffer.concat([this.#held, value])
+    return !done
+  }
+
+  #take(bytes: number): Buffer {
+    const taken = this.#held.subarray(0, bytes)
+    this.#held = this.#held.subarray(bytes)
+    return taken
+  }
+}
