@@ -8,13 +8,13 @@
  * - While `KeyLookup.isOpen`, only the syntax and the expiry of a URL are checked.
  */
 import { s3Error } from '../../state/errors.ts'
+import type { KeyLookup } from './access-keys.ts'
 import { headerValueOf, type SignedRequest, textsV2, textsV4 } from './canonical.ts'
 import {
   ANONYMOUS,
   chunkVerifier,
   credentialOf,
   isSameSignature,
-  type KeyLookup,
   requireKey,
   signV2,
   signV4,

@@ -6,18 +6,9 @@
  *
  * Invariant: all texts of a request mean the same bucket, key and parameters.
  */
+import type { S3Request } from '../request.ts'
 
-export interface SignedRequest {
-  readonly method: string
-  /** As the client has sent it. `URL` would resolve the dots in a key. */
-  readonly rawPath: string
-  /** Decoded, and complete. */
-  readonly query: ReadonlyMap<string, string>
-  /** By their names in lower case, with one character for each byte. `host` is `:authority` in HTTP/2. */
-  readonly headers: ReadonlyMap<string, string>
-  /** The bucket, if it is in the name of the host. */
-  readonly hostBucket?: string | undefined
-}
+export type SignedRequest = Pick<S3Request, 'method' | 'rawPath' | 'query' | 'headers' | 'hostBucket'>
 
 /** The headers that clients repeat. They sign the values joined by `,`, and Node joins them by `, `. */
 const REPEATABLE = /^(x-amz-(?:meta-[^:]*|(?:optional-)?object-attributes):)(.*)$/gm
@@ -40,17 +31,16 @@ export function* textsV4(request: SignedRequest, names: readonly string[], paylo
     .map(pair => pair.join('='))
   // Not `\s`, which matches the byte 0xA0 inside a character of UTF-8.
   const lines = names.map(name => `${name}:${(headers.get(name) ?? '').replace(/[\t ]+/g, ' ')}\n`)
-  const rest = `${parameters.join('&')}\n${lines.join('')}\n${names.join(';')}\n${payloadHash}`
-  yield* spellingsOf(`${method}\n${rawPath}\n${rest}`)
-  // Browsers and proxies change which characters of a path are escaped.
-  const path = encode(decodeURIComponent(rawPath)).replaceAll('%2F', '/')
-  if (path !== rawPath) yield* spellingsOf(`${method}\n${path}\n${rest}`)
+  const rest = `${names.join(';')}\n${payloadHash}`
+  for (const path of pathsOf(rawPath))
+    for (const spelled of spellingsOf(lines.join('')))
+      yield Buffer.from([method, path, parameters.join('&'), spelled, rest].join('\n'), 'latin1')
 }
 
 /** Yields the strings to sign of version 2. `time` is the date, or the expiry of a presigned URL. */
 export function* textsV2({ method, rawPath, query, headers, hostBucket }: SignedRequest, time: string) {
-  const lines = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(byName)
-  const head = [method, headers.get('content-md5'), headers.get('content-type'), time]
+  const own = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(byName)
+  const lines = [headers.get('content-md5'), headers.get('content-type'), time, ...own.map(one => one.join(':'))]
   const parameters = [...query]
     .filter(([name]) => V2_PARAMETERS.has(name))
     .sort(byName)
@@ -59,7 +49,8 @@ export function* textsV2({ method, rawPath, query, headers, hostBucket }: Signed
   // boto3 signs the path of a bucket with a slash that it does not send.
   for (const signed of /^\/[^/]+$/.test(path) ? [path, `${path}/`] : [path]) {
     const resource = parameters.length > 0 ? `${signed}?${parameters.join('&')}` : signed
-    yield* spellingsOf([...head, ...lines.map(line => line.join(':')), resource].join('\n'))
+    for (const spelled of spellingsOf(lines.join('\n')))
+      yield Buffer.from(`${method}\n${spelled}\n${resource}`, 'latin1')
   }
 }
 
@@ -68,17 +59,28 @@ export function headerValueOf(text: string): string {
   return Buffer.from(text).toString('latin1')
 }
 
-function* spellingsOf(text: string): Generator<Buffer> {
-  yield Buffer.from(text, 'latin1')
-  const joined = text.replace(REPEATABLE, (_, name, value) => name + value.replaceAll(', ', ','))
-  if (joined !== text) yield Buffer.from(joined, 'latin1')
+/** Browsers and proxies change which characters of a path are escaped. */
+function* pathsOf(rawPath: string): Generator<string> {
+  yield rawPath
+  const bytes = rawPath.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)))
+  const path = bytes.replace(/[^\w./~-]/g, escaped)
+  if (path !== rawPath) yield path
+}
+
+function* spellingsOf(lines: string): Generator<string> {
+  yield lines
+  const joined = lines.replace(REPEATABLE, (_, name, value) => name + value.replaceAll(', ', ','))
+  if (joined !== lines) yield joined
   // Python and JavaScript send a header in Latin-1, and sign it in UTF-8.
-  if (/[\x80-\xff]/.test(text)) yield Buffer.from(text)
+  if (/[\x80-\xff]/.test(lines)) yield headerValueOf(lines)
 }
 
 function encode(text: string): string {
-  const escaped = (character: string) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`
   return encodeURIComponent(text).replace(/[!'()*]/g, escaped)
+}
+
+function escaped(byte: string): string {
+  return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
 }
 
 function byName([a]: readonly [string, string], [b]: readonly [string, string]): number {

@@ -6,15 +6,10 @@
 import { LRUCache } from 'lru-cache'
 import { fingerprint, hmac, isSameSecret } from '../../../../security/hashes.ts'
 import { s3Error } from '../../state/errors.ts'
+import type { KeyLookup } from './access-keys.ts'
 
 export const V4 = 'AWS4-HMAC-SHA256'
 export const ANONYMOUS = 'ANONYMOUS'
-
-export interface KeyLookup {
-  /** True if there are neither keys nor access rules. Then every signature is taken, as user ANONYMOUS. */
-  readonly isOpen: boolean
-  find(accessKeyId: string): { readonly user: string; readonly secret: string } | undefined
-}
 
 /** What a signature of version 4 says about its key. `scope` is `DAY/REGION/s3/aws4_request`. */
 export interface Credential {
