@@ -9,9 +9,13 @@ import { parseEndpoint } from '../../endpoints.ts'
 import { s3Error } from '../state/errors.ts'
 import type { Bucket } from '../state/machine.ts'
 import { requireBucket } from '../store/buckets.ts'
+import { keyLookupFor } from './auth/access-keys.ts'
+import { authenticate } from './auth/authenticate.ts'
+import { ANONYMOUS } from './auth/signing.ts'
 import { errorResponse, refusalFor } from './error-response.ts'
 import type { S3Call, S3Context } from './operation.ts'
 import { OPERATIONS } from './operations/index.ts'
+import { openPayload, readPayload } from './payload/payload.ts'
 import { parseRequest, type S3Request } from './request.ts'
 import { routerOf } from './routing.ts'
 
@@ -52,9 +56,13 @@ export class S3Server {
 
   async #serve(request: S3Request, exchange: Exchange): Promise<HttpResponse> {
     const { http, requestId } = exchange
-    const { bucketName, key, query, headers } = request
+    const { host } = this.#context
+    const { bucketName, key } = request
+    const signed = authenticate(request, keyLookupFor(host, http), host.clock.wall())
+    const { query, headers } = signed ?? request
     const operation = this.#route(request, headers)
-    const principal = { user: 'ANONYMOUS', host: http.clientHost }
+    const principal = { user: signed?.user ?? ANONYMOUS, host: http.clientHost }
+    const reading = { budget: host.turnBudget, ignoresChecksum: operation.name === 'CompleteMultipartUpload' }
     const call: S3Call = {
       ...this.#context,
       bucketName,
@@ -62,15 +70,13 @@ export class S3Server {
       query,
       headers,
       principal,
-      isSigned: false,
+      isSigned: signed !== undefined,
       cause: { ...principal, requestId },
       signal: http.signal,
       bucket: async () => (exchange.bucket ??= await requireBucket(this.#context.buckets, bucketName)),
       authorize: async () => {},
-      payload: () => {
-        throw s3Error('NotImplemented')
-      },
-      readBody: bytesMax => http.body.read(bytesMax),
+      payload: algorithm => openPayload(http.body, headers, signed, { ...reading, algorithm }),
+      readBody: bytesMax => readPayload(http.body, headers, signed, { ...reading, bytesMax }),
     }
     if (operation.right) await call.authorize(operation.right, bucketName, key || undefined)
     return operation.handle(call)

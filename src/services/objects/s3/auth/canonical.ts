@@ -40,7 +40,12 @@ export function* textsV4(request: SignedRequest, names: readonly string[], paylo
 /** Yields the strings to sign of version 2. `time` is the date, or the expiry of a presigned URL. */
 export function* textsV2({ method, rawPath, query, headers, hostBucket }: SignedRequest, time: string) {
   const own = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(byName)
-  const lines = [headers.get('content-md5'), headers.get('content-type'), time, ...own.map(one => one.join(':'))]
+  const lines = [
+    headers.get('content-md5'),
+    headers.get('content-type'),
+    time,
+    ...own.map(one => one.join(':')),
+  ]
   const parameters = [...query]
     .filter(([name]) => V2_PARAMETERS.has(name))
     .sort(byName)
