@@ -29,7 +29,7 @@ test('a folder imports only from those below it', () => {
     ['security', 'schemas'],
     ['storage', 'client'],
     ['cluster', 'store'],
-    ['coordinator', 'kv'],
+    ['coordinator', 'kv', 'blob-log'],
     ['broker'],
     ['services'],
     ['server'],
@@ -62,7 +62,13 @@ test('inside these folders too, a folder imports only from those below it', () =
    * `broker` have no place, because some serve its folders, and others connect them.
    */
   const orders: Record<string, string[][]> = {
-    'src/storage': [['.'], ['engine'], ['journal', 'wal'], ['log', 'lsm', 'btree'], ['directory', 'remote']],
+    'src/storage': [
+      ['.'],
+      ['engine'],
+      ['journal', 'wal', 'state'],
+      ['log', 'lsm', 'btree'],
+      ['directory', 'remote'],
+    ],
     'src/cluster': [
       ['raft'],
       ['links'],
@@ -77,13 +83,14 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['regions'], ['server'], ['access', 'backup']],
     'src/services/etcd': [['grpc'], ['http'], ['.']],
     'src/services/registry': [['state'], ['log'], ['http'], ['.']],
+    'src/services/objects': [['state'], ['store'], ['s3'], ['.']],
     'src/services/bus': [['events'], ['core'], ['proxy', 'http', 'state'], ['push', 'mirror']],
     'src/broker': [
       ['settings'],
       ['requests', 'internal-topics'],
       ['quotas'],
       ['logins'],
-      ['connections', 'fetching', 'groups', 'kv', 'telemetry', 'transactions'],
+      ['connections', 'fetching', 'groups', 'kv', 'blobs', 'telemetry', 'transactions'],
       ['sharing'],
       ['handlers', 'metrics', 'service-clients'],
       ['faults', 'tiering'],

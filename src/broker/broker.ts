@@ -65,6 +65,7 @@ import { InternalTopics } from './internal-topics/internal-topics.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
 import {
   clusterTopicsOf,
+  findInternal,
   type TopicTable,
   topicTableOf,
   withInternalSettings,
@@ -351,7 +352,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     chosenVoters: () => settings.value('loggerhead.metadata.voters'),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
     settingsOf: (topic, overrides) =>
-      withInternalSettings(topicTable.get(topic), topics.of(topic, overrides), config),
+      withInternalSettings(findInternal(topicTable, topic), topics.of(topic, overrides), config),
     reportAssignment: (replica, directoryId) =>
       reportAssignment({ clock, askController: askAsBroker }, replica, directoryId),
   })
@@ -427,10 +428,10 @@ function openStateMachines(
 function contextOf(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, settings, housekeeping: { space }, ignored, topicCreation, passwords }: OpenCluster,
+  { cluster, settings, housekeeping, ignored, topicCreation, passwords }: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
-  const { config, clock, random, logger, limitHits, stops } = start
+  const { config, certificates, clock, random, logger, limitHits, stops } = start
   const keys = KeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
   const tokens = new TokenIssuer({ config, cluster, clock, random, logger })
@@ -442,13 +443,7 @@ function contextOf(
   const context: BrokerContext = {
     config,
     settings,
-    alterations: new ConfigAlterations({
-      settings,
-      cluster,
-      logLevels,
-      ignored,
-      certificates: start.certificates,
-    }),
+    alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates }),
     logLevels,
     apis: () => advertisedApis(handlers, context),
     cluster,
@@ -456,7 +451,8 @@ function contextOf(
     authorizer: openAuthorizer(config, cluster.metadata.acls, logger, clock),
     tokens,
     directories,
-    space,
+    space: housekeeping.space,
+    cleaner: housekeeping.cleaner,
     ...owners,
     fetchSessions: new FetchSessions(sessionsMax, clock, random),
     keys,
@@ -471,7 +467,7 @@ function contextOf(
     logger,
     limitHits,
     responses: new ResponseMemory(config.value('loggerhead.response.memory.bytes')),
-    throttle: openThrottle(start, cluster.metadata.clientQuotas, () => space.throttleMs),
+    throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
     remote: undefined,
     interceptor: undefined,
     consumerObserver: undefined,

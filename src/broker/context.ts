@@ -19,6 +19,7 @@ import type { ApiVersion } from '../protocol/messages/api-versions.ts'
 import type { AnyApi } from '../protocol/schema.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { PasswordLogins } from '../security/password-logins.ts'
+import type { Cleaner } from '../storage/directory/cleaner.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { ConnectionUsage } from './connections/connection-usage.ts'
 import type { ResponseMemory } from './connections/response-memory.ts'
@@ -61,6 +62,7 @@ export interface BrokerContext {
   readonly passwords: PasswordLogins
   readonly directories: readonly LogDirectory[]
   readonly space: DiskSpace
+  readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   /** Connects transactions with the partitions in which they write. */

@@ -72,20 +72,27 @@ export class TopicCreation {
    * settings. If another broker is the controller, asks that one. Throws if the topic cannot be created.
    */
   async createOnUse(name: string, options: Partial<WantedTopic> = {}): Promise<TopicImage> {
+    try {
+      return await this.createNew(name, options)
+    } catch (error) {
+      // Another request might have created the topic in the meantime.
+      const present = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
+      if (present && error instanceof KafkaError) return present
+      throw error
+    }
+  }
+
+  /** Like `createOnUse`, but throws TOPIC_ALREADY_EXISTS if there is such a topic. */
+  async createNew(name: string, options: Partial<WantedTopic>): Promise<TopicImage> {
     const wanted = { partitions: -1, replicationFactor: -1, assignments: [], configs: [], ...options, name }
     // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
     const source = wanted.configs.find(one => isSourceSetting(one.name))
     if (source) throw new KafkaError('INVALID_CONFIG', `only CreateTopics may set ${source.name}`)
-    const create = () =>
-      this.#cluster.isController
-        ? this.create([wanted], false).then(([topic]) => topic!)
-        : this.#createThere(wanted)
-    const topic = await create()
-    if (!(topic instanceof KafkaError)) return topic
-    // Another request might have created the topic in the meantime.
-    const present = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
-    if (present) return present
-    throw topic
+    const [topic] = this.#cluster.isController
+      ? await this.create([wanted], false)
+      : [await this.#createThere(wanted)]
+    if (topic instanceof KafkaError) throw topic
+    return topic!
   }
 
   #parseSettings({ name, configs }: WantedTopic): TopicOverrides {

@@ -1,9 +1,9 @@
 /** Brings the stored state of a coordinator up to date with its log. */
 
 import type { LoggedEntry } from '../protocol/logged-entry.ts'
+import type { PartitionState } from '../storage/state/partition-state.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
-import type { PartitionState } from './partition-state.ts'
 
 /** The state that the records of a log amount to. */
 export interface AppliedStore {

@@ -12,11 +12,11 @@ import type { Clock, Timer } from '../base/clock.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import type { StateEngine } from '../storage/state/state-engine.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import { Deadlines } from './deadlines.ts'
 import { Standby, type StandbyOptions } from './standby.ts'
-import type { StateEngine } from './state-engine.ts'
 
 /** The state machine of one partition. */
 export interface PartitionCoordinator {

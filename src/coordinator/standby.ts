@@ -6,11 +6,11 @@
  * seconds are left to be read.
  */
 import type { Clock, Timer } from '../base/clock.ts'
+import type { PartitionState, StateKind } from '../storage/state/partition-state.ts'
+import type { StateEngine } from '../storage/state/state-engine.ts'
 import { type AppliedStore, applyLog } from './apply-log.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
-import type { PartitionState, StateKind } from './partition-state.ts'
-import type { StateEngine } from './state-engine.ts'
 
 const ROUND_MS = 2_000
 

@@ -5,8 +5,8 @@ import { MemoryCoordinatorLog } from '../../test/support/memory-coordinator-log.
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { openBtree } from '../storage/btree/btree.ts'
 import { openLsm } from '../storage/lsm/lsm.ts'
-import type { StateOwner } from './partition-state.ts'
-import { StateEngine } from './state-engine.ts'
+import type { StateOwner } from '../storage/state/partition-state.ts'
+import { StateEngine } from '../storage/state/state-engine.ts'
 
 const FOLDER = '/data/engine'
 const commitV9 = { version: 9 }

@@ -11,6 +11,8 @@ import { HttpError, type HttpRequest, type HttpResponse } from '../base/http.ts'
 import { responseTo } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import { SAME_THREAD, type Thread } from '../base/threads/thread.ts'
+import type { BlobMachine } from '../blob-log/blob-log.ts'
+import { blobTopicOf } from '../broker/blobs/blob-topic.ts'
 import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { InternalTopic } from '../broker/internal-topics/internal-topic.ts'
@@ -49,6 +51,7 @@ export class HostedService {
   readonly #outages: OutageControl | undefined
   readonly #siblings: Siblings
   readonly #world: Pick<StartOptions, 'host' | 'network'>
+  readonly #blobTopic: InternalTopic | undefined
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
@@ -81,12 +84,27 @@ export class HostedService {
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
     this.httpPaths = definition.httpPaths?.(settings)
-    this.topics = (definition.topics ?? []).map(topic => ({
-      ...topic,
-      clients: 'administrators',
-      open: async log =>
-        topic.load ? (await topic.load()).open(log, this.#context) : (await this.require()).openMachine!(log),
-    }))
+    const topics = (definition.topics ?? []).map(
+      (topic): InternalTopic => ({
+        ...topic,
+        clients: 'administrators',
+        open: async log =>
+          topic.load
+            ? (await topic.load()).open(log, this.#context)
+            : (await this.require()).openMachine!(log),
+      }),
+    )
+    const { blobLog } = definition
+    const openReplica: InternalTopic['open'] = async log => {
+      const [blobs, { blobMachine }, { leadBlobLog }] = await Promise.all([
+        siblings.blobs(),
+        definition.load(),
+        this.require(),
+      ])
+      return blobs.open(log, { blobMachine: blobMachine!, leadBlobLog })
+    }
+    this.#blobTopic = blobLog && blobTopicOf(blobLog, openReplica)
+    this.topics = this.#blobTopic ? [...topics, this.#blobTopic] : topics
   }
 
   /** The addresses that its port has bound. */
@@ -198,7 +216,7 @@ export class HostedService {
 
   async #load(): Promise<PortHandlers> {
     const broker = await this.#broker
-    const { open } = await this.definition.load()
+    const { open, blobMachine } = await this.definition.load()
     if (this.#isClosed) throw new Error('the broker stops')
     const shared = {
       ...this.#context,
@@ -210,6 +228,8 @@ export class HostedService {
       pastTopics: this.#pastTopics,
       readAsset: this.#readAsset,
       sharedLog: () => this.sharedLog(),
+      blobLogs: async <Machine extends BlobMachine>() =>
+        (await this.#siblings.blobs()).logsOf(this.#blobTopic!, blobMachine as Machine),
     }
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service

@@ -59,8 +59,10 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const { services: definitions = SERVICES as Services, onLocked, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
+  const blobs = lazyBlobs(started.promise)
   const siblingsFor = (asker: ServiceDefinition): Siblings => ({
     ...siblingsOf(name => services.find(({ port }) => port?.name === name), asker, options),
+    blobs,
     httpPorts: () => [healthPort, ...services].flatMap(one => one?.addresses ?? []).map(({ port }) => port),
   })
   const services: HostedService[] = definitions.map(
@@ -95,6 +97,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   try {
     const broker = await startBroker({ ...start, extensions })
     serveCalls(broker, services)
+    broker.context.cluster.peers.handle(PeerMethod.CALL_BLOB_LOG, async call => (await blobs()).serve(call))
     phase.begin(broker)
     started.resolve(broker)
     return {
@@ -121,12 +124,22 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   }
 }
 
+/** Returns a function that loads the code of blob logs when it is first called. */
+function lazyBlobs(broker: Promise<Broker>): Siblings['blobs'] {
+  let blobs: ReturnType<Siblings['blobs']> | undefined
+  const load = async () => new (await import('../broker/blobs/blobs.ts')).Blobs((await broker).context)
+  return () => {
+    blobs ??= load()
+    return blobs
+  }
+}
+
 /** Lets the services use each other for their callers. `find` returns the service that has a port. */
 function siblingsOf(
   find: (port: string) => HostedService | undefined,
   asker: ServiceDefinition,
   options: ServedBrokerOptions,
-): Omit<Siblings, 'httpPorts'> {
+): Omit<Siblings, 'httpPorts' | 'blobs'> {
   const requireReach: Siblings['requireReach'] = (name, { host }) => {
     const port = find(name)?.port
     const entrance = asker.port && find(asker.port.name)?.port?.endpoints

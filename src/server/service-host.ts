@@ -1,6 +1,7 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
 
 import type { Address } from '../base/network.ts'
+import type { Blobs } from '../broker/blobs/blobs.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { leaderLogOf } from '../broker/leader-log.ts'
@@ -21,13 +22,18 @@ import { sessionsOf } from './sessions.ts'
 export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
+  /** Returns the blob logs of all services, and loads their code. */
+  blobs(): Promise<Blobs>
 }
 
 /** `port` has the endpoints on which the service listens now. */
 export function serviceHostOf(
   name: string,
   shared: ServiceContext<never> &
-    Pick<ServiceHost, 'network' | 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog'> &
+    Pick<
+      ServiceHost,
+      'network' | 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog' | 'blobLogs'
+    > &
     Siblings & { ipAddresses(): string[] },
   broker: Broker,
   port: Port | undefined,
@@ -73,7 +79,6 @@ export function serviceHostOf(
         Buffer.concat([Buffer.from(`${name}\0`), request]),
         timeoutMs,
       ),
-    blobLogs: () => Promise.reject(new Error('not wired')),
     leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
     kv: () => context.store.node(),
   }

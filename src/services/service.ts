@@ -67,7 +67,7 @@ export interface ServiceDefinition {
   /** Answers on these paths while the broker does not run, and the service cannot be opened. */
   standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
-  /** The kind of its blob logs, whose topics are `PREFIXNAME`. It then needs `Service.blobMachine`. */
+  /** The kind of its blob logs, whose topics are `PREFIXNAME`. `load` then has their `blobMachine`. */
   readonly blobLog?: { readonly prefix: `__${string}.`; readonly featureLevel: number }
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
   readonly sharedTopic?: SharedTopic
@@ -76,7 +76,10 @@ export interface ServiceDefinition {
   /** Internal topics of others. The service is loaded when one of them exists, as for its own. */
   readonly loadsWith?: readonly string[]
   /** Called once: for the first client, or when this broker has a replica of one of the topics. */
-  load(): Promise<{ open(host: ServiceHost<never>): Service | Promise<Service> }>
+  load(): Promise<{
+    open(host: ServiceHost<never>): Service | Promise<Service>
+    readonly blobMachine?: BlobMachine
+  }>
 }
 
 /** A broker that has not finished its start, or that ends. */
@@ -100,9 +103,7 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
 
 /** A running service. If it cannot be opened, its clients get status 503, and the broker goes on. */
 export interface Service<Machine extends BlobMachine = BlobMachine> extends Partial<PortHandlers> {
-  /** The rules of the blob logs in its definition. */
-  readonly blobMachine?: Machine
-  /** Called when this broker begins to lead one of them. */
+  /** Called when this broker begins to lead one of the service's blob logs. */
   leadBlobLog?(leadership: Leadership<Machine>): void
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]

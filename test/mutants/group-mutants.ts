@@ -41,7 +41,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a state without the records of consumer groups is not rebuilt',
-    file: 'src/coordinator/partition-state.ts',
+    file: 'src/storage/state/partition-state.ts',
     text: "groups: ' 2'",
     instead: "groups: ''",
   },

@@ -1,8 +1,8 @@
 import type { Clock } from '../../src/base/clock.ts'
-import type { StateOwner } from '../../src/coordinator/partition-state.ts'
-import { StateEngine } from '../../src/coordinator/state-engine.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../src/storage/engine.ts'
+import type { StateOwner } from '../../src/storage/state/partition-state.ts'
+import { StateEngine } from '../../src/storage/state/state-engine.ts'
 
 /**
  * Returns an engine for the state of coordinators, in memory by default. If the engine fails, the test fails

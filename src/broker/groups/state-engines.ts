@@ -11,11 +11,10 @@ import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
-import type { StateKind, StateOwner } from '../../coordinator/partition-state.ts'
 import { SHARE_STATE_TOPIC } from '../../coordinator/share-coordinator.ts'
-import { StateEngine } from '../../coordinator/state-engine.ts'
 import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
 import {
+  BLOBS_ENGINE_FOLDER,
   type EngineKind,
   engineFolderName,
   isEngineFolder,
@@ -26,6 +25,8 @@ import {
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { EngineStats, KeyValueEngine } from '../../storage/engine.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import type { StateKind, StateOwner } from '../../storage/state/partition-state.ts'
+import { reportingRebuilds, StateEngine } from '../../storage/state/state-engine.ts'
 import { diskOf } from '../log-directories.ts'
 import type { Config } from '../settings/load.ts'
 
@@ -41,6 +42,8 @@ export const COORDINATOR_TOPICS: ReadonlyMap<string, StateKind> = new Map([
   [TRANSACTION_TOPIC, 'transactions'],
   [SHARE_STATE_TOPIC, 'shares'],
 ])
+
+const FOLDERS_OF_OTHERS = [KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER, BLOBS_ENGINE_FOLDER]
 
 /** Manages one engine for each log directory. */
 export class StateEngines {
@@ -91,7 +94,7 @@ export class StateEngines {
       }
       const disk = diskOf(this.#options.directories, root)
       for (const name of await disk.list(root)) {
-        if (!isEngineFolder(name) || name === KV_ENGINE_FOLDER || name === REGIONS_ENGINE_FOLDER) continue
+        if (!isEngineFolder(name) || FOLDERS_OF_OTHERS.includes(name)) continue
         if (own.length === 0 || name !== engineFolderName(this.#kind))
           await disk.removeDirectory(`${root}/${name}`)
       }
@@ -157,12 +160,7 @@ export class StateEngines {
       owners: async () => (await this.#owners.promise).get(root)!,
       open: () => openEngine(this.#kind, { disk, clock, folder, memoryBytes }),
       discard: () => disk.removeDirectory(folder),
-      onDiscard: error =>
-        logger.limited(
-          `engine ${folder}`,
-          { event: 'engine-rebuilt', folder, error: error.message },
-          `the engine in ${folder} cannot be used and is rebuilt from the log: ${error.message}`,
-        ),
+      onDiscard: reportingRebuilds(logger, folder),
     })
   }
 }

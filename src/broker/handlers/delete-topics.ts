@@ -22,7 +22,7 @@ export const deleteTopics = handler(DeleteTopics, {
       context.version >= 6
         ? [...request.topics]
         : request.topicNames.map(name => ({ name, topicId: ZERO_UUID }))
-    if (!config.value('delete.topic.enable')) {
+    if (!config.value('delete.topic.enable') && !context.session.isInternal) {
       const knowsDisabled = context.version >= DISABLED_SINCE
       const errorCode = knowsDisabled ? ErrorCode.TOPIC_DELETION_DISABLED : ErrorCode.INVALID_REQUEST
       return { responses: wanted.map(topic => ({ ...topic, errorCode })) }

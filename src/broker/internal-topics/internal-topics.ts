@@ -20,9 +20,9 @@ import {
 import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Config } from '../settings/load.ts'
-import type { TopicCreation } from '../topic-creation.ts'
+import type { TopicCreation, WantedTopic } from '../topic-creation.ts'
 import type { InternalTopic } from './internal-topic.ts'
-import { configsOf, levelOf, type TopicTable } from './topic-table.ts'
+import { configsOf, findInternal, levelOf, type TopicTable } from './topic-table.ts'
 
 const TOPIC_ID_BYTES = 16
 const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
@@ -60,9 +60,9 @@ export class InternalTopics {
     const { partitions, onTopicDeleted, peers } = options.cluster
     partitions.onLead.subscribe(partition => this.#lead(partition))
     partitions.onFollow.subscribe(partition => this.#follow(partition))
-    partitions.onLeave.subscribe(partition => this.#owners.get(partition.topic)?.leave?.(partition))
+    partitions.onLeave.subscribe(partition => this.#findOwner(partition.topic)?.leave?.(partition))
     onTopicDeleted.subscribe(({ name: topic, topicId, partitions }) => {
-      for (const index of partitions.keys()) this.#owners.get(topic)?.leave?.({ topic, topicId, index })
+      for (const index of partitions.keys()) this.#findOwner(topic)?.leave?.({ topic, topicId, index })
     })
     peers.handle(PeerMethod.CALL_LEADER, ({ body }) => {
       const topic = options.cluster.metadata.findTopicById(body.toString('base64url', 0, TOPIC_ID_BYTES))
@@ -71,11 +71,11 @@ export class InternalTopics {
   }
 
   find(name: string): InternalTopic | undefined {
-    return this.#options.table.get(name)
+    return findInternal(this.#options.table, name)
   }
 
   isInternal(name: string): boolean {
-    return this.#options.table.has(name)
+    return this.find(name) !== undefined
   }
 
   /** Throws POLICY_VIOLATION if the owner of a topic cannot do without it. */
@@ -96,9 +96,10 @@ export class InternalTopics {
 
   /** Tells the owners about the partitions that this broker already has. */
   async start(): Promise<void> {
-    const partitions = [...this.#owners.keys()].flatMap(name =>
-      this.#options.cluster.partitions.ofTopic(name),
-    )
+    const { cluster, table } = this.#options
+    const blobLogs = [...cluster.metadata.topics].filter(({ name }) => findInternal(table, name)?.isBlobLog)
+    const names = [...this.#owners.keys(), ...blobLogs.map(({ name }) => name)]
+    const partitions = names.flatMap(name => cluster.partitions.ofTopic(name))
     const led = partitions.filter(({ replica }) => replica.isServing)
     for (const partition of partitions) if (!led.includes(partition)) this.#follow(partition)
     await Promise.all(led.map(partition => this.#lead(partition)))
@@ -124,14 +125,26 @@ export class InternalTopics {
     return new PartitionReplicatedLog({ ...duties, partition, clock: this.#options.clock, askLeader })
   }
 
+  /** Creates one of the blob logs that a description stands for. Rejects if it exists. */
+  async createBlobLog(topic: InternalTopic, name: string): Promise<TopicImage> {
+    const { cluster, topicCreation } = this.#options
+    cluster.metadata.requireLevel(levelOf(topic))
+    return topicCreation.createNew(name, this.#shapeOf(topic))
+  }
+
   async #create(topic: InternalTopic): Promise<TopicImage> {
-    const { config, cluster, topicCreation } = this.#options
-    if (!topic.create) return topicCreation.createOnUse(topic.name)
+    if (topic.isBlobLog) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION') // only its service creates one
+    return this.#options.topicCreation.createOnUse(topic.name, this.#shapeOf(topic))
+  }
+
+  #shapeOf(topic: InternalTopic): Partial<WantedTopic> {
+    const { config, cluster } = this.#options
+    if (!topic.create) return {}
     const { brokers } = cluster.metadata
     const hosts = new Set(Array.from(brokers, ([nodeId, { host }]) => host || nodeId))
     const sizes = cluster.hasOthers ? ([hosts.size, brokers.size] as const) : ([1, 1] as const)
     const { partitions, replicationFactor = -1 } = topic.create(config, ...sizes)
-    return topicCreation.createOnUse(topic.name, {
+    return {
       partitions,
       replicationFactor:
         topic.placement === 'every broker' ? cluster.assignments.everywhereFactor : replicationFactor,
@@ -139,7 +152,7 @@ export class InternalTopics {
         name,
         value: String(value),
       })),
-    })
+    }
   }
 
   async #lead(partition: Partition): Promise<void> {
@@ -151,9 +164,13 @@ export class InternalTopics {
   }
 
   #ownerOf({ topic }: Partition): TopicOwner | undefined {
-    const owner = this.#owners.get(topic)
+    const owner = this.#findOwner(topic)
     if (owner) this.onReplica.notify(topic)
     return owner
+  }
+
+  #findOwner(topic: string): TopicOwner | undefined {
+    return this.#owners.get(this.find(topic)?.name ?? '')
   }
 
   #askLeader(partition: Partition, request: readonly Buffer[], timeoutMs: number): Promise<Buffer> {

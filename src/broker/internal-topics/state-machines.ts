@@ -67,6 +67,11 @@ export class StateMachines implements TopicOwner {
     return this.#entryOf(partition).machine
   }
 
+  /** Returns the machine of a partition of this broker. */
+  async open(partition: Partition): Promise<StateMachine> {
+    return this.#entryOf(partition).machine
+  }
+
   lead(partition: Partition): void {
     const { internalTopics, cluster } = this.#options
     const isOurs = cluster.metadata.featureLevel >= levelOf(internalTopics.find(partition.topic)!)

@@ -2,6 +2,7 @@
 
 import { assert } from '../../base/assert.ts'
 import type { ClusterOptions } from '../../cluster/cluster-options.ts'
+import { reservedNameOf } from '../../cluster/controller/level-change.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import type { Config } from '../settings/load.ts'
@@ -21,6 +22,11 @@ export function topicTableOf(more: readonly InternalTopic[] = []): TopicTable {
     table.set(topic.name, topic)
   }
   return table
+}
+
+/** Returns the description of a topic, if it is an internal one. */
+export function findInternal(table: TopicTable, name: string): InternalTopic | undefined {
+  return name.startsWith('__') ? table.get(reservedNameOf(name, table)) : undefined
 }
 
 /**
@@ -59,6 +65,7 @@ export function withInternalSettings(
     log: {
       ...settings.log,
       ...(tailBytesMax !== undefined && { tailBytesMax }),
+      ...(topic.isBlobLog && { isIndexed: true }),
       ...(topic.keepsRecords && { isDeleted: false, isCompacted: false }),
       ...(clients === 'administrators' && {
         retentionMs: -1,

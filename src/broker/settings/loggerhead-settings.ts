@@ -264,6 +264,14 @@ export const loggerheadSettings = {
   'loggerhead.oauthbearer.unsigned': boolean(false, {
     doc: 'Whether OAUTHBEARER accepts tokens without a signature. Everybody can log in as anybody. For development.',
   }),
+  'loggerhead.blobs.memory.bytes': int(32 << 20, {
+    min: 1 << 20,
+    doc: 'Memory for the index of all buckets in one log directory. A broker without buckets needs none of it.',
+  }),
+  'loggerhead.blobs.segment.bytes': int(128 << 20, {
+    min: 1 << 20,
+    doc: 'The segment.bytes with which a bucket is created. The space of deleted objects returns segment by segment.',
+  }),
   'loggerhead.offsets.engine': string('lsm', {
     oneOf: ['lsm', 'btree', 'memory'],
     doc:

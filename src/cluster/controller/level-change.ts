@@ -14,6 +14,11 @@ import {
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 
+/** Returns the key of a topic in a table of reserved names. A key that ends with a dot is a prefix. */
+export function reservedNameOf(topic: string, reserved: ReadonlyMap<string, unknown>): string {
+  return reserved.has(topic) ? topic : topic.slice(0, topic.indexOf('.') + 1)
+}
+
 /**
  * Returns the change that raises the feature level. There is none if the cluster has this level already.
  *
@@ -29,8 +34,9 @@ export function raiseLevel(
   const { featureLevel } = metadata
   if (level === featureLevel) return []
   if (level < featureLevel) throw refusal(`The cluster has level ${featureLevel}, which is never lowered.`)
-  for (const [topic, since] of reservedTopics) {
-    if (since <= featureLevel || since > level || !metadata.findTopic(topic)) continue
+  for (const { name: topic } of metadata.topics) {
+    const since = reservedTopics.get(reservedNameOf(topic, reservedTopics)) ?? 0
+    if (since <= featureLevel || since > level) continue
     throw refusal(
       `From level ${since} on, the brokers use the topic name ${topic} themselves, but a client has created such a topic. Copy its records if you need them, and delete it first.`,
     )

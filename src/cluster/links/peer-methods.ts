@@ -63,6 +63,8 @@ export const PeerMethod = {
   CALL_SERVICE: numbered(9, FeatureLevel.EVENT_BUS),
   /** New tier records, for the controller; see `tier-records`. */
   PROPOSE_TIERS: numbered(10, FeatureLevel.TIERED_STORAGE),
+  /** A command or a query for the leader of a blob log; see `blob-log/calls`. */
+  CALL_BLOB_LOG: numbered(11, FeatureLevel.OBJECTS),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

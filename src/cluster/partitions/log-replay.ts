@@ -7,7 +7,7 @@
 import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../../protocol/logged-entry.ts'
-import type { Replay, ReplicatedLog } from './replicated-log.ts'
+import type { CommittedPart, Replay, ReplicatedLog } from './replicated-log.ts'
 
 const TIMEOUT_MS = 5_000
 
@@ -16,11 +16,16 @@ interface Waiter extends PromiseWithResolvers<void> {
   readonly timer: Timer
 }
 
+export interface PartApplier {
+  applyPart(part: CommittedPart): Promise<void>
+}
+
 export interface LogReplayOptions {
   readonly log: Pick<ReplicatedLog, 'committedEnd' | 'read' | 'watch'>
   /** Throws if records from an offset on were deleted. A state without them would be wrong. */
   readonly requireRecords: (fromOffset: number) => void
-  readonly apply: (record: LoggedRecord) => void
+  /** Applies one record. Or, as an object, a whole part: all of it or nothing. */
+  readonly apply: ((record: LoggedRecord) => void) | PartApplier
   readonly fromOffset: number
   readonly clock: Clock
 }
@@ -75,13 +80,16 @@ export class LogReplay implements Replay {
   async #applyCommitted(): Promise<void> {
     const { log, apply, requireRecords, clock } = this.#options
     requireRecords(this.#appliedEnd)
-    for await (const { entries, end } of log.read(this.#appliedEnd)) {
+    for await (const part of log.read(this.#appliedEnd)) {
+      const { entries, end } = part
       if (this.#isClosed) return
       requireRecords(this.#appliedEnd)
-      for (const entry of entries) {
-        if (!isEnd(entry)) apply(entry)
-        this.#appliedEnd = entry.offset + 1
-      }
+      if ('applyPart' in apply) await apply.applyPart(part)
+      else
+        for (const entry of entries) {
+          if (!isEnd(entry)) apply(entry)
+          this.#appliedEnd = entry.offset + 1
+        }
       this.#appliedEnd = end
       for (const waiter of this.#waiters) if (waiter.offset <= end) this.#end(waiter).resolve()
       // Records that are in memory arrive without a turn of the event loop.

@@ -15,11 +15,11 @@
 import { type Clock, pause } from '../../base/clock.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import type { KeyedRecord, LoggedRecord } from '../../protocol/logged-entry.ts'
+import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
 import { readCommitted } from './committed-records.ts'
-import { LogReplay } from './log-replay.ts'
+import { LogReplay, type LogReplayOptions } from './log-replay.ts'
 import { skipLostOffsets } from './offset-jump.ts'
 import type { Partition } from './partition.ts'
 import type { CommittedPart, Replay, ReplicatedLog } from './replicated-log.ts'
@@ -108,7 +108,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     this.#watch(notify)
   }
 
-  replay(apply: (record: LoggedRecord) => void, fromOffset = 0): Replay {
+  replay(apply: LogReplayOptions['apply'], fromOffset = 0): Replay {
     const requireRecords = (offset: number) => this.#requireRecords(offset)
     const replay = new LogReplay({ log: this, apply, fromOffset, requireRecords, clock: this.#options.clock })
     this.#replays.push(replay)

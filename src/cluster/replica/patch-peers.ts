@@ -142,7 +142,9 @@ export class PatchPeers {
     const { offset, ...group } = decode(PatchRequest, 0, request)
     const log = this.#options.find(groupKey(namedGroup(group)))?.log
     if (!log) return NOTHING
-    if (offset < Math.max(log.cleanedTo, log.segments[0]?.baseOffset ?? 0))
+    // A blob log also has compacted segments above `cleanedTo`.
+    const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+    if (offset < Math.max(log.cleanedTo, log.segments[0]?.baseOffset ?? 0) || (await segment?.mayHaveGaps()))
       throw new KafkaError('OFFSET_OUT_OF_RANGE')
     const slice = await log.read(offset, ANSWER_BYTES, log.durableEnd, true)
     const batches = Buffer.concat(slice.parts)

@@ -26,7 +26,7 @@ import { isEnd, type LoggedEnd, type LoggedEntry, type LoggedRecord } from '../.
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
-import { type PartitionState, REST_START } from '../partition-state.ts'
+import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
 import type { StoredRecord } from './heartbeat/record-format.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import { type CommittedOffset, GROUP_KEY, isLastOfGroup, kindOf, readOffset } from './record-codec.ts'

@@ -17,8 +17,8 @@ import {
 import { isEnd, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
+import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
 import type { AppliedStore } from '../apply-log.ts'
-import { type PartitionState, REST_START } from '../partition-state.ts'
 import { type ShareKey, type ShareState, withUpdate } from './share-state.ts'
 
 const { shareSnapshot, shareUpdate } = shareStateRecords

@@ -10,8 +10,8 @@
 import { isPromise } from '../../base/built-ins.ts'
 import { isEnd, type LoggedEntry } from '../../protocol/logged-entry.ts'
 import type { Operation } from '../../storage/engine.ts'
+import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
 import type { AppliedStore } from '../apply-log.ts'
-import { type PartitionState, REST_START } from '../partition-state.ts'
 import { isOpen, type TransactionState } from './transaction.ts'
 import { readState, readTransactionalId } from './transaction-record.ts'
 

@@ -6,13 +6,14 @@ import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
 import { discarding, finishingDeletion, keepRunning, sweeping } from './store/upkeep.ts'
 
+export const blobMachine = bucketMachine
+
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
   const buckets = await host.blobLogs<BucketMachine>()
   const server = new S3Server({ host, buckets, blobWriter: new BlobWriter(host.random) })
   const jobs = [sweeping, discarding, finishingDeletion]
   return {
     http: request => server.respond(request),
-    blobMachine: bucketMachine,
     leadBlobLog(leadership) {
       for (const job of jobs) keepRunning(job, leadership, host.clock)
     },

@@ -5,6 +5,7 @@
  *
  * - Only segments before the position of the last checkpoint are rewritten. The active segment is never
  *   rewritten.
+ * - A blob log knows itself which records are garbage, and its `Collector` rewrites it in the cleaner's turn.
  * - If a log cannot be cleaned, for instance because it is damaged, the cleaner logs this once, and skips the
  *   log until it is repaired, or until the next start.
  * - The cleaner works for `SLICE_MS` milliseconds at a time, and then rests twice as long. It therefore never
@@ -16,13 +17,15 @@ import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import { BATCH_HEADER_BYTES, maxTimestampOf } from '../../protocol/record-batch.ts'
 import { CleanerKeys } from '../log/compaction/cleaner-keys.ts'
-import { type Cleaned, CleaningStoppedError, cleanLog } from '../log/compaction/cleaner-run.ts'
+import { type Cleaned, cleanLog } from '../log/compaction/cleaner-run.ts'
 import {
   type CleaningPlan,
   isDueForCleaning,
   pickDirtiest,
   planCleaning,
 } from '../log/compaction/compaction.ts'
+import { CleaningStoppedError, type RewriteOptions } from '../log/compaction/segment-rewriter.ts'
+import type { LogEnvironment } from '../log/log-environment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { Segment } from '../log/segment.ts'
 import type { LogDirectory } from './log-directory.ts'
@@ -43,6 +46,20 @@ export interface CleanerOptions {
   /** Returns true while the feature level allows only guards of version 1. */
   hasOldGuards?: () => boolean
 }
+
+/** Frees the space of a log with `isIndexed`. */
+export interface Collector {
+  /**
+   * Returns the work that is due now, if any. `untouchableFrom` is the base offset of the first segment that
+   * must stay as it is. The work runs after a checkpoint, or not at all.
+   */
+  prepare(log: PartitionLog, untouchableFrom: number): Promise<Collect | undefined>
+}
+
+export type Collect = (
+  environment: LogEnvironment,
+  options: RewriteOptions & { floor: number },
+) => Promise<Cleaned>
 
 const SLICE_MS = 1
 const REST_RATIO = 2
@@ -66,7 +83,7 @@ class NoCheckpointError extends Error {
   }
 }
 
-interface Candidate extends CleaningPlan {
+interface Place {
   log: PartitionLog
   directory: LogDirectory
 }
@@ -80,6 +97,8 @@ export class Cleaner {
    * begun.
    */
   keyBytesMax: number
+  /** The collectors of the logs with `isIndexed`, by the name of the log's folder. */
+  readonly collectors = new Map<string, Collector>()
   readonly #uncleanable = new WeakSet<PartitionLog>()
   readonly #firstTimestamps = new WeakMap<Segment, number>()
   #timer: Timer | undefined
@@ -98,6 +117,13 @@ export class Cleaner {
 
   start(): void {
     this.#schedule()
+  }
+
+  /** Begins the next round now, if the cleaner is started and waits for it. */
+  wake(): void {
+    if (!this.#timer || this.#isClosed) return
+    this.#timer.cancel()
+    void this.#runAll()
   }
 
   /**
@@ -124,28 +150,60 @@ export class Cleaner {
   }
 
   async #runAll(): Promise<void> {
+    this.#timer = undefined
     while (!this.#isClosed && (await this.run()));
     if (!this.#isClosed) this.#schedule()
   }
 
   async #runOnce(): Promise<boolean> {
     const now = this.#options.time.read()
-    const due: Candidate[] = []
+    const due: (CleaningPlan & Place)[] = []
+    let hasCollected = false
     this.#beginSlice()
     for (const directory of this.#options.directories) {
       if (directory.isOffline) continue
       for (const log of [...directory.logs]) {
         if (this.#isClosed) return false
+        if (log.settings.isIndexed && (await this.#collect({ log, directory }))) hasCollected = true
         const plan = await this.#planFor(log, now).catch(error => this.#report(log, directory, error))
         if (plan && isDueForCleaning(plan, log.settings)) due.push({ ...plan, log, directory })
         await this.#pause(0)
       }
     }
     const candidate = pickDirtiest(due)
-    if (!candidate) return false
-    const { log, directory } = candidate
+    if (!candidate) return hasCollected
+    const { clock, time } = this.#options
+    return this.#try(candidate, (environment, options) =>
+      cleanLog(candidate.log, environment, {
+        ...options,
+        plan: candidate,
+        keys: new CleanerKeys(this.keyBytesMax),
+        // Timestamps in the log come from the wall clock, even if this clock may be wrong. `ageOf` corrects
+        // the error when it computes the age of a timestamp.
+        nowMs: clock.wall(),
+        ageOf: time.ageOf,
+      }),
+    )
+  }
+
+  async #collect({ log, directory }: Place): Promise<boolean> {
+    const collector = this.collectors.get(log.folder)
+    if (!collector || !this.#isCleanable(log)) return false
+    const collect = await collector
+      .prepare(log, untouchableFrom(log))
+      .catch(error => this.#report(log, directory, error))
+    return collect ? this.#try({ log, directory }, collect) : false
+  }
+
+  #isCleanable(log: PartitionLog): boolean {
+    const isOpen = !log.damage && !log.isClosed && !log.isPinned && !log.isTruncating
+    return isOpen && log.active !== undefined && !this.#uncleanable.has(log)
+  }
+
+  /** Cleans a log in its turn. Returns whether the next round can follow immediately. */
+  async #try({ log, directory }: Place, collect: Collect): Promise<boolean> {
     try {
-      await log.takeTurn(() => this.#clean(candidate))
+      await log.takeTurn(() => this.#clean({ log, directory }, collect))
       return true
     } catch (error) {
       this.#report(log, directory, error)
@@ -159,11 +217,10 @@ export class Cleaner {
   }
 
   async #planFor(log: PartitionLog, now: number): Promise<CleaningPlan | undefined> {
-    const { settings, active } = log
-    const isOpen = !log.damage && !log.isClosed && !log.isPinned && !log.isTruncating
-    if (!settings.isCompacted || !isOpen || !active || log.segments.length < 2) return undefined
+    const { settings } = log
+    if (!settings.isCompacted || settings.isIndexed || log.segments.length < 2) return undefined
     // With two cleaners, a consumer could read an old value in the bucket, and miss its tombstone here.
-    if (settings.tier || this.#uncleanable.has(log)) return undefined
+    if (settings.tier || !this.#isCleanable(log)) return undefined
     const sealed = log.segments.slice(0, -1)
     const needsTimes = settings.minCompactionLagMs > 0
     const needsFirstTimes = Number.isFinite(settings.maxCompactionLagMs)
@@ -207,22 +264,15 @@ export class Cleaner {
    * Writes a checkpoint, and then cleans one log. Without this checkpoint, the next start might look for
    * batches at the positions that they had before the compaction.
    */
-  async #clean(candidate: Candidate): Promise<void> {
-    const { log, directory } = candidate
-    const { floorOf = one => one.committedEnd, logger, clock, time } = this.#options
+  async #clean({ log, directory }: Place, collect: Collect): Promise<void> {
+    const { floorOf = one => one.committedEnd, logger, clock } = this.#options
     if (log.isClosed || log.isPinned || this.#isClosed) return
     const begun = clock.mono()
     log.markDirty()
     await directory.checkpoint().catch(error => {
       throw new NoCheckpointError(error)
     })
-    const cleaned = await cleanLog(log, directory.environment, {
-      plan: candidate,
-      keys: new CleanerKeys(this.keyBytesMax),
-      // Timestamps in the log come from the wall clock, even if this clock may be wrong. `ageOf` corrects the
-      // error when it computes the age of a timestamp.
-      nowMs: clock.wall(),
-      ageOf: time.ageOf,
+    const cleaned = await collect(directory.environment, {
       floor: floorOf(log),
       pause: bytes => this.#pause(bytes),
       isStopped: () => this.#isClosed,

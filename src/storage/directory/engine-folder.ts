@@ -28,6 +28,9 @@ export const KV_ENGINE_FOLDER = `${PREFIX}kv`
 /** The folder of the engine that the other regions of the store share. */
 export const REGIONS_ENGINE_FOLDER = `${PREFIX}regions`
 
+/** The folder of the engine with the indexes of all blob logs in a log directory. */
+export const BLOBS_ENGINE_FOLDER = `${PREFIX}blobs`
+
 /** Returns the bytes with which the keys of a region begin in that engine. */
 export function regionPrefixOf(region: number): Buffer {
   const prefix = Buffer.alloc(4)

@@ -21,6 +21,8 @@ export interface LogSettings {
   retentionMs: number
   retentionBytes: number
   isCompacted: boolean
+  /** Set for a blob log. Its index decides which records compaction removes, and Kafka's rules do not. */
+  isIndexed?: boolean
   isDeleted: boolean
   minCompactionLagMs: number
   maxCompactionLagMs: number

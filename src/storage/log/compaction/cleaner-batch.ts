@@ -20,7 +20,13 @@
 import type { AgeOf } from '../../../base/retention-clock.ts'
 import { compressionName, type InflateLimits } from '../../../protocol/compression.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { buildBatch, currentInput, openRecords, readRecords } from '../../../protocol/record.ts'
+import {
+  type BatchRecord,
+  buildBatch,
+  currentInput,
+  openRecords,
+  readRecords,
+} from '../../../protocol/record.ts'
 import {
   BASE_TIMESTAMP_AT,
   baseOffsetOf,
@@ -187,7 +193,12 @@ function rebuild(buffer: Buffer, at: number, kept: KeptRecords, newHorizon: numb
 
 /** Returns the batch without its records. */
 export function emptyBatch(buffer: Buffer, at: number): Buffer {
-  return buildBatch([], { ...identityOf(buffer, at), maxTimestamp: maxTimestampOf(buffer, at) })
+  return withOnly(buffer, at, [])
+}
+
+/** Returns a batch that is not compressed with only some of its records. */
+export function withOnly(buffer: Buffer, at: number, records: readonly BatchRecord[]): Buffer {
+  return buildBatch(records, { ...identityOf(buffer, at), maxTimestamp: maxTimestampOf(buffer, at) })
 }
 
 function identityOf(buffer: Buffer, at: number) {

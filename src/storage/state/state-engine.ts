@@ -1,18 +1,19 @@
 /**
- * The key-value engine in which the coordinators of one log directory store their state.
+ * The key-value engine in which the coordinators, or the blob logs, of one log directory store their state.
  *
  * The engine has no write-ahead log. If a crash loses state, it is restored from the logs of the partitions.
- * If the engine is damaged or fails, its files are deleted. All coordinators are then loaded again, and fill
+ * If the engine is damaged or fails, its files are deleted. All owners are then loaded again, and fill
  * a new engine.
  *
  * Once a minute, the state is made durable. This shortens the start after a crash, and tells compaction which
  * tombstones are no longer needed.
  */
-import type { Clock, Timer } from '../base/clock.ts'
-import { CorruptionError, hasCode } from '../base/disk.ts'
-import type { EngineStats, KeyValueEngine } from '../storage/engine.ts'
-import { UnknownVersionError } from '../storage/sealed-file.ts'
-import { PartitionState, rangesOf, removalOf, type StateOwner } from './partition-state.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { CorruptionError, hasCode } from '../../base/disk.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { EngineStats, KeyValueEngine } from '../engine.ts'
+import { UnknownVersionError } from '../sealed-file.ts'
+import { isSamePlace, PartitionState, rangesOf, removalOf, type StateOwner } from './partition-state.ts'
 
 const SYNC_MS = 60_000
 /** Upper bound of all keys. No key begins with this byte. */
@@ -30,6 +31,16 @@ export interface StateEngineOptions {
   discard(): Promise<void>
   /** Called before the engine's files are deleted. `error` is the reason. */
   onDiscard(error: Error): void
+}
+
+/** Returns an `onDiscard` that tells the operator. */
+export function reportingRebuilds(logger: Logger, folder: string): StateEngineOptions['onDiscard'] {
+  return ({ message }) =>
+    logger.limited(
+      `engine ${folder}`,
+      { event: 'engine-rebuilt', folder, error: message },
+      `the engine in ${folder} cannot be used and is rebuilt from the log: ${message}`,
+    )
 }
 
 interface User {
@@ -100,11 +111,8 @@ export class StateEngine {
   /** Removes the state of a deleted partition. If this fails, the next start removes the state. */
   async forget(owner: StateOwner): Promise<void> {
     const engine = this.#engine
-    const { kind, partitionIndex } = owner
     this.#durable.delete(nameOf(owner))
-    const isTaken = [...this.#users].some(
-      ({ state }) => state.owner.kind === kind && state.owner.partitionIndex === partitionIndex,
-    )
+    const isTaken = [...this.#users].some(({ state }) => isSamePlace(state.owner, owner))
     if (!engine || this.#isClosed || isTaken) return
     await engine.write(removalOf(owner)).catch(() => {})
   }
@@ -151,7 +159,7 @@ export class StateEngine {
   }
 
   /**
-   * Replaces a failed engine. First, the states of all partitions are closed, so that no coordinator uses a
+   * Replaces a failed engine. First, the states of all partitions are closed, so that no owner uses a
    * closed engine.
    */
   #discard(engine: KeyValueEngine, error: Error): void {

@@ -1,54 +1,62 @@
 /**
- * The state of one coordinator, stored in the key-value engine of its log directory. It is the result of
- * replaying the partition's log. The engine also stores the applied offset, up to which the log was replayed.
- * The next start therefore reads only newer records.
+ * The state of one coordinator or blob log, stored in a key-value engine of its log directory. It is the
+ * result of replaying the partition's log. The engine also stores the applied offset, up to which the log was
+ * replayed. The next start therefore reads only newer records.
  *
  * A key consists of a byte for the section, the partition index as an int32, a byte for the kind of entry,
- * and the rest. Each internal topic has two sections. The front section has the entries that every start
- * reads. They are next to each other for all partitions, so that a start reads few blocks. All other entries
- * are in the back section.
+ * and the rest. A blob log has the 16 bytes of its topic's id in place of the index.
+ *
+ * Each internal topic has two sections. The front section has the entries that every start reads. They are
+ * next to each other for all partitions, so that a start reads few blocks. All other entries are in the back
+ * section.
  *
  * In the front section, the entry of kind `a` has the applied offset as an int64, followed by the incarnation
- * of the log and the number of the state's format. The coordinator defines all other kinds.
+ * of the log and the number of the state's format. The owner defines all other kinds.
  *
  * Invariant: the state and the applied offset change in one atomic batch, so no record is applied twice.
  */
 
-import { AssertionError } from '../base/assert.ts'
-import { isPromise } from '../base/built-ins.ts'
-import { hasCode } from '../base/disk.ts'
-import { KafkaError } from '../protocol/errors.ts'
-import type { Entry, KeyRange, KeyValueEngine, Operation } from '../storage/engine.ts'
-import { readUnsigned, writeUnsigned } from '../storage/int64.ts'
+import { AssertionError } from '../../base/assert.ts'
+import { isPromise } from '../../base/built-ins.ts'
+import { hasCode } from '../../base/disk.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { prefixRange } from '../engine/prefix-range.ts'
+import type { Entry, KeyRange, KeyValueEngine, Operation, ScanOptions, Snapshot } from '../engine.ts'
+import { readUnsigned, writeUnsigned } from '../int64.ts'
 
-/** Position in a key after the section, the partition index and the kind of entry. */
+/** Position in a key of a coordinator after the section, the partition index and the kind of entry. */
 export const REST_START = 6
 /** The front and the back section of each internal topic. */
-const SECTIONS = { groups: [1, 2], transactions: [3, 4], shares: [5, 6] } as const
+const SECTIONS = { groups: [1, 2], transactions: [3, 4], shares: [5, 6], blobs: [7, 8] } as const
 /**
  * A state in another format is rebuilt from the log. The first format has no number. For groups, it lacks the
  * records of all groups that are not classic, although its applied offset is beyond them.
  */
-const FORMATS = { groups: ' 2', transactions: '', shares: '' } as const
+const FORMATS = { groups: ' 2', transactions: '', shares: '', blobs: '' } as const
 const APPLIED = 'a'.charCodeAt(0)
 const NOTHING = Buffer.alloc(0)
 const SCAN_ENTRIES = 128
 
-/** The internal topic to which the coordinator's partition belongs. */
+/** The internal topic, or the kind of topics, to which the partition belongs. */
 export type StateKind = keyof typeof SECTIONS
 
 export interface StateOwner {
   kind: StateKind
   partitionIndex: number
   incarnation: string
+  /** For a kind with many topics of one partition each. */
+  topicId?: Buffer
 }
 
-type StatePlace = Pick<StateOwner, 'kind' | 'partitionIndex'>
+type StatePlace = Omit<StateOwner, 'incarnation'>
+
+type Source = Pick<Snapshot, 'get' | 'scan'>
 
 export class PartitionState {
   readonly owner: StateOwner
   readonly #engine: KeyValueEngine
   readonly #onBroken: (error: Error) => void
+  readonly #prefixes: readonly Buffer[]
   readonly #appliedKey: Buffer
   /** The text after the applied offset. */
   readonly #origin: string
@@ -62,6 +70,7 @@ export class PartitionState {
     this.#engine = engine
     this.owner = owner
     this.#onBroken = onBroken
+    this.#prefixes = prefixesOf(owner)
     this.#appliedKey = this.frontKey(APPLIED)
     this.#origin = owner.incarnation + FORMATS[owner.kind]
   }
@@ -87,27 +96,30 @@ export class PartitionState {
    * `bytes`, without the bytes before position `from`.
    */
   frontKey(kind: number, bytes: Buffer = NOTHING, from = 0): Buffer {
-    return this.#keyAt(SECTIONS[this.owner.kind][0], kind, bytes, from)
+    return keyOf(this.#prefixes[0]!, kind, bytes, from)
   }
 
   /** Returns a key in the back section, for entries that are read on demand. */
   key(kind: number, bytes: Buffer = NOTHING, from = 0): Buffer {
-    return this.#keyAt(SECTIONS[this.owner.kind][1], kind, bytes, from)
+    return keyOf(this.#prefixes[1]!, kind, bytes, from)
   }
 
-  #keyAt(place: number, kind: number, bytes: Buffer, from: number): Buffer {
-    const key = Buffer.allocUnsafe(REST_START + bytes.length - from)
-    key[0] = place
-    key.writeInt32BE(this.owner.partitionIndex, 1)
-    key[REST_START - 1] = kind
-    bytes.copy(key, REST_START, from)
-    return key
+  /** Returns the state as it is now, for `get` and `scan`. The caller must release it. */
+  snapshot(): Snapshot {
+    this.#requireOpen()
+    return this.#engine.snapshot()
   }
 
-  get(key: Buffer): Buffer | undefined | Promise<Buffer | undefined> {
+  /** Makes all that is applied durable. */
+  async sync(): Promise<void> {
+    this.#requireOpen()
+    await this.#engine.sync().catch(error => this.#refuse(error))
+  }
+
+  get(key: Buffer, source: Source = this.#engine): Buffer | undefined | Promise<Buffer | undefined> {
     this.#requireOpen()
     try {
-      const found = this.#engine.get(key)
+      const found = source.get(key)
       return isPromise(found) ? found.catch(error => this.#refuse(error)) : found
     } catch (error) {
       return this.#refuse(error)
@@ -129,9 +141,13 @@ export class PartitionState {
    * Yields the entries of a range in order. Each step yields many entries, because waiting for every single
    * one would be slow.
    */
-  async *scan(range: Required<KeyRange>): AsyncIterable<readonly Entry[]> {
+  async *scan(
+    range: Required<KeyRange>,
+    options?: ScanOptions,
+    source: Source = this.#engine,
+  ): AsyncIterable<readonly Entry[]> {
     this.#requireOpen()
-    const scan = this.#engine.scan(range)
+    const scan = source.scan(range, options)
     try {
       for (;;) {
         const entries = await scan.take(SCAN_ENTRIES)
@@ -192,11 +208,24 @@ export function removalOf(owner: StatePlace): Operation[] {
 }
 
 /** Returns the two key ranges that contain all entries of a partition in the store. */
-export function rangesOf({ kind, partitionIndex }: StatePlace): Required<KeyRange>[] {
-  return SECTIONS[kind].map(place => {
-    const [from, to] = [Buffer.of(place, 0, 0, 0, 0), Buffer.of(place, 0, 0, 0, 0)]
-    from.writeUInt32BE(partitionIndex, 1)
-    to.writeUInt32BE(partitionIndex + 1, 1)
-    return { from, to }
-  })
+export function rangesOf(place: StatePlace): Required<KeyRange>[] {
+  return prefixesOf(place).map(prefixRange)
+}
+
+export function isSamePlace(a: StatePlace, b: StatePlace): boolean {
+  return prefixesOf(a)[0]!.equals(prefixesOf(b)[0]!)
+}
+
+function prefixesOf({ kind, partitionIndex, topicId }: StatePlace): Buffer[] {
+  const id = topicId ?? Buffer.alloc(4)
+  if (!topicId) id.writeUInt32BE(partitionIndex)
+  return SECTIONS[kind].map(section => Buffer.concat([Buffer.of(section), id]))
+}
+
+function keyOf(prefix: Buffer, kind: number, bytes: Buffer, from: number): Buffer {
+  const key = Buffer.allocUnsafe(prefix.length + 1 + bytes.length - from)
+  key.set(prefix)
+  key[prefix.length] = kind
+  bytes.copy(key, prefix.length + 1, from)
+  return key
 }

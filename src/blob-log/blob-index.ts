@@ -1,0 +1,228 @@
+/**
+ * The index of a blob log on one replica: for each key, where its record is in the log. It can be rebuilt
+ * from the log at any time. Its entries in the `PartitionState`:
+ *
+ *     k key            offset (6) │ size of the record (4) │ value, unless it is data
+ *     l offset (6)     live bytes of the stretch that starts there (6)
+ *     e                leader epoch of the last applied offset (4)
+ *
+ * Invariant: entries, counters and the applied offset change in one batch of the engine.
+ */
+import type { TurnBudget } from '../base/clock.ts'
+import { CorruptionError } from '../base/disk.ts'
+import { readCommitted } from '../cluster/partitions/committed-records.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
+import type { CommittedPart } from '../cluster/partitions/replicated-log.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import { isEnd, type LoggedRecord } from '../protocol/logged-entry.ts'
+import { prefixRange } from '../storage/engine/prefix-range.ts'
+import { type Entry, type KeyRange, NO_VALUE, type Operation, type Snapshot } from '../storage/engine.ts'
+import type { PartitionState } from '../storage/state/partition-state.ts'
+import type { View } from './blob-log.ts'
+import { LiveBytes } from './live-bytes.ts'
+
+const [KEY, LIVE, EPOCH] = Buffer.from('kle') as unknown as [number, number, number]
+const POINTER_BYTES = 10
+/** The usual size of a record in its batch, beyond its key and value. */
+const RECORD_OVERHEAD_BYTES = 12
+/** A read takes this much more than the record, so that it usually gets the whole batch at once. */
+const BATCH_SPARE_BYTES = 1_024
+
+const offsetOf = (entry: Buffer) => entry.readUIntBE(0, 6)
+const sizeOf = (entry: Buffer) => entry.readUInt32BE(6)
+
+export interface BlobIndexOptions {
+  readonly state: PartitionState
+  readonly partition: Partition
+  readonly isData: (key: Buffer) => boolean
+  readonly turnBudget: TurnBudget
+}
+
+export class BlobIndex {
+  readonly live = new LiveBytes()
+  /** The records that are applied now, as opposed to a snapshot. */
+  readonly current: IndexView
+  /** Number of times that offsets were missing. Compaction may have removed records there. */
+  holes = 0
+  readonly #options: BlobIndexOptions
+
+  private constructor(options: BlobIndexOptions) {
+    this.#options = options
+    this.current = new IndexView(options)
+  }
+
+  static async open(options: BlobIndexOptions): Promise<BlobIndex> {
+    const { state, partition } = options
+    const index = new BlobIndex(options)
+    // A repair, or a crash of a log that is not synced, can remove records that the index has applied.
+    const { endOffset, epochs } = partition.log
+    const epoch = (await state.get(state.frontKey(EPOCH)))?.readInt32BE()
+    if (index.applied > endOffset || (state.applied && epoch !== epochs.epochAt(index.applied - 1)))
+      await state.clear()
+    for await (const entries of state.scan(prefixRange(state.frontKey(LIVE))))
+      for (const { key, value } of entries)
+        index.live.add(key.readUIntBE(key.length - 6, 6), value.readUIntBE(0, 6))
+    return index
+  }
+
+  /** The first offset that is not applied. */
+  get applied(): number {
+    return this.#options.state.applied ?? 0
+  }
+
+  /** Returns the records that are applied now. Release it. */
+  snapshot(): IndexView {
+    return new IndexView(this.#options, this.#options.state.snapshot())
+  }
+
+  sync(): Promise<void> {
+    return this.#options.state.sync()
+  }
+
+  async apply({ entries, end }: CommittedPart): Promise<void> {
+    const { state, partition, turnBudget } = this.#options
+    const change: Change = { operations: [], entries: new Map(), liveBytes: new Map() }
+    for (const [i, record] of entries.entries()) {
+      if (isEnd(record)) continue
+      const key = state.key(KEY, record.key)
+      const name = key.toString('latin1')
+      this.#add(
+        change,
+        record,
+        key,
+        name,
+        change.entries.has(name) ? change.entries.get(name) : await state.get(key),
+      )
+      if (i % 64 === 63) await turnBudget.pause()
+    }
+    const { operations, liveBytes } = change
+    for (const [start, more] of liveBytes) {
+      const key = state.frontKey(LIVE, uint(start, 6))
+      const bytes = this.live.between(start, start + 1) + more
+      operations.push(bytes > 0 ? { type: 'put', key, value: uint(bytes, 6) } : { type: 'delete', key })
+    }
+    const epoch = uint(partition.log.epochs.epochAt(end - 1) >>> 0, 4)
+    operations.push({ type: 'put', key: state.frontKey(EPOCH), value: epoch })
+    // Before the engine shows the part, so that no reader sees it without knowing of the hole.
+    if (entries.length < end - this.applied) this.holes++
+    await state.apply(operations, end)
+    for (const [start, more] of liveBytes) this.live.add(start, more)
+  }
+
+  #add(change: Change, record: LoggedRecord, key: Buffer, name: string, old: Buffer | undefined): void {
+    const count = (start: number, bytes: number) =>
+      change.liveBytes.set(start, (change.liveBytes.get(start) ?? 0) + bytes)
+    if (old) {
+      const offset = offsetOf(old)
+      count(offset < this.applied ? this.live.startOf(offset) : this.#stretchOf(offset), -sizeOf(old))
+    }
+    if (record.value === null) {
+      change.entries.set(name, undefined)
+      if (old) change.operations.push({ type: 'delete', key })
+      return
+    }
+    const size = record.key.length + record.value.length + RECORD_OVERHEAD_BYTES
+    const kept = this.#options.isData(record.key) ? NO_VALUE : record.value
+    const value = Buffer.allocUnsafe(POINTER_BYTES + kept.length)
+    value.writeUIntBE(record.offset, 0, 6)
+    value.writeUInt32BE(size, 6)
+    value.set(kept, POINTER_BYTES)
+    change.entries.set(name, value)
+    change.operations.push({ type: 'put', key, value })
+    count(this.#stretchOf(record.offset), size)
+  }
+
+  /** Returns the start of the stretch for a new record. */
+  #stretchOf(offset: number): number {
+    const segment = this.#options.partition.log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+    return Math.max(segment?.baseOffset ?? 0, this.live.lastStart)
+  }
+}
+
+/** The effect of one part of the log, while it is put together. */
+interface Change {
+  readonly operations: Operation[]
+  readonly entries: Map<string, Buffer | undefined>
+  readonly liveBytes: Map<number, number>
+}
+
+export class IndexView implements View {
+  readonly #options: BlobIndexOptions
+  readonly #snapshot: Snapshot | undefined
+  #isReleased = false
+
+  constructor(options: BlobIndexOptions, snapshot?: Snapshot) {
+    this.#options = options
+    this.#snapshot = snapshot
+  }
+
+  async get(key: Buffer): Promise<Buffer | undefined> {
+    const entry = await this.#entryOf(key)
+    return entry && this.#options.isData(key) ? this.#readData(key, entry) : entry?.subarray(POINTER_BYTES)
+  }
+
+  async has(key: Buffer): Promise<boolean> {
+    return (await this.#entryOf(key)) !== undefined
+  }
+
+  /** Returns whether the record of a key at an offset is its newest one. */
+  async pointsAt(key: Buffer, offset: number): Promise<boolean> {
+    const entry = await this.#entryOf(key)
+    return entry !== undefined && offsetOf(entry) === offset
+  }
+
+  async scan(range: Required<KeyRange>, limit: number): Promise<Entry[]> {
+    const { state, turnBudget } = this.#options
+    await turnBudget.pause()
+    this.#requireOpen()
+    const [from, to] = [state.key(KEY, range.from), state.key(KEY, range.to)]
+    const prefixBytes = from.length - range.from.length
+    const found: Entry[] = []
+    for await (const entries of state.scan({ from, to }, { limit }, this.#snapshot))
+      for (const { key, value } of entries)
+        found.push({ key: key.subarray(prefixBytes), value: value.subarray(POINTER_BYTES) })
+    return found
+  }
+
+  /** Ends a snapshot. It may be called again. */
+  release(): void {
+    if (!this.#isReleased) this.#snapshot?.release()
+    this.#isReleased = true
+  }
+
+  #entryOf(key: Buffer) {
+    const { state } = this.#options
+    this.#requireOpen()
+    return state.get(state.key(KEY, key), this.#snapshot)
+  }
+
+  async #readData(key: Buffer, entry: Buffer): Promise<Buffer> {
+    const { partition } = this.#options
+    const offset = offsetOf(entry)
+    try {
+      for await (const { entries } of readCommitted(partition, offset, sizeOf(entry) + BATCH_SPARE_BYTES)) {
+        const record = entries[0] as LoggedRecord | undefined
+        if (record?.offset === offset && record.value && record.key.equals(key))
+          return Buffer.from(record.value)
+        break
+      }
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+    }
+    this.#requireOpen()
+    throw new KafkaError(
+      'CORRUPT_MESSAGE',
+      `${partition.log.folder} cannot read its record at offset ${offset}`,
+    )
+  }
+
+  #requireOpen(): void {
+    if (this.#isReleased) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
+  }
+}
+
+function uint(value: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length)
+  bytes.writeUIntBE(value, 0, length)
+  return bytes
+}

@@ -1,0 +1,118 @@
+/**
+ * One broker's replica of a blob log. It keeps the index up to date, opens views on any replica, and runs
+ * commands on the leader. There is no checkpoint and no transfer of state: a new replica copies the log.
+ *
+ * Invariant: a view is opened at a read index that was asked for after the last hole. In a hole, the leader has
+ * compacted away a record whose successor is still to come. Until that is applied, the key has an old value.
+ */
+import type { Clock, TurnBudget } from '../base/clock.ts'
+import type { Subscribers } from '../base/subscribers.ts'
+import type { PartitionReplicatedLog } from '../cluster/partitions/partition-replicated-log.ts'
+import type { Replay } from '../cluster/partitions/replicated-log.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import type { PartitionState } from '../storage/state/partition-state.ts'
+import { BlobIndex, type IndexView } from './blob-index.ts'
+import type { BlobMachine, BlobUsage, View } from './blob-log.ts'
+import { CommandRunner, type Room } from './command-runner.ts'
+import { GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts'
+import { OpenViews } from './open-views.ts'
+
+export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'cleaner'> {
+  readonly log: PartitionReplicatedLog
+  readonly state: PartitionState
+  readonly machine: BlobMachine
+  readonly room: Room
+  readonly clock: Clock
+  readonly turnBudget: TurnBudget
+}
+
+/** A `BlobReader` whose queries are not known to the type checker. */
+export interface AnyReader {
+  read(name: string, input: unknown): Promise<unknown>
+  close(): void
+}
+
+export class BlobReplica {
+  readonly index: BlobIndex
+  readonly #machine: BlobMachine
+  readonly #log: PartitionReplicatedLog
+  readonly #replay: Replay
+  readonly #views: OpenViews
+  readonly #runner: CommandRunner
+  readonly #collector: GarbageCollector
+  #applying: Promise<void> | undefined
+
+  private constructor(options: BlobReplicaOptions, index: BlobIndex) {
+    const { log, machine, clock } = options
+    const parts = { ...options, partition: log.partition, index }
+    this.index = index
+    this.#machine = machine
+    this.#log = log
+    this.#views = new OpenViews(clock)
+    this.#collector = new GarbageCollector({ ...parts, views: this.#views })
+    const applyPart: BlobIndex['apply'] = async part => {
+      this.#applying = index.apply(part)
+      await this.#applying
+      this.#runner.trim()
+      this.#collector.noteChange()
+    }
+    this.#replay = log.replay({ applyPart }, index.applied)
+    this.#runner = new CommandRunner({ ...parts, replay: this.#replay })
+  }
+
+  static async open(options: BlobReplicaOptions): Promise<BlobReplica> {
+    const { log, machine } = options
+    const index = await BlobIndex.open({ ...options, partition: log.partition, isData: machine.isData })
+    return new BlobReplica(options, index)
+  }
+
+  get onPut(): Subscribers<[key: Buffer]> {
+    return this.#runner.onPut
+  }
+
+  get usage(): BlobUsage {
+    return { logBytes: this.#log.sizeBytes, liveBytes: this.index.live.total }
+  }
+
+  /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
+  write(name: string, input: unknown): Promise<unknown> {
+    return this.#runner.run(transaction => find(this.#machine.commands, name)(transaction, input as never))
+  }
+
+  /** Opens a view with all writes that have ended before, on any broker. */
+  async openReader(): Promise<AnyReader> {
+    const { index } = this
+    for (;;) {
+      const { holes } = index
+      await this.#replay.reach(await this.#log.readIndex())
+      if (holes === index.holes) return this.#readerOf(index.snapshot())
+    }
+  }
+
+  /** Answers one query. */
+  async read(name: string, input: unknown): Promise<unknown> {
+    const reader = await this.openReader()
+    return reader.read(name, input).finally(reader.close)
+  }
+
+  /** The caller has closed the log. */
+  async close(): Promise<void> {
+    this.#views.close()
+    await Promise.allSettled([this.#collector.close(), this.#applying])
+  }
+
+  #readerOf(view: IndexView): AnyReader {
+    const read = async (name: string, input: unknown) =>
+      find<View>(this.#machine.queries, name)(view, input as never)
+    return { read, close: this.#views.add(view) }
+  }
+}
+
+function find<Source>(
+  table: Readonly<Record<string, (source: Source, input: never) => Promise<unknown>>>,
+  name: string,
+) {
+  if (!Object.hasOwn(table, name))
+    throw new KafkaError('UNSUPPORTED_VERSION', `there is no operation ${name}`)
+  return table[name]!
+}

@@ -1,0 +1,62 @@
+/**
+ * The messages with which a broker uses a blob log on another one:
+ *
+ *     length of the JSON (4) │ JSON │ the bytes of the property `data`, if the value has it
+ */
+import { errorName, KafkaError } from '../protocol/errors.ts'
+import { Refusal } from './blob-log.ts'
+
+/** `reader` is a random id that the caller has chosen. A query without one gets a view of its own. */
+export type BlobRequest =
+  | { readonly type: 'write'; readonly name: string }
+  | { readonly type: 'read'; readonly name: string; readonly reader?: string }
+  | { readonly type: 'open' | 'close'; readonly reader: string }
+  | { readonly type: 'usage' }
+
+/** An error keeps its message, which the link between brokers would drop. */
+interface ResponseHead {
+  readonly refusal?: Pick<Refusal, 'code' | 'message' | 'details'>
+  readonly error?: Pick<KafkaError, 'code' | 'message'>
+}
+
+export function encodeRequest(topicId: string, request: BlobRequest, input: unknown): Buffer {
+  return encode({ ...request, topicId }, input)
+}
+
+export function decodeRequest(bytes: Buffer): { head: BlobRequest & { topicId: string }; value: unknown } {
+  return decode(bytes)
+}
+
+export async function encodeResponse(outcome: Promise<unknown>): Promise<Buffer> {
+  try {
+    return encode({}, await outcome)
+  } catch (error) {
+    if (error instanceof KafkaError) return encode({ error: { code: error.code, message: error.message } })
+    if (!(error instanceof Refusal)) throw error
+    return encode({ refusal: { code: error.code, message: error.message, details: error.details } })
+  }
+}
+
+/** Returns the output of a call, or throws its error. */
+export function decodeResponse(bytes: Buffer): unknown {
+  const { head, value } = decode<ResponseHead>(bytes)
+  if (head.refusal) throw new Refusal(head.refusal.code, head.refusal.message, head.refusal.details)
+  if (head.error)
+    throw new KafkaError(errorName(head.error.code) ?? 'UNKNOWN_SERVER_ERROR', head.error.message)
+  return value
+}
+
+function encode(head: object, value?: unknown): Buffer {
+  const data = (value as { data?: Buffer } | null | undefined)?.data
+  const rest = data ? { ...(value as object), data: undefined } : value
+  const json = Buffer.from(JSON.stringify({ head, value: rest, hasData: data !== undefined }))
+  const length = Buffer.allocUnsafe(4)
+  length.writeUInt32BE(json.length)
+  return Buffer.concat(data ? [length, json, data] : [length, json])
+}
+
+function decode<Head>(bytes: Buffer): { head: Head; value: unknown } {
+  const end = 4 + bytes.readUInt32BE()
+  const { head, value, hasData } = JSON.parse(bytes.toString('utf8', 4, end))
+  return { head, value: hasData ? { ...value, data: bytes.subarray(end) } : value }
+}

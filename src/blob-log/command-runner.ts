@@ -1,0 +1,218 @@
+/**
+ * Runs the commands of a blob log on its leader. A command does not wait for the commit of the one before it:
+ * it sees that one's records in memory. So many batches are on their way at once, and share a sync.
+ *
+ * Invariants:
+ * - A batch is appended only where its command has expected it, and in the same term. So the log never has a
+ *   decision that rests on records which it lacks.
+ * - An answer leaves when all that its command has seen is committed, even if it is a refusal.
+ */
+import type { Clock, TurnBudget } from '../base/clock.ts'
+import { Queue } from '../base/queue.ts'
+import { Semaphore } from '../base/semaphore.ts'
+import { Subscribers } from '../base/subscribers.ts'
+import { skipLostOffsets } from '../cluster/partitions/offset-jump.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
+import type { Replay } from '../cluster/partitions/replicated-log.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import type { KeyedRecord } from '../protocol/logged-entry.ts'
+import { buildBatch } from '../protocol/record.ts'
+import type { Entry, KeyRange } from '../storage/engine.ts'
+import type { BlobIndex } from './blob-index.ts'
+import { Refusal, type Transaction, type View } from './blob-log.ts'
+
+/** Commands wait while the records that are not applied yet have this size, or are this many. */
+const UNAPPLIED_BYTES_MAX = 8 << 20
+const UNAPPLIED_RECORDS_MAX = 4_096
+
+/** The free space of the disk on which a log is. */
+export interface Room {
+  /** Returns why new data is refused now, if it is. */
+  findRefusal(): string | undefined
+  noteWritten(bytes: number): void
+}
+
+export interface CommandRunnerOptions {
+  readonly partition: Partition
+  readonly index: BlobIndex
+  readonly replay: Replay
+  readonly room: Room
+  readonly clock: Clock
+  readonly turnBudget: TurnBudget
+}
+
+/** Records by their keys in Latin-1. */
+type Records = Map<string, KeyedRecord>
+
+export class CommandRunner {
+  /** Notified with the key of each value that a command has put, when it is committed. */
+  readonly onPut = new Subscribers<[key: Buffer]>()
+  readonly #options: CommandRunnerOptions
+  readonly #turn = new Semaphore(1)
+  /** The newest record of each key that is appended, and not yet in the index. */
+  readonly #unapplied: Records = new Map()
+  readonly #batches = new Queue<{ end: number; bytes: number; records: Records }>()
+  #unappliedBytes = 0
+  /** The term and the end of the log after the last command. */
+  #term = -1
+  #end = -1
+
+  constructor(options: CommandRunnerOptions) {
+    this.#options = options
+  }
+
+  /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
+  async run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
+    const { outcome, records, committed } = await this.#turn.run(() => this.#decide(command))
+    await committed
+    for (const { key, value } of records.values()) if (value) this.onPut.notify(key)
+    if (outcome instanceof Refusal) throw outcome
+    return outcome
+  }
+
+  /** Forgets the records that the index has now. */
+  trim(): void {
+    const { applied } = this.#options.index
+    while (this.#batches.length > 0 && this.#batches.peek()!.end <= applied) {
+      const { bytes, records } = this.#batches.shift()!
+      this.#unappliedBytes -= bytes
+      for (const [name, record] of records)
+        if (this.#unapplied.get(name) === record) this.#unapplied.delete(name)
+    }
+  }
+
+  async #decide<Output>(command: (transaction: Transaction) => Promise<Output>) {
+    const { partition, index, room, clock, turnBudget } = this.#options
+    await turnBudget.pause()
+    await this.#prepare()
+    const [term, end] = [this.#term, this.#end]
+    const transaction = new WriteSet(
+      index.current,
+      this.#unapplied,
+      () => this.#reach(end),
+      room,
+      clock.wall(),
+      end,
+    )
+    const outcome = await command(transaction).catch(error => {
+      if (!(error instanceof Refusal)) throw error
+      transaction.records.clear()
+      return error
+    })
+    const { records, nowMs: timestamp } = transaction
+    if (records.size === 0) return { outcome, records, committed: this.#confirm(term, end) }
+    const batch = buildBatch(Array.from(records.values(), ({ key, value }) => ({ key, value, timestamp })))
+    // Without this, no deletion could free a disk that another program has filled.
+    if (!partition.replica.isReplicated) partition.log.ignoreFullDisk()
+    const appended = await partition.appendAt(batch, term, end)
+    if (!appended) throw new KafkaError('NOT_COORDINATOR')
+    room.noteWritten(batch.length)
+    this.#end = end + records.size
+    this.#batches.push({ end: this.#end, bytes: batch.length, records })
+    this.#unappliedBytes += batch.length
+    for (const [name, record] of records) this.#unapplied.set(name, record)
+    return { outcome, records, committed: appended.committed }
+  }
+
+  /** Waits until the index and the unapplied records together are the whole log. */
+  async #prepare(): Promise<void> {
+    const { partition, clock } = this.#options
+    const { replica } = partition
+    if (!replica.isServing) throw new KafkaError('NOT_COORDINATOR')
+    if (replica.jump) skipLostOffsets(replica, clock)
+    const [term, end] = [replica.term, partition.log.endOffset]
+    if (term !== this.#term || end !== this.#end) {
+      await this.#reach(end)
+      while (this.#batches.length > 0) this.#batches.shift()
+      this.#unapplied.clear()
+      this.#unappliedBytes = 0
+      this.#term = term
+      this.#end = end
+    }
+    for (this.trim(); this.#isCrowded; this.trim()) await this.#reach(this.#batches.peek()!.end)
+  }
+
+  get #isCrowded(): boolean {
+    return this.#unappliedBytes >= UNAPPLIED_BYTES_MAX || this.#unapplied.size >= UNAPPLIED_RECORDS_MAX
+  }
+
+  /** Waits until the index has applied the log up to an offset that this leader has appended. */
+  async #reach(end: number): Promise<void> {
+    const { partition, replay } = this.#options
+    try {
+      await partition.log.whenCommitted(end) // this fails at once when the leadership ends
+      await replay.reach(end)
+    } catch {
+      throw new KafkaError('NOT_COORDINATOR')
+    }
+  }
+
+  /** Resolves when a command without records is known to have seen the newest state. */
+  async #confirm(term: number, end: number): Promise<void> {
+    const { log, replica } = this.#options.partition
+    const isConfirmed = await Promise.all([log.whenCommitted(end), replica.confirm()]).catch(() => false)
+    if (!isConfirmed || !replica.isServing || replica.term !== term) throw new KafkaError('NOT_COORDINATOR')
+  }
+}
+
+/** Collects the records of one command, on top of those that are not applied yet, on top of the index. */
+class WriteSet implements Transaction {
+  readonly records: Records = new Map()
+  readonly nowMs: number
+  readonly offset: number
+  readonly #index: View
+  readonly #unapplied: Records
+  readonly #applyAll: () => Promise<void>
+  readonly #room: Room
+
+  constructor(
+    index: View,
+    unapplied: Records,
+    applyAll: () => Promise<void>,
+    room: Room,
+    nowMs: number,
+    offset: number,
+  ) {
+    this.#index = index
+    this.#unapplied = unapplied
+    this.#applyAll = applyAll
+    this.#room = room
+    this.nowMs = nowMs
+    this.offset = offset
+  }
+
+  async get(key: Buffer): Promise<Buffer | undefined> {
+    const record = this.#find(key)
+    return record ? (record.value ?? undefined) : this.#index.get(key)
+  }
+
+  async has(key: Buffer): Promise<boolean> {
+    const record = this.#find(key)
+    return record ? record.value !== null : this.#index.has(key)
+  }
+
+  /** Few commands scan, and fewer meet an unapplied record. Those wait for the index instead of merging. */
+  async scan(range: Required<KeyRange>, limit: number): Promise<Entry[]> {
+    const [from, to] = [range.from.toString('latin1'), range.to.toString('latin1')]
+    if (this.#unapplied.keys().some(name => name >= from && name < to)) await this.#applyAll()
+    return this.#index.scan(range, limit)
+  }
+
+  requireRoom(): void {
+    const refusal = this.#room.findRefusal()
+    if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
+  }
+
+  put(key: Buffer, value: Buffer): void {
+    this.records.set(key.toString('latin1'), { key, value })
+  }
+
+  delete(key: Buffer): void {
+    this.records.set(key.toString('latin1'), { key, value: null })
+  }
+
+  #find(key: Buffer): KeyedRecord | undefined {
+    const name = key.toString('latin1')
+    return this.records.get(name) ?? this.#unapplied.get(name)
+  }
+}

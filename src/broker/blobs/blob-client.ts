@@ -1,0 +1,127 @@
+/**
+ * Implements `BlobLog` on any broker. A command goes to the leader. A query runs on this broker's replica, or
+ * on the leader if there is none.
+ *
+ * Invariant: a command is sent again only if it has certainly not run, or if it is idempotent.
+ */
+import { pause } from '../../base/clock.ts'
+import type { BlobLog, BlobMachine, BlobReader, BlobUsage } from '../../blob-log/blob-log.ts'
+import type { AnyReader, BlobReplica } from '../../blob-log/blob-replica.ts'
+import type { BlobRequest } from '../../blob-log/calls.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
+import type { DecodedResponseOf } from '../../protocol/schema.ts'
+import type { BrokerContext } from '../context.ts'
+import { askController } from '../requests/forward.ts'
+import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
+
+const LEADERLESS_MS = 5_000
+const RETRY_MS = 20
+
+/** Errors after which nothing was done: that broker does not lead, or it starts or stops. */
+const NOT_DONE = new Set<number>([ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_CONTROLLER])
+/** Errors after which nobody knows. */
+const UNKNOWN = new Set<number>([
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.REPLICA_NOT_AVAILABLE,
+])
+
+/** The ways to the replicas of a blob log. */
+export interface BlobRoutes {
+  /** Returns this broker's replica, if it has one that is up to date. */
+  local(topicId: string): BlobReplica | undefined
+  /** Lets a broker, which may be this one, answer a request. */
+  call(nodeId: number, topicId: string, request: BlobRequest, input?: unknown): Promise<unknown>
+}
+
+export class BlobClient implements BlobLog<BlobMachine> {
+  readonly name: string
+  readonly topic: string
+  readonly id: string
+  readonly #context: BrokerContext
+  readonly #routes: BlobRoutes
+  readonly #idempotent: ReadonlySet<string>
+
+  constructor(
+    context: BrokerContext,
+    routes: BlobRoutes,
+    { name, topicId }: Pick<TopicImage, 'name' | 'topicId'>,
+    idempotent: ReadonlySet<string>,
+  ) {
+    this.name = name.slice(name.indexOf('.') + 1)
+    this.topic = name
+    this.id = topicId
+    this.#context = context
+    this.#routes = routes
+    this.#idempotent = idempotent
+  }
+
+  write<Output>(name: string, input: unknown): Promise<Output> {
+    return this.#retry(() => this.#askLeader({ type: 'write', name }, input), this.#idempotent.has(name))
+  }
+
+  read<Output>(name: string, input: unknown): Promise<Output> {
+    return this.#retry(
+      () => this.#routes.local(this.id)?.read(name, input) ?? this.#askLeader({ type: 'read', name }, input),
+    )
+  }
+
+  open(): Promise<BlobReader<BlobMachine>> {
+    return this.#retry(() => this.#routes.local(this.id)?.openReader() ?? this.#openAtLeader())
+  }
+
+  usage(): Promise<BlobUsage> {
+    return this.#retry(() => this.#askLeader({ type: 'usage' }))
+  }
+
+  async delete(): Promise<void> {
+    const request = { topics: [{ name: null, topicId: this.id }], topicNames: [], timeoutMs: LEADERLESS_MS }
+    const answer = await askController(this.#context, DeleteTopics, 6, INTERNAL_PRINCIPAL, null, request)
+    const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
+    if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
+      throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
+  }
+
+  async #openAtLeader(): Promise<AnyReader> {
+    const nodeId = this.#leaderId()
+    const reader = this.#context.random.bytes(12).toString('base64url')
+    const call = (request: BlobRequest, input?: unknown) => this.#routes.call(nodeId, this.id, request, input)
+    await call({ type: 'open', reader })
+    return {
+      read: (name, input) => call({ type: 'read', name, reader }, input),
+      close: () => void call({ type: 'close', reader }).catch(() => {}),
+    }
+  }
+
+  #askLeader(request: BlobRequest, input?: unknown): Promise<unknown> {
+    return this.#routes.call(this.#leaderId(), this.id, request, input)
+  }
+
+  #leaderId(): number {
+    const { cluster } = this.#context
+    if (cluster.partitions.findById(this.id, 0)?.replica.isServing) return cluster.nodeId
+    const topic = cluster.metadata.findTopicById(this.id)
+    if (!topic) throw new KafkaError('UNKNOWN_TOPIC_ID', `${this.topic} is deleted`)
+    const { leaderId } = cluster.leadershipOf(topic, 0)
+    if (leaderId < 0) throw new KafkaError('NOT_COORDINATOR')
+    return leaderId
+  }
+
+  /** Calls `attempt` until a leader has answered. */
+  async #retry<Output>(attempt: () => Promise<unknown>, isIdempotent = true): Promise<Output> {
+    const { clock } = this.#context
+    for (let deadline: number | undefined; ; await pause(clock, RETRY_MS, 'await-leader')) {
+      try {
+        return (await attempt()) as Output
+      } catch (error) {
+        const code = error instanceof KafkaError ? error.code : ErrorCode.NONE
+        if (!NOT_DONE.has(code) && !(isIdempotent && UNKNOWN.has(code))) throw error
+        deadline ??= clock.mono() + LEADERLESS_MS
+        if (clock.mono() >= deadline)
+          throw new KafkaError('LEADER_NOT_AVAILABLE', `${this.topic} has no leader`)
+      }
+    }
+  }
+}

@@ -1,0 +1,27 @@
+/** Describes the topics of one kind of blob logs. Every start loads this file, and no other of this folder. */
+import type { InternalTopic } from '../internal-topics/internal-topic.ts'
+
+export function blobTopicOf(
+  { prefix, featureLevel }: { readonly prefix: string; readonly featureLevel: number },
+  open: NonNullable<InternalTopic['open']>,
+): InternalTopic {
+  return {
+    name: prefix,
+    isBlobLog: true,
+    featureLevel,
+    placement: 'some brokers',
+    clients: 'administrators',
+    // Each replica applies a record soon after it was written. Uploads must not evict what consumers need.
+    tailBytesMax: 16 << 20,
+    create: (config, _hosts, brokers) => ({
+      partitions: 1,
+      replicationFactor: Math.min(3, brokers),
+      configs: {
+        'cleanup.policy': 'compact',
+        'compression.type': 'producer',
+        'segment.bytes': config.value('loggerhead.blobs.segment.bytes'),
+      },
+    }),
+    open,
+  }
+}

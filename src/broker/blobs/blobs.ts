@@ -1,0 +1,140 @@
+/**
+ * The blob logs on one broker. This opens the replicas that the broker has, carries calls between brokers, and
+ * gives each service its `BlobLogs`. It is loaded with the first of them.
+ *
+ * Invariant: few bytes of calls are on their way to a broker at any time. They share a link with Raft, whose
+ * messages must not wait behind them.
+ */
+import { Semaphore } from '../../base/semaphore.ts'
+import type { BlobLog, BlobLogs, BlobMachine } from '../../blob-log/blob-log.ts'
+import { BlobReplica } from '../../blob-log/blob-replica.ts'
+import {
+  type BlobRequest,
+  decodeRequest,
+  decodeResponse,
+  encodeRequest,
+  encodeResponse,
+} from '../../blob-log/calls.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import type { PeerRequest } from '../../cluster/links/peers.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
+import type { ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { BrokerContext } from '../context.ts'
+import type { InternalTopic, StateMachine } from '../internal-topics/internal-topic.ts'
+import { BlobClient, type BlobRoutes } from './blob-client.ts'
+import { BlobEngines } from './blob-engines.ts'
+import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
+
+const CALL_TIMEOUT_MS = 10_000
+/** The bytes of the calls to one broker that have no answer. A query counts as a part of a large answer. */
+const WINDOW_BYTES = 2 << 20
+const QUERY_BYTES = 128 << 10
+
+export class Blobs {
+  readonly #context: BrokerContext
+  readonly #engines: BlobEngines
+  /** By the id of their topic. */
+  readonly #hosted = new Map<string, HostedReplica>()
+  readonly #windows = new Map<number, Semaphore>()
+  readonly #routes: BlobRoutes = {
+    local: topicId => this.#hosted.get(topicId)?.upToDate,
+    call: (...call) => this.#call(...call),
+  }
+
+  constructor(context: BrokerContext) {
+    this.#context = context
+    this.#engines = new BlobEngines(context)
+  }
+
+  /** Opens this broker's replica of a blob log, for `InternalTopic.open`. */
+  async open(replicated: ReplicatedLog, owner: BlobOwner): Promise<StateMachine> {
+    const { machines, space, cleaner, clock, logger, turnBudget } = this.#context
+    const log = replicated as PartitionReplicatedLog
+    const { partition } = log
+    const { topicId, topic: name } = partition
+    const { state, release } = await this.#engines.open(partition, () => {
+      machines.leave(partition)
+      machines.follow(partition)
+    })
+    const room = {
+      findRefusal: () => space.refusalOf(partition.log.root),
+      noteWritten: (bytes: number) => space.wrote(partition.log.root, bytes),
+    }
+    const machine = owner.blobMachine
+    const replica = await BlobReplica.open({ log, state, machine, room, cleaner, clock, turnBudget }).catch(
+      async error => {
+        await release()
+        throw error
+      },
+    )
+    const client = this.#clientOf({ name, topicId }, machine)
+    const onClose = () => {
+      this.#hosted.delete(topicId)
+      return replica.close().finally(release)
+    }
+    const hosted = new HostedReplica({ replica, partition, client, owner, clock, logger, onClose })
+    this.#hosted.set(topicId, hosted)
+    return hosted
+  }
+
+  logsOf<Machine extends BlobMachine>(kind: InternalTopic, machine: Machine): BlobLogs<Machine> {
+    const { cluster, internalTopics } = this.#context
+    const { metadata, tierRecords } = cluster
+    const clientOf = (topic: TopicImage) => this.#clientOf(topic, machine) as BlobLog<Machine>
+    // Below the level, a topic with such a name is a user's.
+    const requireLevel = () => metadata.requireLevel(kind.featureLevel!)
+    const catchUp = () => (cluster.hasOthers ? tierRecords.propose() : undefined)
+    return {
+      async list() {
+        requireLevel()
+        await catchUp()
+        const topics = [...metadata.topics].filter(({ name }) => name.startsWith(kind.name))
+        return topics.sort((a, b) => (a.name < b.name ? -1 : 1)).map(clientOf)
+      },
+      async find(name, isFresh) {
+        requireLevel()
+        if (isFresh || !metadata.findTopic(kind.name + name)) await catchUp()
+        const topic = metadata.findTopic(kind.name + name)
+        return topic && clientOf(topic)
+      },
+      create: async name => clientOf(await internalTopics.createBlobLog(kind, kind.name + name)),
+      usages: () =>
+        [...this.#hosted.values()]
+          .filter(({ client }) => client.topic.startsWith(kind.name))
+          .map(({ client, replica }) => ({ name: client.name, ...replica.usage })),
+    }
+  }
+
+  /** Answers the call of another broker. */
+  serve({ body }: PeerRequest): Promise<Buffer> {
+    const { head, value } = decodeRequest(body)
+    return encodeResponse(this.#serve(head.topicId, head, value))
+  }
+
+  async #serve(topicId: string, request: BlobRequest, input: unknown): Promise<unknown> {
+    const { cluster, machines, internalTopics } = this.#context
+    if (!this.#hosted.has(topicId)) {
+      const partition = cluster.partitions.findById(topicId, 0)
+      if (partition && internalTopics.find(partition.topic)?.isBlobLog) await machines.open(partition)
+    }
+    const hosted = this.#hosted.get(topicId)
+    if (!hosted) throw new KafkaError('NOT_COORDINATOR')
+    return hosted.answer(request, input)
+  }
+
+  async #call(nodeId: number, topicId: string, request: BlobRequest, input?: unknown): Promise<unknown> {
+    const { peers, nodeId: ownId } = this.#context.cluster
+    if (nodeId === ownId) return this.#serve(topicId, request, input)
+    const body = encodeRequest(topicId, request, input)
+    const window = this.#windows.get(nodeId) ?? new Semaphore(WINDOW_BYTES)
+    this.#windows.set(nodeId, window)
+    const send = () => peers.call(nodeId, PeerMethod.CALL_BLOB_LOG, body, CALL_TIMEOUT_MS)
+    return decodeResponse(await window.run(send, request.type === 'read' ? QUERY_BYTES : body.length))
+  }
+
+  #clientOf(topic: Pick<TopicImage, 'name' | 'topicId'>, { idempotent }: BlobMachine): BlobClient {
+    return new BlobClient(this.#context, this.#routes, topic, idempotent)
+  }
+}
