@@ -15,7 +15,7 @@
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
 import { responseTo } from '../base/http-exchange.ts'
 import type { Config } from '../broker/settings/load.ts'
-import type { Port } from '../services/port.ts'
+import { isOfOtherSite, type Port } from '../services/port.ts'
 
 const SETTING = 'loggerhead.http.names'
 /** The names that no web site can have, although they have a dot. */
@@ -34,6 +34,8 @@ export interface CrossSiteRules {
   isMonitoringPath(path: string): boolean
   /** The path of a page that has no data by itself. Other sites may link to it. */
   readonly pagePath?: string
+  /** Whether the handler itself decides which pages it serves; see `PortDescription`. */
+  readonly checksOrigins?: boolean | undefined
   /** The origins whose pages may use the port, or `*`, and the setting that has them. */
   readonly origins?: { readonly setting: string; readonly allowed: readonly string[] } | undefined
 }
@@ -41,7 +43,7 @@ export interface CrossSiteRules {
 /** Returns a handler that answers like `handler`, but not to the pages of web sites. */
 export function refuseCrossSite(
   handler: HttpHandler,
-  { hostNames, needsLogin, isMonitoringPath, pagePath, origins }: CrossSiteRules,
+  { hostNames, needsLogin, isMonitoringPath, pagePath, checksOrigins, origins }: CrossSiteRules,
 ): HttpHandler {
   return async request => {
     const { method, url, header } = request
@@ -52,7 +54,7 @@ export function refuseCrossSite(
     // Prometheus has links to the metrics of its targets, and a runbook has links to the console.
     const isLink = (isMonitoring || (isRead && path === pagePath)) && header('sec-fetch-dest') === 'document'
     const cors = corsHeadersOf(header('origin'), origins?.allowed)
-    if (!isLink && !cors && isOfOtherSite(header, host))
+    if (!isLink && !cors && !checksOrigins && isOfOtherSite(header, host))
       return refusal(
         `requests of other web sites are refused${origins ? `, unless their origin is in ${origins.setting}` : ''}`,
       )
@@ -64,7 +66,7 @@ export function refuseCrossSite(
         cors,
       )
     const answered = await handler(request).catch(responseTo)
-    return { ...answered, headers: { ...answered.headers, ...HEADERS, ...cors } }
+    return { ...answered, headers: { ...HEADERS, ...answered.headers, ...cors } }
   }
 }
 
@@ -89,13 +91,6 @@ function preflightOf(header: HttpRequest['header'], cors: Headers): HttpResponse
     'access-control-max-age': '600',
   }
   return { status: 204, headers }
-}
-
-function isOfOtherSite(header: HttpRequest['header'], host: string): boolean {
-  const [site, origin] = [header('sec-fetch-site'), header('origin')]
-  // Another port of this machine is the `same-site`. With `none`, the user has typed the address.
-  if (site !== undefined) return site !== 'same-origin' && site !== 'none'
-  return origin !== undefined && URL.parse(origin)?.host !== host
 }
 
 /** Returns the names under which clients may address this broker. A name may begin with `*`. */

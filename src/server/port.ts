@@ -79,11 +79,14 @@ export function openPort(
     path === '/metrics' ? port.servesMetrics === true : port.healthPaths?.test(path) === true
   const setting = port.originsSetting
   const streams = port.streamsSetting === undefined ? 0 : (config.anyValue(port.streamsSetting) as number)
+  // Below a name without a dot, such as `app`, may be the names of web sites.
+  const domains = port.hasSubdomains ? hostNames.filter(name => name.includes('.')) : []
   return bindPort(context, port, textsOf(port, config), {
     admit: limiter.admitTo(port.name),
     http1: { connectionsMax: HTTP1_CONNECTIONS_MAX + streams },
     handler: refuseCrossSite(handler, {
-      hostNames,
+      hostNames: [...hostNames, ...domains.map(name => `*.${name}`)],
+      checksOrigins: port.checksOrigins,
       needsLogin: async () => (await load()).needsLogin?.() ?? false,
       isMonitoringPath,
       origins: setting === undefined ? undefined : { setting, allowed: config.anyValue(setting) as string[] },

@@ -3,7 +3,7 @@
  * so the broker can listen without loading the service. `server/port` does everything else: it binds the
  * addresses, and has TLS, the limits of connections and the checks of `Host` and `Origin`.
  */
-import type { HttpHandler } from '../base/http.ts'
+import type { HttpHandler, HttpRequest } from '../base/http.ts'
 import type { RpcLimits, RpcMethods } from '../base/rpc.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { type Endpoint, parseEndpoint } from './endpoints.ts'
@@ -26,6 +26,10 @@ export interface PortDescription {
   readonly advertisedSetting?: string
   /** The setting with the origins of the web pages that may use the port. Without it, none may. */
   readonly originsSetting?: string
+  /** Whether the service gets the requests of other web sites, and refuses them itself with `isOfOtherSite`. */
+  readonly checksOrigins?: boolean
+  /** Whether `Host` may also be below a name of the broker, as `photos.s3.example.com` is. */
+  readonly hasSubdomains?: boolean
   /** The setting with the number of endless responses. The port takes as many connections more. */
   readonly streamsSetting?: string
   /** The distance between the ports of the brokers on one machine. The default is 1. */
@@ -68,6 +72,14 @@ export function portOf(description: PortDescription, config: Config): Port {
 /** Returns the port of a further broker on the same machine. The first broker has the number 1. */
 export function localPortOf(first: number, broker: number, { localStep = 1 }: PortDescription): number {
   return first === 0 ? 0 : first + (broker - 1) * localStep
+}
+
+/** Returns whether a browser has sent a request for the page of another site. */
+export function isOfOtherSite(header: HttpRequest['header'], host: string): boolean {
+  const [site, origin] = [header('sec-fetch-site'), header('origin')]
+  // Another port of this machine is the `same-site`. With `none`, the user has typed the address.
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none'
+  return origin !== undefined && URL.parse(origin)?.host !== host
 }
 
 /** The code that answers the clients of a port. It is loaded when the first of them needs it. */

@@ -13,6 +13,8 @@ export const objectStore = {
     name: 's3',
     title: 'the object store',
     setting: 'loggerhead.s3.listeners',
+    checksOrigins: true,
+    hasSubdomains: true,
     localStep: 100,
     contents: 'S3',
     clients: 'objects',

@@ -1,5 +1,6 @@
 /** Connects the parts of the object store. */
 import type { Service, ServiceHost } from '../service.ts'
+import { needsKeys } from './s3/auth/access-keys.ts'
 import { S3Server } from './s3/server.ts'
 import type { settings } from './settings.ts'
 import { type BucketMachine, bucketMachine } from './state/machine.ts'
@@ -14,6 +15,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   const jobs = [sweeping, discarding, finishingDeletion]
   return {
     http: request => server.respond(request),
+    needsLogin: () => needsKeys(host),
     leadBlobLog(leadership) {
       for (const job of jobs) keepRunning(job, leadership, host.clock)
     },

@@ -7,6 +7,7 @@ import type { Bucket } from '../state/machine.ts'
 import type { Cause, Checksum, ChecksumAlgorithm } from '../state/model.ts'
 import type { BlobWriter } from '../store/blob-writer.ts'
 import type { Buckets } from '../store/buckets.ts'
+import type { KeyLookup } from './auth/access-keys.ts'
 
 /** The parts that all requests share. */
 export interface S3Context {
@@ -44,6 +45,7 @@ export interface S3Call extends S3Context {
   readonly query: ReadonlyMap<string, string>
   /** By their names in lower case, with the `x-amz-*` headers that a presigned URL has in its query. */
   readonly headers: ReadonlyMap<string, string>
+  readonly keys: KeyLookup
   readonly principal: Principal
   /** False for a request without a signature. */
   readonly isSigned: boolean

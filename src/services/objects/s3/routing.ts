@@ -8,8 +8,8 @@ import { s3Error } from '../state/errors.ts'
 import type { Operation } from './operation.ts'
 import type { S3Request } from './request.ts'
 
-/** The parameters of signatures, and those that Amazon leaves to clients, such as `x-id`. */
-const COMMON_PARAMETER = /^(?:x-.*|AWSAccessKeyId|Signature|Expires|content-type|content-md5)$/i
+/** The parameters that Amazon leaves to clients, such as `x-id`. `authenticate` removes those of signatures. */
+const COMMON_PARAMETER = /^x-(?!amz-)/i
 const UNSUPPORTED_HEADER =
   /^x-amz-(?:(?:copy-source-)?server-side-encryption|(?:bucket-)?object-(?:lock|ownership)|storage-class|website-redirect|mfa|write-offset|if-match-|(?:source-)?expected-bucket-owner|bucket-namespace)/
 /** Those of these headers that ask for what we do anyway. */
@@ -29,7 +29,7 @@ export function routerOf(operations: readonly Operation[]) {
     operations.toSorted((a, b) => rankOf(b) - rankOf(a)),
     ({ method, target }) => `${method} ${target}`,
   )
-  return ({ method, bucketName, key, query }: S3Request, headers: S3Request['headers']): Operation => {
+  return ({ method, bucketName, key, query, headers }: S3Request): Operation => {
     const operation = routes
       .get(`${method} ${key ? 'object' : bucketName ? 'bucket' : 'service'}`)
       ?.find(

@@ -1,21 +1,28 @@
 /**
  * Answers the requests of the S3 API: parse, authenticate, route, authorize, handle.
  *
- * Invariant: only a handler reads the body. So every refusal before it comes before `100 Continue`.
+ * Invariants:
+ * - Only a handler reads the body. So every refusal before it comes before `100 Continue`.
+ * - A request without a signature can only read public objects, unless the port is open to its client.
  */
 import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
 import type { Refusal } from '../../../blob-log/blob-log.ts'
 import { parseEndpoint } from '../../endpoints.ts'
+import type { Configuration, Kind } from '../state/configuration.ts'
 import { s3Error } from '../state/errors.ts'
 import type { Bucket } from '../state/machine.ts'
 import { requireBucket } from '../store/buckets.ts'
-import { keyLookupFor } from './auth/access-keys.ts'
-import { authenticate } from './auth/authenticate.ts'
+import { type KeyLookup, keyLookupFor } from './auth/access-keys.ts'
+import { authenticate, type Signed } from './auth/authenticate.ts'
+import { allows } from './auth/rights.ts'
 import { ANONYMOUS } from './auth/signing.ts'
+import { corsHeadersOf, preflightOf } from './cors.ts'
 import { errorResponse, refusalFor } from './error-response.ts'
 import type { S3Call, S3Context } from './operation.ts'
 import { OPERATIONS } from './operations/index.ts'
+import { confined, isForeign, mayUseOpenPort } from './other-sites.ts'
 import { openPayload, readPayload } from './payload/payload.ts'
+import { isPublic } from './policy.ts'
 import { parseRequest, type S3Request } from './request.ts'
 import { routerOf } from './routing.ts'
 
@@ -24,7 +31,11 @@ interface Exchange {
   readonly http: HttpRequest
   readonly requestId: string
   bucket?: Bucket
+  /** The headers of the CORS rule that allows the request. */
+  cors?: Record<string, string> | undefined
 }
+
+const FOREIGN = 'Requests of other web sites are refused, unless the CORS rules of the bucket allow them.'
 
 export class S3Server {
   readonly #context: S3Context
@@ -51,35 +62,79 @@ export class S3Server {
     } catch (error) {
       response = errorResponse(await this.#refusalFor(error, exchange), requestId)
     }
-    return { ...response, headers: { ...response.headers, 'x-amz-request-id': requestId } }
+    const headers = { vary: 'origin', ...response.headers, ...exchange.cors, 'x-amz-request-id': requestId }
+    return { ...response, headers }
   }
 
   async #serve(request: S3Request, exchange: Exchange): Promise<HttpResponse> {
-    const { http, requestId } = exchange
     const { host } = this.#context
+    const { method, bucketName, key } = request
+    if (request.headers.has('origin') && bucketName !== '')
+      exchange.cors = corsHeadersOf(
+        (await this.#settingOf(bucketName, 'cors')) ?? [],
+        method,
+        request.headers,
+      )
+    if (method === 'OPTIONS') return preflightOf(request.headers, exchange.cors !== undefined)
+    const keys = keyLookupFor(host, exchange.http)
+    const signed = authenticate(request, keys, host.clock.wall())
+    const meant = signed ? { ...request, query: signed.query, headers: signed.headers } : request
+    const operation = this.#route(meant)
+    const call = this.#callOf(request, exchange, keys, signed)
+    const isDownload = operation.name === 'GetObject' || operation.name === 'HeadObject'
+    const publicKey = isDownload && !call.query.has('versionId') ? key : undefined
+    if (operation.right) await call.authorize(operation.right, bucketName, publicKey)
+    else if (keys.isOpen && isForeign(request) && !exchange.cors) throw s3Error('AccessDenied', FOREIGN)
+    const response = await operation.handle(call)
+    return isDownload ? confined(response, !keys.isOpen || isForeign(request)) : response
+  }
+
+  #callOf(request: S3Request, exchange: Exchange, keys: KeyLookup, signed: Signed | undefined): S3Call {
+    const { host, buckets } = this.#context
+    const { http, requestId } = exchange
     const { bucketName, key } = request
-    const signed = authenticate(request, keyLookupFor(host, http), host.clock.wall())
     const { query, headers } = signed ?? request
-    const operation = this.#route(request, headers)
     const principal = { user: signed?.user ?? ANONYMOUS, host: http.clientHost }
-    const reading = { budget: host.turnBudget, ignoresChecksum: operation.name === 'CompleteMultipartUpload' }
-    const call: S3Call = {
+    const budget = host.turnBudget
+    return {
       ...this.#context,
       bucketName,
       key,
       query,
       headers,
+      keys,
       principal,
       isSigned: signed !== undefined,
       cause: { ...principal, requestId },
       signal: http.signal,
-      bucket: async () => (exchange.bucket ??= await requireBucket(this.#context.buckets, bucketName)),
-      authorize: async () => {},
-      payload: algorithm => openPayload(http.body, headers, signed, { ...reading, algorithm }),
-      readBody: bytesMax => readPayload(http.body, headers, signed, { ...reading, bytesMax }),
+      bucket: async () => (exchange.bucket ??= await requireBucket(buckets, bucketName)),
+      authorize: async (right, name, publicKey) => {
+        const isAllowed = keys.isOpen
+          ? mayUseOpenPort(request, exchange.cors !== undefined, right, name)
+          : signed && allows(host, principal, right, name, true)
+        if (isAllowed) return
+        const mayBePublic = right === 'READ' && publicKey !== undefined
+        if (mayBePublic && isPublic(await this.#settingOf(name, 'policy'), publicKey)) return
+        if (keys.isOpen) throw s3Error('AccessDenied', FOREIGN)
+        if (!signed) throw s3Error('AccessDenied', 'The request needs the signature of an access key.')
+        allows(host, principal, right, name) // only now is it a refusal for the log
+        throw s3Error('AccessDenied', `The user ${principal.user} needs the right ${right} on the bucket.`)
+      },
+      payload: algorithm => openPayload(http.body, headers, signed, { budget, algorithm }),
+      readBody: bytesMax =>
+        readPayload(http.body, headers, signed, { budget, bytesMax, ignoresChecksum: query.has('uploadId') }),
     }
-    if (operation.right) await call.authorize(operation.right, bucketName, key || undefined)
-    return operation.handle(call)
+  }
+
+  /** Returns undefined for a missing bucket too, because the caller may have no right to know of it. */
+  async #settingOf<K extends Kind>(bucketName: string, kind: K): Promise<Configuration[K] | undefined> {
+    try {
+      const bucket = await this.#context.buckets.find(bucketName)
+      return (await bucket?.read('configuration', { kinds: [kind] }))?.[kind]
+    } catch (error) {
+      if (refusalFor(error, this.#context.host.logger).code === 'NoSuchBucket') return undefined
+      throw error
+    }
   }
 
   /** This broker may have used a deleted bucket, although its client has created the next one elsewhere. */

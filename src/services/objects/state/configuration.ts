@@ -8,9 +8,28 @@ import type { Tags } from './model.ts'
 export interface Configuration {
   readonly versioning?: 'Enabled' | 'Suspended'
   readonly tags?: Tags
+  readonly cors?: readonly CorsRule[]
+  readonly policy?: Policy
   readonly created?: { readonly atMs: number; readonly owner: string }
   /** Set when the bucket is deleted. Its topic goes next. */
   readonly closed?: true
+}
+
+export interface CorsRule {
+  readonly id?: string | undefined
+  /** Each of these, and of `headers`, may have one `*`. */
+  readonly origins: readonly string[]
+  readonly methods: readonly string[]
+  readonly headers: readonly string[]
+  readonly exposed: readonly string[]
+  readonly maxAgeSeconds?: number | undefined
+}
+
+export interface Policy {
+  /** As the client has sent it. */
+  readonly text: string
+  /** The keys that everybody may read. One with `*` at its end is a prefix. */
+  readonly publicKeys: readonly string[]
 }
 
 export type Kind = keyof Configuration
@@ -29,10 +48,16 @@ export async function configuration(
   return found
 }
 
-type Change = { [K in Kind]-?: { kind: K; value: Configuration[K] } }[Exclude<Kind, 'created' | 'closed'>]
+export type ConfigurationChange = { [K in Kind]-?: { kind: K; value: Configuration[K] } }[Exclude<
+  Kind,
+  'created' | 'closed'
+>]
 
 /** Replaces a part of the configuration. Without a value, deletes it. */
-export async function configure(transaction: Transaction, { kind, value }: Change): Promise<void> {
+export async function configure(
+  transaction: Transaction,
+  { kind, value }: ConfigurationChange,
+): Promise<void> {
   if (value === undefined) transaction.delete(nameKey('s', kind))
   else putValue(transaction, nameKey('s', kind), value)
 }

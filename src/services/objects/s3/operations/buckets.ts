@@ -2,6 +2,7 @@
 import type { HttpResponse } from '../../../../base/http.ts'
 import { isS3Error, s3Error } from '../../state/errors.ts'
 import { createBucket, deleteBucket, requireBucketName } from '../../store/buckets.ts'
+import { allows } from '../auth/rights.ts'
 import type { Operation, S3Call } from '../operation.ts'
 import { integerOf } from '../request.ts'
 import { parseDocument, xmlResponse } from '../xml.ts'
@@ -62,12 +63,16 @@ async function create(call: S3Call): Promise<HttpResponse> {
 }
 
 async function listBuckets(call: S3Call): Promise<HttpResponse> {
-  const { query, buckets } = call
+  const { query, buckets, host, principal } = call
+  if (!call.isSigned && !call.keys.isOpen) throw s3Error('AccessDenied')
   const [prefix, after = ''] = [query.get('prefix'), query.get('continuation-token')]
   const max = integerOf(query, 'max-buckets') ?? BUCKETS_MAX
   if (max < 1 || max > BUCKETS_MAX)
     throw s3Error('InvalidArgument', `max-buckets must be 1 to ${BUCKETS_MAX}.`)
-  const all = (await buckets.list()).filter(({ name }) => name > after && name.startsWith(prefix ?? ''))
+  const all = (await buckets.list()).filter(
+    ({ name }) =>
+      name > after && name.startsWith(prefix ?? '') && allows(host, principal, 'DESCRIBE', name, true),
+  )
   const page = all.slice(0, max)
   const listed = []
   for (let at = 0; at < page.length; at += PARALLEL_READS) {

@@ -1,6 +1,11 @@
 /** The table of all operations. It drives the routing, the rights and the table in docs/reference/s3.md. */
 import type { Operation } from '../operation.ts'
+import { bucketSettingOperations } from './bucket-settings.ts'
 import { bucketOperations } from './buckets.ts'
 import { listingOperations } from './listings.ts'
 
-export const OPERATIONS: readonly Operation[] = [...bucketOperations, ...listingOperations]
+export const OPERATIONS: readonly Operation[] = [
+  ...bucketOperations,
+  ...bucketSettingOperations,
+  ...listingOperations,
+]

@@ -1,0 +1,158 @@
+/**
+ * Reads and changes the settings of a bucket: tags, versioning, CORS and policy. Tools also ask for settings
+ * that we lack, and get the answer that Amazon gives for a bucket without them. Setting those is refused.
+ */
+import type { HttpResponse } from '../../../../base/http.ts'
+import type { Configuration, ConfigurationChange } from '../../state/configuration.ts'
+import { type ErrorCode, s3Error } from '../../state/errors.ts'
+import { corsFields, readCors } from '../cors.ts'
+import type { Operation, S3Call } from '../operation.ts'
+import { readPolicy } from '../policy.ts'
+import { malformed, parseDocument, readXml, type XmlFields, xmlResponse } from '../xml.ts'
+import { OWNER, requireOpenBucket } from './buckets.ts'
+
+const USER_GRANTEE = 'Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"'
+const ACL = {
+  Owner: OWNER,
+  AccessControlList: { Grant: { [USER_GRANTEE]: OWNER, Permission: 'FULL_CONTROL' } },
+}
+
+export const bucketSettingOperations: readonly Operation[] = [
+  getter('GetBucketVersioning', 'versioning', async call =>
+    xmlResponse('VersioningConfiguration', { Status: await settingOf(call, 'versioning') }),
+  ),
+  setter('PutBucketVersioning', 'versioning', 200, readVersioning),
+  getter('GetBucketCors', 'cors', async call =>
+    xmlResponse(
+      'CORSConfiguration',
+      corsFields(await requireSetting(call, 'cors', 'NoSuchCORSConfiguration')),
+    ),
+  ),
+  setter('PutBucketCors', 'cors', 200, async call => ({ kind: 'cors', value: await readCors(call) })),
+  deleter('DeleteBucketCors', 'cors', 'cors'),
+  getter('GetBucketPolicy', 'policy', async call => ({
+    status: 200,
+    headers: { 'content-type': 'application/json' },
+    body: (await requireSetting(call, 'policy', 'NoSuchBucketPolicy')).text,
+  })),
+  setter('PutBucketPolicy', 'policy', 204, async call => {
+    // Otherwise a user could get at objects that the access rules keep from it.
+    await call.authorize('READ', call.bucketName)
+    return { kind: 'policy', value: await readPolicy(call) }
+  }),
+  deleter('DeleteBucketPolicy', 'policy', 'policy'),
+  getter('GetBucketPolicyStatus', 'policyStatus', async call =>
+    xmlResponse('PolicyStatus', { IsPublic: (await settingOf(call, 'policy')) !== undefined }),
+  ),
+  fixed('GetBucketAcl', 'acl', 'AccessControlPolicy', ACL),
+  {
+    name: 'PutBucketAcl',
+    method: 'PUT',
+    target: 'bucket',
+    subresources: ['acl'],
+    right: 'ALTER_CONFIGS',
+    handle: putAcl,
+  },
+  objectAcl('GetObjectAcl', 'GET', 'READ', async call => {
+    await requireTarget(call)
+    return xmlResponse('AccessControlPolicy', ACL)
+  }),
+  objectAcl('PutObjectAcl', 'PUT', 'WRITE', putAcl),
+  { ...fixed('GetBucketLocation', 'location', 'LocationConstraint', {}), right: 'DESCRIBE' },
+  fixed('GetBucketAccelerateConfiguration', 'accelerate', 'AccelerateConfiguration', {}),
+  fixed('GetBucketLogging', 'logging', 'BucketLoggingStatus', {}),
+  fixed('GetBucketRequestPayment', 'requestPayment', 'RequestPaymentConfiguration', { Payer: 'BucketOwner' }),
+  fixed('GetBucketOwnershipControls', 'ownershipControls', 'OwnershipControls', {
+    Rule: { ObjectOwnership: 'BucketOwnerEnforced' },
+  }),
+  absent('GetBucketEncryption', 'encryption', 'ServerSideEncryptionConfigurationNotFoundError'),
+  absent('GetBucketReplication', 'replication', 'ReplicationConfigurationNotFoundError'),
+  absent('GetBucketWebsite', 'website', 'NoSuchWebsiteConfiguration'),
+  absent('GetObjectLockConfiguration', 'object-lock', 'ObjectLockConfigurationNotFoundError'),
+  absent('GetPublicAccessBlock', 'publicAccessBlock', 'NoSuchPublicAccessBlockConfiguration'),
+]
+
+function getter(name: string, subresource: string, handle: Operation['handle']): Operation {
+  return {
+    name,
+    method: 'GET',
+    target: 'bucket',
+    subresources: [subresource],
+    right: 'DESCRIBE_CONFIGS',
+    handle,
+  }
+}
+
+function setter(
+  name: string,
+  subresource: string,
+  status: number,
+  read: (call: S3Call) => Promise<ConfigurationChange>,
+): Operation {
+  const handle = async (call: S3Call) => {
+    await (await call.bucket()).write('configure', await read(call))
+    return { status }
+  }
+  return { ...getter(name, subresource, handle), method: 'PUT', right: 'ALTER_CONFIGS' }
+}
+
+function deleter(name: string, subresource: string, kind: ConfigurationChange['kind']): Operation {
+  return { ...setter(name, subresource, 204, async () => ({ kind, value: undefined })), method: 'DELETE' }
+}
+
+function fixed(name: string, subresource: string, root: string, fields: XmlFields): Operation {
+  return getter(name, subresource, call => requireOpenBucket(call).then(() => xmlResponse(root, fields)))
+}
+
+function absent(name: string, subresource: string, code: ErrorCode): Operation {
+  return getter(name, subresource, async call => {
+    await requireOpenBucket(call)
+    throw s3Error(code, undefined, { BucketName: call.bucketName })
+  })
+}
+
+function objectAcl(
+  name: string,
+  method: 'GET' | 'PUT',
+  right: 'READ' | 'WRITE',
+  handle: Operation['handle'],
+): Operation {
+  return { name, method, target: 'object', subresources: ['acl'], parameters: ['versionId'], right, handle }
+}
+
+async function settingOf<K extends keyof Configuration>(call: S3Call, kind: K): Promise<Configuration[K]> {
+  return (await (await call.bucket()).read('configuration', { kinds: [kind] }))[kind]
+}
+
+async function requireSetting<K extends keyof Configuration>(call: S3Call, kind: K, code: ErrorCode) {
+  const value = await settingOf(call, kind)
+  if (value === undefined) throw s3Error(code, undefined, { BucketName: call.bucketName })
+  return value
+}
+
+async function readVersioning(call: S3Call): Promise<ConfigurationChange> {
+  const root = (await readXml(call, 'VersioningConfiguration')).only('Status', 'MfaDelete')
+  if ((root.find('MfaDelete')?.text ?? 'Disabled') !== 'Disabled')
+    throw s3Error('NotImplemented', 'Loggerhead does not implement MfaDelete.')
+  const value = root.require('Status').text
+  if (value !== 'Enabled' && value !== 'Suspended') throw malformed('Status must be Enabled or Suspended.')
+  return { kind: 'versioning', value }
+}
+
+async function requireTarget(call: S3Call): Promise<void> {
+  if (call.key === '') return requireOpenBucket(call)
+  await (await call.bucket()).read('headObject', { key: call.key, versionId: call.query.get('versionId') })
+}
+
+/** Takes the one ACL that everything has. The routing has refused the headers for all others. */
+async function putAcl(call: S3Call): Promise<HttpResponse> {
+  await requireTarget(call)
+  const body = await call.readBody(64 << 10)
+  if (body.length === 0 && call.headers.get('x-amz-acl')) return { status: 200 }
+  const root = await parseDocument(body, 'AccessControlPolicy', call.host.turnBudget)
+  const [grant, ...others] = root.require('AccessControlList').children
+  const isOwners = grant?.require('Grantee').find('ID')?.text === OWNER.ID
+  if (!isOwners || others[0] || grant.require('Permission').text !== 'FULL_CONTROL')
+    throw s3Error('AccessControlListNotSupported')
+  return { status: 200 }
+}
