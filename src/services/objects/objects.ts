@@ -5,14 +5,14 @@ import { S3Server } from './s3/server.ts'
 import type { settings } from './settings.ts'
 import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
-import { discarding, finishingDeletion, keepRunning, sweeping } from './store/upkeep.ts'
+import { discarding, expiring, finishingDeletion, keepRunning, sweeping } from './store/upkeep.ts'
 
 export const blobMachine = bucketMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
   const buckets = await host.blobLogs<BucketMachine>()
   const server = new S3Server({ host, buckets, blobWriter: new BlobWriter(host.random) })
-  const jobs = [sweeping, discarding, finishingDeletion]
+  const jobs = [sweeping, discarding, expiring(host.turnBudget), finishingDeletion]
   return {
     http: request => server.respond(request),
     needsLogin: () => needsKeys(host),

@@ -72,7 +72,7 @@ function parseQuery(rawQuery: string): Map<string, string> {
   return query
 }
 
-function decode(text: string): string {
+export function decode(text: string): string {
   try {
     // HTTP gives each byte that is not escaped as a character of Latin-1.
     return decodeURIComponent(text.replace(/[\x80-\xff]/g, byte => `%${byte.charCodeAt(0).toString(16)}`))

@@ -2,6 +2,7 @@
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { s3Error } from './errors.ts'
 import { getValue, type Letter, nameKey, putValue, rangeOf } from './keys.ts'
+import type { LifecycleRule } from './lifecycle-rules.ts'
 import type { Tags } from './model.ts'
 
 /** Each part is one record, which is missing until a client sets it. */
@@ -10,6 +11,7 @@ export interface Configuration {
   readonly tags?: Tags
   readonly cors?: readonly CorsRule[]
   readonly policy?: Policy
+  readonly lifecycle?: readonly LifecycleRule[]
   readonly created?: { readonly atMs: number; readonly owner: string }
   /** Set when the bucket is deleted. Its topic goes next. */
   readonly closed?: true

@@ -4,6 +4,7 @@ import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts
 import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
 import { sweep } from './garbage.ts'
 import { hasLetter } from './keys.ts'
+import { expire } from './lifecycle.ts'
 import { listObjects, listUploads, listVersions } from './listing.ts'
 import { copyObject, deleteObject, headObject, putObject, tagObject } from './objects.ts'
 import {
@@ -11,6 +12,7 @@ import {
   completeUpload,
   createUpload,
   findCompletion,
+  findParts,
   headUpload,
   listParts,
   putPart,
@@ -35,6 +37,7 @@ export const bucketMachine = {
     putPart,
     completeUpload,
     abortUpload,
+    expire,
   }),
   idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload']),
   queries: {
@@ -43,6 +46,7 @@ export const bucketMachine = {
       headObject,
       headUpload,
       findCompletion,
+      findParts,
       listObjects,
       listVersions,
       listUploads,

@@ -12,6 +12,7 @@ import { configurationOf } from './configuration.ts'
 import { recordEvent } from './events.ts'
 import { retain } from './garbage.ts'
 import { putValue } from './keys.ts'
+import { type Expiry, expiryOf } from './lifecycle-rules.ts'
 import { type Attributes, type Cause, type ObjectVersion, type Tags, versionIdOf } from './model.ts'
 import { type Address, addVersion, currentOf, findVersion, removeVersion, requireObject } from './versions.ts'
 
@@ -25,12 +26,16 @@ export interface Write {
 export interface Found {
   readonly version: ObjectVersion
   readonly versionId?: string | undefined
+  /** Only for a version that is known to be the current one. */
+  readonly expiry?: Expiry | undefined
 }
 
 export async function headObject(view: View, address: Address): Promise<Found> {
   const { version } = await requireObject(view, address)
   const showsId = version.hasId || (await configurationOf(view, 'versioning'))
-  return { version, versionId: showsId ? versionIdOf(version) : undefined }
+  const rules = address.versionId === undefined ? await configurationOf(view, 'lifecycle') : []
+  const expiry = expiryOf(address.key, version, rules)
+  return { version, versionId: showsId ? versionIdOf(version) : undefined, expiry }
 }
 
 /** Gives a blob a name. `via` is the last word of the event's name. */
@@ -67,7 +72,8 @@ export async function createObject(
   if (conditions) requireWritable(key, await currentOf(transaction, key), conditions)
   const version = await addVersion(transaction, key, fields)
   await recordEvent(transaction, { name: `ObjectCreated:${via}`, key, version, cause })
-  return { version, versionId: version.hasId && versionIdOf(version) }
+  const expiry = expiryOf(key, version, await configurationOf(transaction, 'lifecycle'))
+  return { version, versionId: version.hasId && versionIdOf(version), expiry }
 }
 
 export interface Deletion extends Address {

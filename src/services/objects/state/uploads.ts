@@ -76,6 +76,20 @@ export async function listParts(
   return { parts: entries.slice(0, max).map(({ value }) => parseValue(value)), isTruncated: max in entries }
 }
 
+/** Returns the parts with some numbers, or throws InvalidPart. */
+export async function findParts(
+  view: View,
+  { uploadId, numbers }: { uploadId: string; numbers: readonly number[] },
+): Promise<{ parts: Part[] }> {
+  const parts: Part[] = []
+  for (const number of numbers) {
+    const part = await getValue<Part>(view, partKey(uploadId, number))
+    if (!part) throw s3Error('InvalidPart', undefined, { PartNumber: `${number}` })
+    parts.push(part)
+  }
+  return { parts }
+}
+
 /**
  * The caller has read the parts, checked them, and computed the ETag and the checksum. So the leader only
  * makes sure that none of them was replaced since.

@@ -2,15 +2,17 @@
  * The background work of a bucket's leader. All that it needs to know is in the log, so a new leader goes on
  * where the last one has stopped. A bucket without work has no timer.
  */
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer, TurnBudget } from '../../../base/clock.ts'
 import type { Leadership } from '../../../blob-log/blob-log.ts'
 import { PENDING_MS } from '../state/blobs.ts'
 import { isS3Error } from '../state/errors.ts'
 import { hasLetter } from '../state/keys.ts'
+import { scopesOf } from '../state/lifecycle.ts'
 import type { Bucket, BucketMachine } from '../state/machine.ts'
 
 const RETRY_MS = 1_000
 const RETRY_MS_MAX = 30_000
+const LIFECYCLE_MS = 3_600_000
 
 /** One kind of background work. It runs when the leadership begins. */
 export interface Job {
@@ -37,6 +39,26 @@ export const discarding: Job = {
     while (page.next) page = await bucket.write('discardAbandoned', { after: page.next })
     return PENDING_MS / 10
   },
+}
+
+/** Applies the lifecycle when it changes, and then every hour. A page without changes waits for no disk. */
+export function expiring(budget: TurnBudget): Job {
+  return {
+    name: 'the lifecycle',
+    delayAfter: key => (key.toString('latin1') === 'slifecycle' ? RETRY_MS : undefined),
+    async run(bucket, signal) {
+      const scopes = scopesOf((await bucket.read('configuration', { kinds: ['lifecycle'] })).lifecycle ?? [])
+      for (const scope of scopes) {
+        let from: string | undefined
+        do {
+          await budget.pause()
+          signal.throwIfAborted()
+          from = (await bucket.write('expire', { ...scope, from })).next
+        } while (from)
+      }
+      return scopes.length > 0 ? LIFECYCLE_MS : undefined
+    },
+  }
 }
 
 /** Deletes the topic of a closed bucket, in case the broker that has closed it has died. */

@@ -2,10 +2,20 @@
 import type { Operation } from '../operation.ts'
 import { bucketSettingOperations } from './bucket-settings.ts'
 import { bucketOperations } from './buckets.ts'
+import { copyOperations } from './copies.ts'
+import { downloadOperations } from './downloads.ts'
+import { lifecycleOperations } from './lifecycle.ts'
 import { listingOperations } from './listings.ts'
+import { multipartOperations } from './multipart.ts'
+import { objectOperations } from './objects.ts'
 
 export const OPERATIONS: readonly Operation[] = [
   ...bucketOperations,
   ...bucketSettingOperations,
   ...listingOperations,
+  ...downloadOperations,
+  ...objectOperations,
+  ...copyOperations,
+  ...multipartOperations,
+  ...lifecycleOperations,
 ]

@@ -1,0 +1,148 @@
+/** Sets, returns and deletes the rules of a bucket's lifecycle. A rule with a transition is refused. */
+import type { HttpResponse } from '../../../../base/http.ts'
+import { s3Error } from '../../state/errors.ts'
+import { KEPT_MAX } from '../../state/lifecycle.ts'
+import { DAY_MS, type LifecycleRule } from '../../state/lifecycle-rules.ts'
+import type { Operation, S3Call } from '../operation.ts'
+import { malformed, readXml, type XmlFields, type XmlNode, xmlResponse } from '../xml.ts'
+import { tagFields, tagsIn } from './attributes.ts'
+
+const RULES_MAX = 1_000
+const DAYS_MAX = 1_000_000
+const CONDITIONS = ['Prefix', 'Tag', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan']
+const ACTIONS = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
+
+const ofLifecycle = { target: 'bucket', subresources: ['lifecycle'] } as const
+
+export const lifecycleOperations: readonly Operation[] = [
+  {
+    name: 'PutBucketLifecycleConfiguration',
+    method: 'PUT',
+    ...ofLifecycle,
+    right: 'ALTER_CONFIGS',
+    handle: put,
+  },
+  {
+    name: 'GetBucketLifecycleConfiguration',
+    method: 'GET',
+    ...ofLifecycle,
+    right: 'DESCRIBE_CONFIGS',
+    async handle(call) {
+      const { lifecycle } = await (await call.bucket()).read('configuration', { kinds: ['lifecycle'] })
+      if (!lifecycle)
+        throw s3Error('NoSuchLifecycleConfiguration', undefined, { BucketName: call.bucketName })
+      return xmlResponse('LifecycleConfiguration', { Rule: lifecycle.map(fieldsOf) })
+    },
+  },
+  {
+    name: 'DeleteBucketLifecycle',
+    method: 'DELETE',
+    ...ofLifecycle,
+    right: 'ALTER_CONFIGS',
+    async handle(call) {
+      await (await call.bucket()).write('configure', { kind: 'lifecycle', value: undefined })
+      return { status: 204 }
+    },
+  },
+]
+
+async function put(call: S3Call): Promise<HttpResponse> {
+  const bucket = await call.bucket()
+  const nodes = (await readXml(call, 'LifecycleConfiguration', 256 << 10)).only('Rule').children
+  if (nodes.length === 0 || nodes.length > RULES_MAX)
+    throw malformed(`A lifecycle needs 1 to ${RULES_MAX} rules.`)
+  const rules = nodes.map(node =>
+    ruleOf(node, node.find('ID')?.text || call.host.random.bytes(8).toString('hex')),
+  )
+  if (new Set(rules.map(({ id }) => id)).size < rules.length) throw invalid('Two rules have the same ID.')
+  await bucket.write('configure', { kind: 'lifecycle', value: rules })
+  return { status: 200 }
+}
+
+function ruleOf(node: XmlNode, id: string): LifecycleRule {
+  const status = node.only('ID', 'Status', 'Prefix', 'Filter', ...ACTIONS).require('Status').text
+  if (status !== 'Enabled' && status !== 'Disabled') throw malformed('Status must be Enabled or Disabled.')
+  if (id.length > 255) throw invalid('The ID of a rule may have at most 255 characters.')
+  if (!ACTIONS.some(name => node.find(name))) throw s3Error('InvalidRequest', 'A rule needs an action.')
+  const noncurrent = node
+    .find('NoncurrentVersionExpiration')
+    ?.only('NoncurrentDays', 'NewerNoncurrentVersions')
+  const upload = node.find('AbortIncompleteMultipartUpload')?.only('DaysAfterInitiation')
+  const rule = {
+    id,
+    isEnabled: status === 'Enabled',
+    ...filterOf(node),
+    ...expirationOf(node.find('Expiration')),
+    noncurrentDays: numberOf(noncurrent?.require('NoncurrentDays'), 1, DAYS_MAX),
+    noncurrentKept: numberOf(noncurrent?.find('NewerNoncurrentVersions'), 0, KEPT_MAX),
+    uploadDays: numberOf(upload?.require('DaysAfterInitiation'), 1, DAYS_MAX),
+  }
+  const isNarrow = rule.tags.length > 0 || (rule.sizeAbove ?? rule.sizeBelow) !== undefined
+  if (isNarrow && (upload || rule.expiresMarkers))
+    throw s3Error('InvalidRequest', 'A rule for uploads or for delete markers can filter only by a prefix.')
+  return rule
+}
+
+function filterOf(rule: XmlNode) {
+  const [prefix, filter] = [rule.find('Prefix'), rule.find('Filter')?.only('And', ...CONDITIONS)]
+  if (prefix && filter) throw malformed('A rule has either a Prefix or a Filter.')
+  if (!filter) return { isUnfiltered: prefix && (true as const), prefix: prefix?.text, tags: [] }
+  if (filter.children.length > 1) throw malformed('A Filter with several conditions needs And around them.')
+  const all = filter.find('And')?.only(...CONDITIONS) ?? filter
+  const sizeAbove = numberOf(all.find('ObjectSizeGreaterThan'), 0)
+  const sizeBelow = numberOf(all.find('ObjectSizeLessThan'), (sizeAbove ?? 0) + 1)
+  return { prefix: all.find('Prefix')?.text, tags: tagsIn(all), sizeAbove, sizeBelow }
+}
+
+function expirationOf(node: XmlNode | undefined): Pick<LifecycleRule, 'days' | 'dateMs' | 'expiresMarkers'> {
+  if (!node) return {}
+  const [only, second] = node.only('Days', 'Date', 'ExpiredObjectDeleteMarker').children
+  if (!only || second) throw malformed('Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.')
+  if (only.name === 'Days') return { days: numberOf(only, 1, DAYS_MAX) }
+  if (only.name === 'Date') {
+    const dateMs = /^\d{4}-\d\d-\d\d(?:T.*(?:Z|[+-][\d:]+))?$/.test(only.text)
+      ? Date.parse(only.text)
+      : Number.NaN
+    if (dateMs % DAY_MS === 0) return { dateMs }
+    throw invalid('Date must be a midnight in UTC, such as 2030-01-01T00:00:00Z.')
+  }
+  if (only.text !== 'true' && only.text !== 'false') throw malformed(`${only.name} must be true or false.`)
+  return { expiresMarkers: only.text === 'true' }
+}
+
+function numberOf(node: XmlNode | undefined, min: number, max = Number.MAX_SAFE_INTEGER): number | undefined {
+  if (!node) return undefined
+  const number = /^\d+$/.test(node.text) ? Number(node.text) : -1
+  if (number >= min && number <= max) return number
+  throw invalid(`${node.name} must be a whole number from ${min} to ${max}.`)
+}
+
+function invalid(message: string) {
+  return s3Error('InvalidArgument', message)
+}
+
+function fieldsOf(rule: LifecycleRule): XmlFields {
+  const { prefix, tags, sizeAbove, sizeBelow, days, dateMs, expiresMarkers } = rule
+  const all = {
+    Prefix: prefix,
+    ...tagFields(tags),
+    ObjectSizeGreaterThan: sizeAbove,
+    ObjectSizeLessThan: sizeBelow,
+  }
+  const count = [prefix, ...tags, sizeAbove, sizeBelow].filter(one => one !== undefined).length
+  const date = dateMs === undefined ? undefined : new Date(dateMs)
+  return {
+    ID: rule.id,
+    ...(rule.isUnfiltered ? all : { Filter: count > 1 ? { And: all } : all }),
+    Status: rule.isEnabled ? 'Enabled' : 'Disabled',
+    Expiration:
+      (days ?? date ?? expiresMarkers) === undefined
+        ? undefined
+        : { Days: days, Date: date, ExpiredObjectDeleteMarker: expiresMarkers },
+    NoncurrentVersionExpiration: rule.noncurrentDays && {
+      NoncurrentDays: rule.noncurrentDays,
+      NewerNoncurrentVersions: rule.noncurrentKept,
+    },
+    AbortIncompleteMultipartUpload: rule.uploadDays && { DaysAfterInitiation: rule.uploadDays },
+  }
+}

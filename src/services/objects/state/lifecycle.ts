@@ -1,0 +1,113 @@
+/**
+ * Deletes what the rules of a bucket have expired, one page of records in each batch.
+ *
+ * Invariant: a command decides from the rules and the versions that it finds in its own turn. So it never
+ * deletes an object that a client has just overwritten, and a rule that is gone deletes nothing.
+ */
+import type { Transaction } from '../../../blob-log/blob-log.ts'
+import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import type { Entry } from '../../../storage/engine.ts'
+import { configurationOf } from './configuration.ts'
+import { idOf, nameKey, nameOf, parseValue, wholeNameKey } from './keys.ts'
+import { afterDays, applies, expiryOf, type LifecycleRule } from './lifecycle-rules.ts'
+import { type Upload, type Version, versionIdOf } from './model.ts'
+import { deleteObject } from './objects.ts'
+import { abortUpload } from './uploads.ts'
+import { currentOf, olderOf } from './versions.ts'
+
+/** Largest value of `noncurrentKept`. */
+export const KEPT_MAX = 100
+const PAGE = 100
+
+/** The current versions, the older versions or the uploads under a prefix. */
+export interface Scope {
+  readonly letter: 'c' | 'v' | 'u'
+  readonly prefix: string
+}
+
+/** Gets the entries of a page in their order. Deletes one that has expired, and returns whether it has. */
+type Expirer = (entry: Entry) => Promise<boolean>
+
+/** Returns the scopes in which rules can expire something. They do not overlap. */
+export function scopesOf(rules: readonly LifecycleRule[]): Scope[] {
+  const scopes: Scope[] = []
+  const add = (letter: Scope['letter'], actionOf: (rule: LifecycleRule) => unknown) => {
+    const chosen = rules.filter(rule => rule.isEnabled && actionOf(rule) !== undefined)
+    for (const prefix of chosen.map(rule => rule.prefix ?? '').sort()) {
+      const last = scopes.at(-1)
+      if (last?.letter !== letter || !prefix.startsWith(last.prefix)) scopes.push({ letter, prefix })
+    }
+  }
+  add('c', rule => rule.days ?? rule.dateMs)
+  add('v', rule => rule.days ?? rule.dateMs ?? rule.noncurrentDays ?? rule.expiresMarkers)
+  add('u', rule => rule.uploadDays)
+  return scopes
+}
+
+/** Handles a page of a scope. If more may follow, returns the `from` of the next page. */
+export async function expire(
+  transaction: Transaction,
+  { letter, prefix, from }: Scope & { from?: string | undefined },
+): Promise<{ next?: string | undefined }> {
+  const rules = await configurationOf(transaction, 'lifecycle')
+  if (!rules) return {}
+  const range = { ...prefixRange(nameKey(letter, prefix)), ...(from && { from: Buffer.from(from, 'hex') }) }
+  const entries = await transaction.scan(range, PAGE)
+  const expirer = { c: objectExpirer, v: versionExpirer, u: uploadExpirer }[letter](transaction, rules)
+  // The next page begins with the last entry that stays, because that is the successor of its second one.
+  let next = range.from
+  for (const entry of entries) if (!(await expirer(entry))) next = entry.key
+  return entries.length === PAGE ? { next: next.toString('hex') } : {}
+}
+
+function objectExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
+  return async entry => {
+    const key = nameOf(entry.key)
+    const isDue = (expiryOf(key, parseValue(entry.value), rules)?.atMs ?? Infinity) <= transaction.nowMs
+    if (isDue) await deleteObject(transaction, { key, cause: {} })
+    return isDue
+  }
+}
+
+function uploadExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
+  return async entry => {
+    const key = nameOf(entry.key)
+    const { initiatedMs } = parseValue<Upload>(entry.value)
+    const isDue = rules.some(
+      rule => afterDays(initiatedMs, rule.uploadDays) <= transaction.nowMs && applies(rule, key, {}),
+    )
+    if (isDue) await abortUpload(transaction, { key, uploadId: idOf(entry.key) })
+    return isDue
+  }
+}
+
+/** A version is noncurrent since its successor was written. A marker without one goes only if it is alone. */
+function versionExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
+  const { nowMs } = transaction
+  let newer: Awaited<ReturnType<typeof newerThan>> | undefined
+  return async entry => {
+    const key = nameOf(entry.key)
+    const version = parseValue<Version>(entry.value)
+    const { count, successorMs } = newer?.key === key ? newer : await newerThan(transaction, entry)
+    newer = { key, count: count + 1, successorMs: version.modifiedMs }
+    const isExpiredBy = ({ noncurrentKept = 0, ...rule }: LifecycleRule) =>
+      count === 0
+        ? rule.expiresMarkers || (rule.dateMs ?? afterDays(version.modifiedMs, rule.days)) <= nowMs
+        : count > noncurrentKept && afterDays(successorMs, rule.noncurrentDays) <= nowMs
+    if (!rules.some(rule => applies(rule, key, version) && isExpiredBy(rule))) return false
+    // A scan also shows what this command has deleted. So a marker outlives its last version by one run.
+    if (count === 0 && (await olderOf(transaction, key, 2)).length > 1) return false
+    await deleteObject(transaction, { key, versionId: versionIdOf(version), cause: {} })
+    return true
+  }
+}
+
+/** Counts the versions that are newer than an entry. Of very many, the time of the last one stays unknown. */
+async function newerThan(transaction: Transaction, entry: Entry) {
+  const key = nameOf(entry.key)
+  const current = await currentOf(transaction, key)
+  const entries = await transaction.scan({ from: wholeNameKey('v', key), to: entry.key }, KEPT_MAX + 1)
+  const successor = entries[0] ? parseValue<Version>(entries.at(-1)!.value) : current
+  const successorMs = successor && entries.length <= KEPT_MAX ? successor.modifiedMs : Infinity
+  return { key, count: entries.length + (current ? 1 : 0), successorMs }
+}
