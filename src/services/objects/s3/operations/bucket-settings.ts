@@ -6,6 +6,7 @@ import type { HttpResponse } from '../../../../base/http.ts'
 import type { Configuration, ConfigurationChange } from '../../state/configuration.ts'
 import { type ErrorCode, s3Error } from '../../state/errors.ts'
 import { corsFields, readCors } from '../cors.ts'
+import { readLifecycle, ruleFields } from '../lifecycle.ts'
 import type { Operation, S3Call } from '../operation.ts'
 import { readPolicy } from '../policy.ts'
 import { malformed, parseDocument, readXml, type XmlFields, xmlResponse } from '../xml.ts'
@@ -30,6 +31,15 @@ export const bucketSettingOperations: readonly Operation[] = [
   ),
   setter('PutBucketCors', 'cors', 200, async call => ({ kind: 'cors', value: await readCors(call) })),
   deleter('DeleteBucketCors', 'cors', 'cors'),
+  getter('GetBucketLifecycleConfiguration', 'lifecycle', async call => {
+    const rules = await requireSetting(call, 'lifecycle', 'NoSuchLifecycleConfiguration')
+    return xmlResponse('LifecycleConfiguration', { Rule: rules.map(ruleFields) })
+  }),
+  setter('PutBucketLifecycleConfiguration', 'lifecycle', 200, async call => ({
+    kind: 'lifecycle',
+    value: await readLifecycle(call),
+  })),
+  deleter('DeleteBucketLifecycle', 'lifecycle', 'lifecycle'),
   getter('GetBucketPolicy', 'policy', async call => ({
     status: 200,
     headers: { 'content-type': 'application/json' },

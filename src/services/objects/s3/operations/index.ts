@@ -4,7 +4,6 @@ import { bucketSettingOperations } from './bucket-settings.ts'
 import { bucketOperations } from './buckets.ts'
 import { copyOperations } from './copies.ts'
 import { downloadOperations } from './downloads.ts'
-import { lifecycleOperations } from './lifecycle.ts'
 import { listingOperations } from './listings.ts'
 import { multipartOperations } from './multipart.ts'
 import { objectOperations } from './objects.ts'
@@ -17,5 +16,4 @@ export const OPERATIONS: readonly Operation[] = [
   ...objectOperations,
   ...copyOperations,
   ...multipartOperations,
-  ...lifecycleOperations,
 ]

@@ -148,7 +148,7 @@ async function complete(call: S3Call): Promise<HttpResponse> {
   const { bucketName, key, headers, cause } = call
   const [address, bucket] = [uploadOf(call), await call.bucket()]
   const listed = listedIn(await readXml(call, 'CompleteMultipartUpload', 4 << 20))
-  const md5 = createHash('md5').update(listed.map(part => part.etag).join(''), 'hex')
+  const md5 = createHash('md5').update(Buffer.from(listed.map(part => part.etag).join(''), 'hex'))
   const etag = `${md5.digest('hex')}-${listed.length}`
   const found = await withReader(bucket, async (reader): Promise<Found> => {
     const earlier = await reader.read('findCompletion', address)

@@ -1,53 +1,17 @@
-/** Sets, returns and deletes the rules of a bucket's lifecycle. A rule with a transition is refused. */
-import type { HttpResponse } from '../../../../base/http.ts'
-import { s3Error } from '../../state/errors.ts'
-import { KEPT_MAX } from '../../state/lifecycle.ts'
-import { DAY_MS, type LifecycleRule } from '../../state/lifecycle-rules.ts'
-import type { Operation, S3Call } from '../operation.ts'
-import { malformed, readXml, type XmlFields, type XmlNode, xmlResponse } from '../xml.ts'
-import { tagFields, tagsIn } from './attributes.ts'
+/** Reads and writes the XML of a bucket's lifecycle. A rule with a transition is refused. */
+import { s3Error } from '../state/errors.ts'
+import { KEPT_MAX } from '../state/lifecycle.ts'
+import { DAY_MS, type LifecycleRule } from '../state/lifecycle-rules.ts'
+import type { S3Call } from './operation.ts'
+import { tagFields, tagsIn } from './operations/attributes.ts'
+import { malformed, readXml, type XmlFields, type XmlNode } from './xml.ts'
 
 const RULES_MAX = 1_000
 const DAYS_MAX = 1_000_000
 const CONDITIONS = ['Prefix', 'Tag', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan']
 const ACTIONS = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
 
-const ofLifecycle = { target: 'bucket', subresources: ['lifecycle'] } as const
-
-export const lifecycleOperations: readonly Operation[] = [
-  {
-    name: 'PutBucketLifecycleConfiguration',
-    method: 'PUT',
-    ...ofLifecycle,
-    right: 'ALTER_CONFIGS',
-    handle: put,
-  },
-  {
-    name: 'GetBucketLifecycleConfiguration',
-    method: 'GET',
-    ...ofLifecycle,
-    right: 'DESCRIBE_CONFIGS',
-    async handle(call) {
-      const { lifecycle } = await (await call.bucket()).read('configuration', { kinds: ['lifecycle'] })
-      if (!lifecycle)
-        throw s3Error('NoSuchLifecycleConfiguration', undefined, { BucketName: call.bucketName })
-      return xmlResponse('LifecycleConfiguration', { Rule: lifecycle.map(fieldsOf) })
-    },
-  },
-  {
-    name: 'DeleteBucketLifecycle',
-    method: 'DELETE',
-    ...ofLifecycle,
-    right: 'ALTER_CONFIGS',
-    async handle(call) {
-      await (await call.bucket()).write('configure', { kind: 'lifecycle', value: undefined })
-      return { status: 204 }
-    },
-  },
-]
-
-async function put(call: S3Call): Promise<HttpResponse> {
-  const bucket = await call.bucket()
+export async function readLifecycle(call: S3Call): Promise<LifecycleRule[]> {
   const nodes = (await readXml(call, 'LifecycleConfiguration', 256 << 10)).only('Rule').children
   if (nodes.length === 0 || nodes.length > RULES_MAX)
     throw malformed(`A lifecycle needs 1 to ${RULES_MAX} rules.`)
@@ -55,8 +19,7 @@ async function put(call: S3Call): Promise<HttpResponse> {
     ruleOf(node, node.find('ID')?.text || call.host.random.bytes(8).toString('hex')),
   )
   if (new Set(rules.map(({ id }) => id)).size < rules.length) throw invalid('Two rules have the same ID.')
-  await bucket.write('configure', { kind: 'lifecycle', value: rules })
-  return { status: 200 }
+  return rules
 }
 
 function ruleOf(node: XmlNode, id: string): LifecycleRule {
@@ -121,7 +84,7 @@ function invalid(message: string) {
   return s3Error('InvalidArgument', message)
 }
 
-function fieldsOf(rule: LifecycleRule): XmlFields {
+export function ruleFields(rule: LifecycleRule): XmlFields {
   const { prefix, tags, sizeAbove, sizeBelow, days, dateMs, expiresMarkers } = rule
   const all = {
     Prefix: prefix,
