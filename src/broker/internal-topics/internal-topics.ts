@@ -185,7 +185,7 @@ export class InternalTopics {
 
   async #serve(topic: string, index: number, request: Buffer): Promise<Buffer> {
     const partition = this.#options.cluster.partitions.find(topic, index)
-    const owner = this.#owners.get(topic)
+    const owner = this.#findOwner(topic)
     if (!partition || !owner?.openLog) throw new KafkaError('NOT_COORDINATOR')
     const { leaderEpoch } = partition
     const log = await owner.openLog(partition) // this takes long if the state is being rebuilt
