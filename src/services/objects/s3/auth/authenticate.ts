@@ -9,7 +9,7 @@
  */
 import { s3Error } from '../../state/errors.ts'
 import type { KeyLookup } from './access-keys.ts'
-import { headerValueOf, type SignedRequest, textsV2, textsV4 } from './canonical.ts'
+import { type SignedRequest, textsV2, textsV4, utf8BytesOf } from './canonical.ts'
 import {
   ANONYMOUS,
   chunkVerifier,
@@ -167,9 +167,9 @@ function withQueryAsHeaders(request: SignedRequest): SignedRequest {
   return { ...request, headers, query }
 }
 
-/** Returns a parameter, or a field of a form, as a header. Throws unless a response could carry it. */
-export function headerOf(name: string, text: string): [name: string, value: string] {
-  const value = headerValueOf(text.trim())
+/** Refuses what no header can have. A line break would let version 2 take two headers for one. */
+function headerOf(name: string, text: string): [name: string, value: string] {
+  const value = utf8BytesOf(text.trim())
   if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || /[^\t -~\x80-\xff]/.test(value))
     throw s3Error('InvalidArgument', `${JSON.stringify(name)} has a character that a header cannot have.`)
   return [name.toLowerCase(), value]

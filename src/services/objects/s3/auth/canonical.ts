@@ -49,7 +49,7 @@ export function* textsV2({ method, rawPath, query, headers, hostBucket }: Signed
   const parameters = [...query]
     .filter(([name]) => V2_PARAMETERS.has(name))
     .sort(byName)
-    .map(([name, value]) => (value ? `${name}=${headerValueOf(value)}` : name))
+    .map(([name, value]) => (value ? `${name}=${utf8BytesOf(value)}` : name))
   const path = hostBucket ? `/${hostBucket}${rawPath}` : rawPath
   // boto3 signs the path of a bucket with a slash that it does not send.
   for (const signed of /^\/[^/]+$/.test(path) ? [path, `${path}/`] : [path]) {
@@ -59,8 +59,8 @@ export function* textsV2({ method, rawPath, query, headers, hostBucket }: Signed
   }
 }
 
-/** Returns a text as the value of a header: one character for each byte of its UTF-8. */
-export function headerValueOf(text: string): string {
+/** Returns one character for each byte of a text's UTF-8, as the value of a header has. */
+export function utf8BytesOf(text: string): string {
   return Buffer.from(text).toString('latin1')
 }
 
@@ -77,7 +77,7 @@ function* spellingsOf(lines: string): Generator<string> {
   const joined = lines.replace(REPEATABLE, (_, name, value) => name + value.replaceAll(', ', ','))
   if (joined !== lines) yield joined
   // Python and JavaScript send a header in Latin-1, and sign it in UTF-8.
-  if (/[\x80-\xff]/.test(lines)) yield headerValueOf(lines)
+  if (/[\x80-\xff]/.test(lines)) yield utf8BytesOf(lines)
 }
 
 function encode(text: string): string {

@@ -7,6 +7,7 @@ import { downloadOperations } from './downloads.ts'
 import { listingOperations } from './listings.ts'
 import { multipartOperations } from './multipart.ts'
 import { objectOperations } from './objects.ts'
+import { formOperations } from './post-object.ts'
 
 export const OPERATIONS: readonly Operation[] = [
   ...bucketOperations,
@@ -14,6 +15,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...listingOperations,
   ...downloadOperations,
   ...objectOperations,
+  ...formOperations,
   ...copyOperations,
   ...multipartOperations,
 ]

@@ -155,7 +155,7 @@ async function complete(call: S3Call): Promise<HttpResponse> {
     if (earlier) return earlier
     const upload = await reader.read('headUpload', address)
     const parts = await requireParts(call, reader, listed)
-    const checksum = checksumOf(headers, upload, parts)
+    const checksum = await checksumOf(call, upload, parts)
     const [blobIds, conditions] = [parts.map(({ id }) => id), writeConditionsOf(headers)]
     return bucket.write('completeUpload', { ...address, etag, checksum, blobIds, conditions, cause })
   })
@@ -221,24 +221,27 @@ async function requireParts(call: S3Call, reader: BucketReader, listed: readonly
 }
 
 /** Returns the checksum of the object, and compares it with the one in the headers of the completion. */
-function checksumOf(
-  headers: S3Call['headers'],
+async function checksumOf(
+  { headers, host }: S3Call,
   upload: Upload,
   parts: readonly Part[],
-): Checksum | undefined {
+): Promise<Checksum | undefined> {
   const type = headers.get('x-amz-checksum-type')
   if (type && upload.checksum && type !== upload.checksum.type)
     throw s3Error('InvalidRequest', `The upload was created with the checksum type ${upload.checksum.type}.`)
-  let checksum = upload.checksum && combineChecksums(upload.checksum.algorithm, upload.checksum.type, parts)
+  let checksum =
+    upload.checksum &&
+    (await combineChecksums(upload.checksum.algorithm, upload.checksum.type, parts, host.turnBudget))
   for (const [name, value] of headers) {
     const [, claimed] = /^x-amz-checksum-(?!type$|algorithm$|mode$)(.*)/.exec(name) ?? []
     if (claimed === undefined) continue
     const algorithm = algorithmOf(claimed)
     // The parts of an upload without an algorithm may have brought checksums all the same.
-    checksum ??= combineChecksums(
+    checksum ??= await combineChecksums(
       algorithm,
       type === 'COMPOSITE' || value.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT',
       parts,
+      host.turnBudget,
     )
     if (checksum.algorithm !== algorithm || ![value, `${value}-${parts.length}`].includes(checksum.value))
       throw s3Error('BadDigest', `The ${algorithm} does not match the parts.`)

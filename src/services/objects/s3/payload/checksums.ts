@@ -25,7 +25,7 @@ interface Hasher {
   digest(): Buffer
 }
 
-/** All hashes together take about a millisecond for this many bytes. */
+/** All hashes together take a few milliseconds for this many bytes. */
 const PIECE_BYTES_MAX = 256 << 10
 
 /** Returns the algorithm with a name in any case. Throws for one that we do not have. */
@@ -42,16 +42,16 @@ export function algorithmOf(name: string): ChecksumAlgorithm {
 /** Returns a stream that has nothing to check as a `Payload`, such as the source of a copy. */
 export function digesting(
   source: AsyncIterable<Buffer>,
-  algorithm?: ChecksumAlgorithm,
-  budget?: TurnBudget,
+  algorithm: ChecksumAlgorithm | undefined,
+  budget: TurnBudget,
 ): Payload {
   return hashing(source, { size: undefined, algorithm, hashes: ['MD5'], budget })
 }
 
-export interface Hashing extends Pick<Payload, 'size' | 'algorithm'> {
+interface Hashing extends Pick<Payload, 'size' | 'algorithm'> {
   /** The hashes to compute beside `algorithm`. `Payload.digests` needs MD5. */
   readonly hashes: readonly HashName[]
-  readonly budget: TurnBudget | undefined
+  readonly budget: TurnBudget
   /** Called at the end of the stream. It throws if a hash is wrong. */
   readonly check?: (digests: Digests) => void
 }
@@ -72,7 +72,7 @@ export function hashing(source: AsyncIterable<Buffer>, options: Hashing): Payloa
         const piece = part.subarray(position, position + PIECE_BYTES_MAX)
         for (const hasher of hashers.values()) hasher.update(piece)
         yield piece
-        await budget?.pause()
+        await budget.pause()
       }
     }
     if (bytes < (size ?? 0)) throw s3Error('IncompleteBody')
@@ -94,21 +94,25 @@ export function hashing(source: AsyncIterable<Buffer>, options: Hashing): Payloa
 }
 
 /** Returns the checksum of an object from those of its parts. SHA is only COMPOSITE, CRC64NVME never. */
-export function combineChecksums(
+export async function combineChecksums(
   algorithm: ChecksumAlgorithm,
   type: ChecksumType,
   parts: readonly { readonly size: number; readonly checksum?: Checksum | undefined }[],
-): Checksum {
-  const crcs = parts.map(({ size, checksum }) => {
+  budget: TurnBudget,
+): Promise<Checksum> {
+  const values = parts.map(({ size, checksum }) => {
     if (checksum?.algorithm !== algorithm) throw s3Error('InvalidPart', `A part has no ${algorithm}.`)
-    return { size, crc: Buffer.from(checksum.value, 'base64') }
+    return { size, value: checksum.value }
   })
   if (type === 'FULL_OBJECT' && algorithm !== 'SHA1' && algorithm !== 'SHA256')
-    return { algorithm, type, value: combineCrcs(algorithm, crcs).toString('base64') }
+    return { algorithm, type, value: (await combineCrcs(algorithm, values, budget)).toString('base64') }
   if (type === 'FULL_OBJECT' || algorithm === 'CRC64NVME')
     throw s3Error('InvalidRequest', `A checksum of parts with ${algorithm} cannot have the type ${type}.`)
   const hasher = hasherOf(algorithm)
-  hasher.update(Buffer.concat(crcs.map(({ crc }) => crc)))
+  const all = Buffer.alloc(values.length * CHECKSUMS[algorithm].bytes)
+  let position = 0
+  for (const { value } of values) position += all.write(value, position, 'base64')
+  hasher.update(all)
   return { algorithm, type, value: `${hasher.digest().toString('base64')}-${parts.length}` }
 }
 

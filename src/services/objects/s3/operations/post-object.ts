@@ -1,0 +1,82 @@
+/**
+ * PostObject: a browser uploads a file with a form. The signature is in the fields of the form.
+ *
+ * Invariant: no byte is stored before the signature, the policy and the right of the signer are checked.
+ */
+import type { HttpResponse } from '../../../../base/http.ts'
+import { s3Error } from '../../state/errors.ts'
+import type { Found } from '../../state/objects.ts'
+import { authenticateForm, checkPolicy } from '../auth/form-policy.ts'
+import { allows } from '../auth/rights.ts'
+import type { Operation, S3Call } from '../operation.ts'
+import { type Form, withForm } from '../payload/form.ts'
+import { openPayload } from '../payload/payload.ts'
+import { requireKey } from '../request.ts'
+import { refuseUnsupported } from '../routing.ts'
+import { parseDocument, xmlResponse } from '../xml.ts'
+import { attributesOf, checksumHeaders, tagsIn, versionHeaders } from './attributes.ts'
+import { storePayload } from './calls.ts'
+
+export const formOperations: readonly Operation[] = [
+  {
+    name: 'PostObject',
+    method: 'POST',
+    target: 'bucket',
+    handle: call =>
+      withForm(call.payload(), call.headers.get('content-type') ?? '', form => post(call, form)),
+  },
+]
+
+async function post(call: S3Call, { fields, filename, file }: Form): Promise<HttpResponse> {
+  const { host, bucketName, keys } = call
+  const key = requireKey((fields.get('key') ?? '').replace(/\$\{filename\}/g, () => filename))
+  if (key === '') throw s3Error('InvalidArgument', 'The form needs a field "key" before its file.')
+  const signer = authenticateForm(fields, keys)
+  const principal = { ...call.principal, user: signer ?? call.principal.user }
+  if (signer === undefined || keys.isOpen) await call.authorize('WRITE', bucketName)
+  else if (!allows(host, principal, 'WRITE', bucketName)) throw s3Error('AccessDenied')
+  const { bytesMin, bytesMax } = checkPolicy(
+    fields.set('key', key).set('bucket', bucketName),
+    host.clock.wall(),
+  )
+  refuseUnsupported(new Map([...fields].map(([name, value]) => [name === 'acl' ? 'x-amz-acl' : name, value])))
+  const tagging = fields.get('tagging')
+  const document = tagging && (await parseDocument(Buffer.from(tagging), 'Tagging', host.turnBudget))
+  const attributes = {
+    ...attributesOf(fields),
+    ...(document && { tags: tagsIn(document.require('TagSet')) }),
+  }
+  async function* limited() {
+    let bytes = 0
+    for await (const part of file) {
+      bytes += part.length
+      if (bytes > bytesMax) throw s3Error('EntityTooLarge', undefined, { MaxSizeAllowed: `${bytesMax}` })
+      yield part
+    }
+    if (bytes < bytesMin) throw s3Error('EntityTooSmall', undefined, { MinSizeAllowed: `${bytesMin}` })
+  }
+  const named = fields.get('x-amz-checksum-algorithm')
+  if (named) fields.set('x-amz-sdk-checksum-algorithm', named)
+  const payload = openPayload(limited(), fields, undefined, { budget: host.turnBudget })
+  const cause = { ...call.cause, user: principal.user }
+  const found = await storePayload(call, payload, (bucket, blob) =>
+    bucket.write('putObject', { key, cause, via: 'Post', ...attributes, ...blob }),
+  )
+  return responseFor(call, fields, key, found)
+}
+
+function responseFor(call: S3Call, fields: Form['fields'], key: string, found: Found): HttpResponse {
+  const { content } = found.version
+  const [bucket, etag] = [call.bucketName, `"${content.etag}"`]
+  const location = `/${bucket}/${encodeURIComponent(key)}`
+  const headers = { etag, location, ...versionHeaders(found), ...checksumHeaders(content.checksum) }
+  const redirect = URL.parse(fields.get('success_action_redirect') ?? fields.get('redirect') ?? '')
+  if (redirect && /^https?:$/.test(redirect.protocol)) {
+    redirect.search += `${redirect.search && '&'}${new URLSearchParams({ bucket, key, etag })}`
+    return { status: 303, headers: { ...headers, location: redirect.href } }
+  }
+  const status = fields.get('success_action_status')
+  if (status !== '201') return { status: status === '200' ? 200 : 204, headers }
+  const result = { Location: location, Bucket: bucket, Key: key, ETag: etag }
+  return { ...xmlResponse('PostResponse', result, headers), status: 201 }
+}
