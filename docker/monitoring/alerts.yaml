@@ -167,6 +167,14 @@ groups:
           summary: Records were deleted before the subscription {{ $labels.subscription }} had delivered them.
           description: Repair its sink, raise its concurrency, or raise the retention of its topics.
 
+      - alert: BucketEventsLate
+        expr: max by (job, bucket) (loggerhead_s3_events_delay_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Notifications of the bucket {{ $labels.bucket }} have waited for {{ $value | humanizeDuration }}.
+          description: The log event bucket-upkeep-failed of its leader says why. With 100,000 of them, the bucket refuses writes.
+
       - alert: SchemasNotWritable
         expr: min by (job) (loggerhead_schemas_writable) == 0
         for: 5m

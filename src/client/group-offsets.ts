@@ -51,6 +51,19 @@ export async function fetchCommitted(client: KafkaClient, group: string): Promis
   )
 }
 
+/**
+ * Returns the text that is stored with an offset, after all transactions that commit one have ended. The
+ * client must know the topic.
+ */
+export async function fetchStableMetadata(client: KafkaClient, groupId: string, at: TopicPartition) {
+  const topics = [
+    { name: at.topic, topicId: client.view.topicIdOf(at.topic), partitionIndexes: [at.partition] },
+  ]
+  const request = { groups: [{ groupId, topics }], requireStable: true }
+  const answer = await client.askCoordinator(groupId, OffsetFetch, request, committedError)
+  return topicsOf(answer)[0]?.partitions[0]?.metadata
+}
+
 interface CommittedTopic {
   readonly name: string
   readonly topicId: string

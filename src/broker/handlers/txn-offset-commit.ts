@@ -6,7 +6,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
-import { isGranted, isGrantedOnTopic } from '../requests/access.ts'
+import { isBlobLog, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -33,6 +33,8 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
     }
     const isReadable = ({ name, topicId }: TxnOffsetCommitTopic) => {
       const known = version >= TOPIC_IDS_SINCE ? broker.cluster.metadata.findTopicById(topicId)?.name : name
+      // The relay of a bucket keeps its position on the bucket's topic, which nobody may read.
+      if (known === request.groupId && isBlobLog(broker, known)) return true
       return known === undefined || isGrantedOnTopic(context, Operation.READ, known)
     }
     const readable = topics.filter(isReadable)

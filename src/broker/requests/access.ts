@@ -1,5 +1,6 @@
 /**
- * Tells handlers what the client of a request may do. Without an authorizer, it may do everything.
+ * Tells handlers what the client of a request may do. Without an authorizer, it may do everything,
+ * except with the records of a blob log.
  *
  * So may the internal principal, with which a broker asks on its own behalf (`sender`).
  */
@@ -24,6 +25,7 @@ export function askingOf(broker: Asking['broker'], { user, host: clientHost }: P
 const ALL_OPERATIONS = -1
 /** The operations with which nobody learns or changes what a topic has, as a field of bits. */
 const HARMLESS = (1 << Operation.DESCRIBE) | (1 << Operation.DESCRIBE_CONFIGS)
+const ON_RECORDS = (1 << Operation.READ) | (1 << Operation.WRITE) | (1 << Operation.CREATE)
 
 /** Returns whether there is anything that some clients may not do. */
 export function hasRules({ authorizer, cluster }: Asking['broker']): boolean {
@@ -41,8 +43,29 @@ export function operationsOn(asking: Asking, resourceType: number, name: string)
   const { broker, session } = asking
   if (session.isInternal) return ALL_OPERATIONS
   const operations = broker.authorizer?.operationsOn(clientOf(asking), resourceType, name) ?? ALL_OPERATIONS
+  if (isBlobLog(broker, name)) return operationsOnBlobLog(asking, resourceType, name, operations)
   if (resourceType !== ResourceType.TOPIC || !isGuarded(asking, name)) return operations
   return (operations & HARMLESS) | (isAdministrator(asking) ? ~HARMLESS : 0)
+}
+
+/** Returns whether a name is that of a blob log's topic. Below its feature level, a user may own the name. */
+export function isBlobLog({ internalTopics, cluster }: Asking['broker'], name: string): boolean {
+  const topic = internalTopics.find(name)
+  return topic?.isBlobLog === true && cluster.metadata.featureLevel >= topic.featureLevel!
+}
+
+/**
+ * Nobody reads, writes or creates the topic of a blob log. The group and the transactional id with its name
+ * have the position of its notifications, so they belong to those who may configure these.
+ */
+function operationsOnBlobLog(asking: Asking, resourceType: number, name: string, byRules: number): number {
+  const { TOPIC, GROUP, TRANSACTIONAL_ID } = ResourceType
+  const mayConfigure = isGrantedByRules(asking, Operation.ALTER_CONFIGS, name, true)
+  if (resourceType === GROUP || resourceType === TRANSACTIONAL_ID)
+    return mayConfigure ? ALL_OPERATIONS : byRules & HARMLESS
+  if (resourceType !== TOPIC) return byRules
+  const seen = (byRules & HARMLESS) | (mayConfigure ? 1 << Operation.DESCRIBE : 0)
+  return seen | (isAdministrator(asking) ? ~HARMLESS & ~ON_RECORDS : 0)
 }
 
 /**
@@ -152,9 +175,9 @@ export function requireTopicIdRight(
   operation: number,
   topicId: string,
 ): void {
-  if (!hasRules(broker)) return
   const topic = broker.cluster.metadata.findTopicById(topicId)
-  if (topic) requireTopicRight({ broker, session }, operation, topic.name)
+  if (topic && (hasRules(broker) || isBlobLog(broker, topic.name)))
+    requireTopicRight({ broker, session }, operation, topic.name)
 }
 
 /** Returns whether the client may create a topic. For the log of a state machine, CREATE is not enough. */

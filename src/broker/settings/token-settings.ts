@@ -15,7 +15,7 @@ export const tokenSettings = {
     doc: 'Time after which a delegation token ends, even if it was renewed.',
   }),
   'delegation.token.secret.key': password({
-    doc: 'Secret from which the passwords of delegation tokens are made. All brokers need the same. Unset: no such tokens.',
+    doc: 'Secret from which the passwords of delegation tokens and the secrets of access keys are made. All brokers need the same. Unset: no such tokens.',
   }),
   'sasl.oauthbearer.allow.unverified.audience': boolean(true, {
     kafka: false,

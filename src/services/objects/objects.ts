@@ -5,6 +5,7 @@ import { S3Server } from './s3/server.ts'
 import type { settings } from './settings.ts'
 import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
+import { openRelays } from './store/relay.ts'
 import { discarding, expiring, finishingDeletion, keepRunning, sweeping } from './store/upkeep.ts'
 
 export const blobMachine = bucketMachine
@@ -13,11 +14,12 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   const buckets = await host.blobLogs<BucketMachine>()
   const server = new S3Server({ host, buckets, blobWriter: new BlobWriter(host.random) })
   const jobs = [sweeping, discarding, expiring(host.turnBudget), finishingDeletion]
+  const relayFor = openRelays(host)
   return {
     http: request => server.respond(request),
     needsLogin: () => needsKeys(host),
     leadBlobLog(leadership) {
-      for (const job of jobs) keepRunning(job, leadership, host.clock)
+      for (const job of [...jobs, relayFor(leadership)]) keepRunning(job, leadership, host.clock)
     },
   }
 }

@@ -11,7 +11,7 @@
 import { isUtf8 } from 'node:buffer'
 import * as v from 'valibot'
 import { describeConfigs } from '../../../client/admin/configs.ts'
-import { errorOf } from '../../../client/error-response.ts'
+import { fetchStableMetadata } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'
@@ -20,7 +20,6 @@ import { TransactionalProducer } from '../../../client/records/transactional-pro
 import { requireNamedTopic } from '../../../client/share/share-start.ts'
 import type { KeyValue } from '../../../kv/messages.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { OffsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { fingerprint } from '../../../security/hashes.ts'
 import { groupOf, type MirrorDefinition } from './definition.ts'
 
@@ -178,14 +177,7 @@ export async function settingOf(client: KafkaClient, topic: string, name: string
 
 /** Returns the last checkpoint, unless it has expired or somebody has overwritten it. */
 async function readCheckpoint(client: KafkaClient, { name, topic }: MirrorDefinition) {
-  const groupId = groupOf(name)
-  const topics = [{ name: topic, topicId: client.view.topicIdOf(topic), partitionIndexes: [0] }]
-  // The coordinator may not have heard yet that the last transaction was committed.
-  const request = { groups: [{ groupId, topics }], requireStable: true }
-  const { groups } = await client.askCoordinator(groupId, OffsetFetch, request, ({ groups: [group] }) =>
-    errorOf(group!.errorCode || (group!.topics[0]?.partitions[0]?.errorCode ?? 0)),
-  )
-  const metadata = groups[0]!.topics[0]?.partitions[0]?.metadata
+  const metadata = await fetchStableMetadata(client, groupOf(name), { topic, partition: 0 })
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Checkpoint), metadata)
   return parsed.success ? parsed.output : undefined
 }

@@ -3,7 +3,7 @@ import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { s3Error } from './errors.ts'
 import { getValue, type Letter, nameKey, putValue, rangeOf } from './keys.ts'
 import type { LifecycleRule } from './lifecycle-rules.ts'
-import type { Tags } from './model.ts'
+import type { Notifications, Tags } from './model.ts'
 
 /** Each part is one record, which is missing until a client sets it. */
 export interface Configuration {
@@ -12,6 +12,7 @@ export interface Configuration {
   readonly cors?: readonly CorsRule[]
   readonly policy?: Policy
   readonly lifecycle?: readonly LifecycleRule[]
+  readonly notifications?: Notifications
   readonly created?: { readonly atMs: number; readonly owner: string }
   /** Set when the bucket is deleted. Its topic goes next. */
   readonly closed?: true

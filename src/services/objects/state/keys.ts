@@ -1,7 +1,7 @@
 /**
  * The keys of a bucket's records. The first byte is a letter.
  *
- *     s kind                    a part of the bucket's configuration
+ *     s kind                    a part of the bucket's configuration, or the number of waiting events
  *     c name                    the current version, unless it is a delete marker
  *     v name 00 00 ~number      older versions and delete markers, newest first
  *     n name                    the number of the `null` version, while that is under `v`

@@ -2,6 +2,7 @@
 import type { BlobLog, BlobMachine, BlobReader, View } from '../../../blob-log/blob-log.ts'
 import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts'
 import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
+import { forgetEvents, listEvents } from './events.ts'
 import { sweep } from './garbage.ts'
 import { hasLetter } from './keys.ts'
 import { expire } from './lifecycle.ts'
@@ -38,8 +39,9 @@ export const bucketMachine = {
     completeUpload,
     abortUpload,
     expire,
+    forgetEvents,
   }),
-  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload']),
+  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload', 'forgetEvents']),
   queries: {
     ...whileOpen({
       configuration,
@@ -51,6 +53,7 @@ export const bucketMachine = {
       listVersions,
       listUploads,
       listParts,
+      listEvents,
     }),
     readChunk,
     readManifest,

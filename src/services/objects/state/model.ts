@@ -69,6 +69,23 @@ export interface Cause {
   readonly requestId?: string
 }
 
+/** Sends some events to a topic. `events` has Amazon's names without `s3:`, which may end with `*`. */
+export interface NotificationRule {
+  readonly id: string
+  /** The element in which the client has sent the rule. It has no other effect. */
+  readonly kind: 'Topic' | 'Queue'
+  readonly topic: string
+  readonly events: readonly string[]
+  readonly prefix?: string
+  readonly suffix?: string
+}
+
+export interface Notifications {
+  readonly rules: readonly NotificationRule[]
+  /** Who has set the rules. The relay has its rights. */
+  readonly principal: { readonly user: string; readonly host: string; readonly proof?: 'password' | 'none' }
+}
+
 /** Returns the id of a version, as clients see it. */
 export function versionIdOf({ number, hasId }: Pick<Version, 'number' | 'hasId'>): string {
   return hasId ? number.toString(16).padStart(16, '0') : 'null'

@@ -2,6 +2,7 @@
 import type { HttpResponse } from '../../../../base/http.ts'
 import { isS3Error, s3Error } from '../../state/errors.ts'
 import { createBucket, deleteBucket, requireBucketName } from '../../store/buckets.ts'
+import { awaitEvents } from '../../store/relay.ts'
 import { allows } from '../auth/rights.ts'
 import type { Operation, S3Call } from '../operation.ts'
 import { integerOf } from '../request.ts'
@@ -40,7 +41,9 @@ export const bucketOperations: readonly Operation[] = [
     target: 'bucket',
     right: 'DELETE',
     async handle(call) {
-      await deleteBucket(await call.bucket())
+      const bucket = await call.bucket()
+      await awaitEvents(bucket, call.host.clock)
+      await deleteBucket(bucket)
       return { status: 204 }
     },
   },

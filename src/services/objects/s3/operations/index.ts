@@ -6,6 +6,7 @@ import { copyOperations } from './copies.ts'
 import { downloadOperations } from './downloads.ts'
 import { listingOperations } from './listings.ts'
 import { multipartOperations } from './multipart.ts'
+import { notificationOperations } from './notifications.ts'
 import { objectOperations } from './objects.ts'
 import { formOperations } from './post-object.ts'
 
@@ -18,4 +19,5 @@ export const OPERATIONS: readonly Operation[] = [
   ...formOperations,
   ...copyOperations,
   ...multipartOperations,
+  ...notificationOperations,
 ]

@@ -1,0 +1,102 @@
+/**
+ * Reads and sets the rules by which the events of a bucket go to topics.
+ *
+ * Invariant: a caller can name only topics to which it could produce with a client of Kafka.
+ */
+import { Operation as AclOperation, ResourceType } from '../../../../security/acl.ts'
+import { s3Error } from '../../state/errors.ts'
+import type { NotificationRule } from '../../state/model.ts'
+import { awaitEvents } from '../../store/relay.ts'
+import type { Operation, S3Call } from '../operation.ts'
+import { readXml, type XmlNode, xmlResponse } from '../xml.ts'
+
+const ARN = 'arn:loggerhead:kafka:::'
+const RULES_MAX = 100
+const KINDS = ['Topic', 'Queue'] as const
+const EVENT =
+  /^s3:(ObjectCreated:(\*|Put|Post|Copy|CompleteMultipartUpload)|(ObjectRemoved|LifecycleExpiration):(\*|Delete|DeleteMarkerCreated)|ObjectTagging:(\*|Put|Delete))$/
+
+const shared = { target: 'bucket', subresources: ['notification'] } as const
+
+export const notificationOperations: readonly Operation[] = [
+  {
+    ...shared,
+    name: 'GetBucketNotificationConfiguration',
+    method: 'GET',
+    right: 'DESCRIBE_CONFIGS',
+    handle: get,
+  },
+  {
+    ...shared,
+    name: 'PutBucketNotificationConfiguration',
+    method: 'PUT',
+    right: 'ALTER_CONFIGS',
+    handle: put,
+  },
+]
+
+async function get(call: S3Call) {
+  const { notifications } = await (await call.bucket()).read('configuration', { kinds: ['notifications'] })
+  const elements = notifications?.rules.map(({ id, kind, topic, events, prefix, suffix }) => {
+    const filters = Object.entries({ prefix, suffix }).filter(([, value]) => value !== undefined)
+    const FilterRule = filters.map(([Name, Value]) => ({ Name, Value }))
+    const Filter = filters.length > 0 ? { S3Key: { FilterRule } } : undefined
+    const Event = events.map(name => `s3:${name}`)
+    return { [`${kind}Configuration`]: { Id: id, [kind]: ARN + topic, Event, Filter } }
+  })
+  return xmlResponse('NotificationConfiguration', { '': elements })
+}
+
+async function put(call: S3Call) {
+  const { host, principal } = call
+  const bucket = await call.bucket()
+  const root = (await readXml(call, 'NotificationConfiguration')).only(
+    ...KINDS.map(one => `${one}Configuration`),
+  )
+  const rules = root.children.map(ruleOf)
+  if (rules.length > RULES_MAX || new Set(rules.map(({ id }) => id)).size < rules.length)
+    throw s3Error('InvalidArgument', `A bucket may have ${RULES_MAX} notifications, with different ids.`)
+  for (const { topic } of rules) await requireTarget(call, topic)
+  // The delivery stops if the user is deleted, or if the listeners begin to ask for a login.
+  const proof = (['password', 'none'] as const).find(one => host.canLogIn({ ...principal, proof: one }))
+  const creator = { user: principal.user, host: principal.host, ...(proof && { proof }) }
+  // The new rules also apply to the events that still wait.
+  await awaitEvents(bucket, host.clock)
+  const value = rules.length > 0 ? { rules, principal: creator } : undefined
+  await bucket.write('configure', { kind: 'notifications', value })
+  return { status: 200 }
+}
+
+function ruleOf(node: XmlNode, index: number): NotificationRule {
+  const kind = KINDS.find(one => node.name.startsWith(one))!
+  const arn = node.only('Id', kind, 'Event', 'Filter').require(kind).text
+  if (!arn.startsWith(ARN)) throw s3Error('InvalidArgument', `The ARN of a topic is ${ARN}TOPIC.`)
+  const names = [...new Set(node.all('Event').map(({ text }) => text))]
+  if (names.length === 0) throw s3Error('InvalidArgument', 'A notification needs an Event.')
+  const unknown = names.find(name => !EVENT.test(name))
+  if (unknown !== undefined) throw s3Error('InvalidArgument', `Loggerhead has no event ${unknown}.`)
+  const filter: { prefix?: string; suffix?: string } = {}
+  for (const rule of node.find('Filter')?.only('S3Key').find('S3Key')?.only('FilterRule').children ?? []) {
+    const name = rule.require('Name').text.toLowerCase()
+    if ((name !== 'prefix' && name !== 'suffix') || name in filter)
+      throw s3Error('InvalidArgument', 'A filter may have one prefix and one suffix.')
+    filter[name] = rule.require('Value').text
+  }
+  const id = node.find('Id')?.text || `notification-${index + 1}`
+  if (id.length > 255) throw s3Error('InvalidArgument', 'An Id may have 255 characters.')
+  return { id, kind, topic: arn.slice(ARN.length), events: names.map(name => name.slice(3)), ...filter }
+}
+
+async function requireTarget({ host, principal }: S3Call, topic: string): Promise<void> {
+  if (!host.hasListenerFor(principal.host))
+    throw s3Error(
+      'AccessDenied',
+      "Kafka's listeners serve only their own machine: set notifications from there.",
+    )
+  if (!host.authorize(principal, AclOperation.WRITE, { type: ResourceType.TOPIC, name: topic }))
+    throw s3Error('AccessDenied', `${principal.user} needs the right to write to the topic ${topic}.`)
+  const client = await host.client(principal)
+  const [found] = await client.refresh([topic]).finally(() => client.close())
+  if (found?.errorCode !== 0 || found.isInternal)
+    throw s3Error('InvalidArgument', `The topic ${topic} must exist, and must not be internal.`)
+}

@@ -1,0 +1,110 @@
+/**
+ * Writes the events of one bucket to topics, as the user who has set its notifications. Each transaction also
+ * commits the sequence of its last event, as an offset of a group. That group and the transactional id have
+ * the name of the bucket's topic.
+ *
+ * Invariant: `open` fences every earlier producer of the bucket before it reads the position. So no event is
+ * committed twice, also if a former leader still runs. After an error, the producer must be closed.
+ */
+import { fetchStableMetadata } from '../../../client/group-offsets.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { TransactionalProducer } from '../../../client/records/transactional-producer.ts'
+import { requireNamedTopic } from '../../../client/share/share-start.ts'
+import type { ServiceHost } from '../../service.ts'
+import { type listEvents, matches } from '../state/events.ts'
+import type { Bucket } from '../state/machine.ts'
+import type { Notifications } from '../state/model.ts'
+
+type Page = Awaited<ReturnType<typeof listEvents>>
+
+/** The longest time for which the transaction of a lost leader holds up consumers. */
+const TIMEOUT_MS = 30_000
+/** Number of records after which a transaction takes no further event. */
+const RECORDS_MAX = 1_000
+
+export class EventProducer {
+  readonly #host: ServiceHost<never>
+  readonly #bucket: Bucket
+  readonly #client: KafkaClient
+  #producer: TransactionalProducer | undefined
+  /** The sequence of the last event that is committed. */
+  #position = 0
+
+  constructor(host: ServiceHost<never>, bucket: Bucket, client: KafkaClient) {
+    this.#host = host
+    this.#bucket = bucket
+    this.#client = client
+  }
+
+  async open(): Promise<void> {
+    const { topic, id } = this.#bucket
+    await this.#client.requireTopic(topic, { allowCreate: false })
+    const options = { transactionalId: topic, timeoutMs: TIMEOUT_MS, batchBytes: 64 << 10 }
+    this.#producer = await TransactionalProducer.open(this.#client, options)
+    const stored = await fetchStableMetadata(this.#client, topic, { topic, partition: 0 })
+    // The position of an earlier bucket with the same name does not count.
+    const [, bucketId, position] = /^(\S+) (\d{1,16})$/.exec(stored ?? '') ?? []
+    this.#position = bucketId === id ? Number(position) : 0
+  }
+
+  /** Commits some events of a page that was read after `open`. Returns the sequence of the last one. */
+  async deliver({ events, owner }: Page, { rules }: Notifications): Promise<number> {
+    const { topic: group, id, name } = this.#bucket
+    const producer = this.#producer!
+    const topics = new Set<string>()
+    let [position, count] = [this.#position, 0]
+    for (const event of events) {
+      if (event.sequence <= position || count >= RECORDS_MAX) continue
+      for (const { id: ruleId, topic } of rules.filter(rule => matches(rule, event))) {
+        if (!topics.has(topic)) await requireNamedTopic(this.#client, topic, false)
+        topics.add(topic)
+        const value = Buffer.from(JSON.stringify({ Records: [recordOf(event, ruleId, name, owner)] }))
+        const key = Buffer.from(`${name}/${event.key}`)
+        // With the time of a late event, retention could delete it before anybody has read it.
+        await producer.send(topic, { key, value, headers: [], timestamp: this.#host.clock.wall() })
+        count++
+      }
+      position = event.sequence
+      await this.#host.turnBudget.pause()
+    }
+    if (position === this.#position) return position
+    await producer.flush()
+    // With the offset −1, Kafka's tools show no lag for the group.
+    await producer.sendOffset(group, { topic: group, partition: 0, offset: -1 }, `${id} ${position}`)
+    await producer.commit()
+    this.#position = position
+    return position
+  }
+
+  /** Takes back the records of a transaction that has failed, because consumers wait for its end. */
+  async abort(): Promise<void> {
+    await this.#producer?.abort().catch(() => {})
+  }
+
+  close(): Promise<void> {
+    return this.#client.close()
+  }
+}
+
+/** Returns an event in Amazon's format. */
+function recordOf(event: Page['events'][number], configurationId: string, name: string, owner?: string) {
+  const { cause, size, eTag, versionId } = event
+  const key = encodeURIComponent(event.key).replaceAll('%20', '+').replaceAll('%2F', '/')
+  const sequencer = event.sequence.toString(16).toUpperCase().padStart(16, '0')
+  return {
+    eventVersion: '2.1',
+    eventSource: 'aws:s3',
+    awsRegion: 'us-east-1',
+    eventTime: new Date(event.atMs).toISOString(),
+    eventName: event.name,
+    userIdentity: { principalId: cause.user ?? 's3.amazonaws.com' },
+    requestParameters: { sourceIPAddress: cause.host ?? 's3.amazonaws.com' },
+    responseElements: { 'x-amz-request-id': cause.requestId ?? '', 'x-amz-id-2': '' },
+    s3: {
+      s3SchemaVersion: '1.0',
+      configurationId,
+      bucket: { name, ownerIdentity: { principalId: owner ?? '' }, arn: `arn:aws:s3:::${name}` },
+      object: { key, size, eTag, versionId, sequencer },
+    },
+  }
+}

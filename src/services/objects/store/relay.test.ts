@@ -1,0 +1,131 @@
+/** @module-tag system */
+import { expect, test } from 'vitest'
+import type { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { playS3, type SendS3 } from '../../../../test/support/s3-scene.ts'
+import { Place, requireOffsets } from '../../../client/offsets.ts'
+import { Reader } from '../../../client/reader.ts'
+import { DeleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { ZERO_UUID } from '../../../protocol/schema.ts'
+
+const rule = (topic: string, event = 's3:ObjectCreated:*', more = '') =>
+  `<QueueConfiguration><Queue>arn:loggerhead:kafka:::${topic}</Queue><Event>${event}</Event>${more}</QueueConfiguration>`
+const filter = (name: string, value: string) =>
+  `<Filter><S3Key><FilterRule><Name>${name}</Name><Value>${value}</Value></FilterRule></S3Key></Filter>`
+const notify = (s3: SendS3, ...rules: string[]) =>
+  s3('PUT /photos?notification', {
+    body: `<NotificationConfiguration>${rules.join('')}</NotificationConfiguration>`,
+  })
+
+async function eventsIn({ cluster: { client } }: ConsoleScene, topic: string) {
+  await client.requireTopic(topic)
+  const all = client.view.topics.get(topic)!.partitions.map((_, partition) => ({ topic, partition }))
+  const ends = await requireOffsets(client, all, Place.END)
+  const positions = all.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
+  const events = []
+  for await (const { records } of new Reader(client, positions, { isolation: 'read-committed' }).batches())
+    for (const { key, value } of records)
+      events.push({ key: String(key), ...JSON.parse(String(value)).Records[0] })
+  return events
+}
+
+async function gaugeOf({ cluster }: ConsoleScene, name: string): Promise<number> {
+  const text = await cluster.brokers.get(1)!.metrics()
+  return Number(RegExp(`^loggerhead_s3_events_${name}{bucket="photos"} (.*)`, 'm').exec(text)?.[1])
+}
+
+test('rules choose events by name and key, and wrong rules are refused', () =>
+  playS3(async (s3, scene) => {
+    await scene.createTopic('events')
+    await s3('PUT /photos')
+    const refusals = [
+      [rule('missing'), 'InvalidArgument'],
+      [rule('__bucket.photos'), 'AccessDenied'],
+      [rule('events', 's3:ObjectRestore:*'), 'InvalidArgument'],
+      [rule('events', undefined, filter('infix', 'a')), 'InvalidArgument'],
+      [rule('events').replace('loggerhead:kafka', 'aws:sqs'), 'InvalidArgument'],
+      ['<EventBridgeConfiguration/>', 'NotImplemented'],
+    ]
+    for (const [xml, code] of refusals) expect((await notify(s3, xml!)).code, xml).toBe(code)
+    const created = rule('events', undefined, filter('Suffix', '.png'))
+    await notify(s3, created, rule('events', 's3:ObjectRemoved:Delete', filter('prefix', 'a')))
+    expect((await s3('GET /photos?notification')).all('Value')).toEqual(['.png', 'a'])
+    for (const method of ['PUT', 'DELETE'])
+      for (const key of ['a/x%20%2B.png', 'b.txt']) await s3(`${method} /photos/${key}`)
+    expect((await s3('DELETE /photos')).status).toBe(204)
+    const object = { key: 'a/x+%2B.png', sequencer: expect.stringMatching(/^[\dA-F]{16}$/) }
+    const eTag = 'd41d8cd98f00b204e9800998ecf8427e'
+    expect((await eventsIn(scene, 'events')).map(one => [one.key, one.eventName, one.s3.object])).toEqual([
+      ['photos/a/x +.png', 'ObjectCreated:Put', { ...object, size: 0, eTag }],
+      ['photos/a/x +.png', 'ObjectRemoved:Delete', object],
+    ])
+
+    await s3('PUT /photos')
+    await notify(s3, created)
+    await s3('PUT /photos/again.png')
+    await scene.cluster.pause(1_000)
+    expect((await eventsIn(scene, 'events')).at(-1).key).toBe('photos/again.png')
+  }))
+
+test('events wait for a deleted topic, show in the metrics, and end with their rules', () =>
+  playS3(async (s3, scene) => {
+    const { cluster } = scene
+    const loseTopic = async (key: string) => {
+      await cluster.ask(1, DeleteTopics, {
+        topics: [{ name: 'events', topicId: ZERO_UUID }],
+        timeoutMs: 5_000,
+      })
+      await s3(`PUT /photos/${key}`)
+      await cluster.pause(90_000)
+    }
+    await scene.createTopic('events')
+    await s3('PUT /photos')
+    await notify(s3, rule('events'))
+    await s3('PUT /photos/early')
+    await cluster.pause(1_000)
+    await loseTopic('late')
+    expect(await gaugeOf(scene, 'waiting')).toBe(1)
+    expect(await gaugeOf(scene, 'delay_seconds')).toBeCloseTo(90, 0)
+    await scene.createTopic('events')
+    await cluster.pause(31_000)
+    expect((await eventsIn(scene, 'events')).map(({ key }) => key)).toEqual(['photos/late'])
+    expect(await gaugeOf(scene, 'waiting')).toBe(0)
+
+    await loseTopic('dropped')
+    for (const key of ['early', 'late', 'dropped']) await s3(`DELETE /photos/${key}`)
+    expect((await s3('DELETE /photos')).code).toBe('OperationAborted')
+    await notify(s3)
+    expect((await s3('DELETE /photos')).status).toBe(204)
+  }))
+
+test('each change has one event, although the leader loses its power at every step of a delivery', () =>
+  playS3(
+    async (s3, scene) => {
+      const { cluster } = scene
+      await scene.createTopic('events', 2)
+      await s3('PUT /photos')
+      await s3('PUT /photos?versioning', {
+        body: '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
+      })
+      await notify(s3, rule('events'))
+      for (let delayMs = 0; delayMs < 60; delayMs += 4) {
+        await s3('PUT /photos/a')
+        await cluster.pause(1_000)
+        const leader = cluster.leadersOf('__bucket.photos', 1)[0]!
+        await s3('PUT /photos/b')
+        await cluster.pause(delayMs)
+        cluster.hosts.get(leader)!.cutPower()
+        await cluster.pause(5_000)
+        await cluster.start(leader)
+        await cluster.pause(3_000)
+      }
+      await cluster.pause(45_000)
+      const events = await eventsIn(scene, 'events')
+      for (const key of ['a', 'b']) {
+        const versions = (await s3(`GET /photos?versions&prefix=${key}`)).all('VersionId').reverse()
+        const own = events.filter(one => one.key === `photos/${key}`)
+        expect(own.map(one => one.s3.object.versionId)).toEqual(versions)
+        expect(versions).toHaveLength(15)
+      }
+    },
+    { brokers: 3 },
+  ))
