@@ -29,6 +29,7 @@ export const isAlwaysRun = oneOf(
   'etcd/etcd3.test.ts',
   'registry/rest.test.ts',
   'rest-proxy/rest.test.ts',
+  's3/smoke.test.ts',
   'docker/run.test.ts',
 )
 
@@ -43,6 +44,7 @@ export const isLong = oneOf(
   'helm/chart.test.ts',
   'mirror-maker/**',
   'registry/buf.test.ts',
+  's3/{heavy-clients,three-nodes}.test.ts',
   'security/{rights,rules,tools}.test.ts',
   'share-groups/cluster.test.ts',
   'transactions/{epochs,streams-cluster}.test.ts',
