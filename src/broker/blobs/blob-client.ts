@@ -77,6 +77,12 @@ export class BlobClient implements BlobLog<BlobMachine> {
   }
 
   async delete(): Promise<void> {
+    const { cluster } = this.#context
+    // A broker that is alone serves no requests of brokers, not even its own.
+    if (!cluster.hasOthers) {
+      const topic = cluster.metadata.findTopicById(this.id)
+      return void (topic && (await cluster.admin.deleteTopic(topic)))
+    }
     const request = { topics: [{ name: null, topicId: this.id }], topicNames: [], timeoutMs: LEADERLESS_MS }
     const answer = await askController(this.#context, DeleteTopics, 6, INTERNAL_PRINCIPAL, null, request)
     const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
