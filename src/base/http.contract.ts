@@ -127,6 +127,13 @@ export function describeHttpServer(name: string, create: (clock: Clock) => Subje
       expect([status, headers['x-out'], String(body)]).toEqual([418, 'yes', 'PUT /b/a/../c//%2f?x=1 a ö'])
     })
 
+    test.each(['whole', 'streamed'])('sends the bytes of headers as they are, with a %s body', async way => {
+      const headers = { 'content-length': '1', 'content-disposition': '\xe4\xc3\xa4', 'x-out': '\xe4' }
+      const body = way === 'whole' ? 'a' : (write: WritePart) => write('a')
+      const { fetch } = await serve(async () => ({ status: 200, headers, body }))
+      expect((await fetch('GET /')).headers).toMatchObject(headers)
+    })
+
     test('answers with the response of an HttpError, and hides any other error', async () => {
       const { fetch } = await serve(async ({ url }) => {
         throw url === '/known' ? new HttpError({ status: 409 }) : new Error('secret')

@@ -169,7 +169,7 @@ export class Http1Server {
       }
       return this.#sendWhole(response, reply, reply.bytes, received)
     }
-    response.writeHead(reply.status, reply.headers).flushHeaders()
+    flushHead(writeHead(response, reply.status, reply.headers))
     await stream()
     if (response.destroyed) return
     response.setTimeout(stalledMs).end()
@@ -184,13 +184,26 @@ export class Http1Server {
   ): Promise<void> {
     if (response.destroyed) return
     response.setTimeout(this.#limits.stalledMs)
-    if (received.hasEnded) return void response.writeHead(status, headers).end(bytes)
+    if (received.hasEnded) return void writeHead(response, status, headers).end(bytes)
     // If the connection closed while the client still sends, a reset could overtake the response.
-    response.writeHead(status, { ...headers, connection: 'close' }).flushHeaders()
+    flushHead(writeHead(response, status, { ...headers, connection: 'close' }))
     response.write(bytes)
     await received.discard()
     response.end()
   }
+}
+
+function writeHead(response: ServerResponse, status: number, headers: Reply['headers']): ServerResponse {
+  // After Content-Length, Node would decode the bytes of this header as UTF-8, and lose some.
+  const value = headers['content-disposition']
+  return response.writeHead(status, value ? { 'content-disposition': value, ...headers } : headers)
+}
+
+/** Sends the headers now. `flushHeaders` alone would send them as UTF-8, and not as Latin-1. */
+function flushHead(response: ServerResponse): void {
+  response.write(Buffer.alloc(0))
+  response.flushHeaders() // a response without a body ignores the write
+  response.socket?.uncork()
 }
 
 function certificateSubjectOf(socket: Socket): string | undefined {
