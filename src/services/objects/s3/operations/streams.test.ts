@@ -1,0 +1,86 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../../../test/support/manual-clock.ts'
+import { MemoryBucket } from '../../../../../test/support/memory-bucket.ts'
+import { TurnBudget } from '../../../../base/clock.ts'
+import type { WritePart } from '../../../../base/http.ts'
+import { SeededRandom } from '../../../../base/random.ts'
+import { chunkKey } from '../../state/keys.ts'
+import type { Bucket } from '../../state/machine.ts'
+import { CHUNK_BYTES } from '../../state/model.ts'
+import { BlobWriter } from '../../store/blob-writer.ts'
+import type { S3Call } from '../operation.ts'
+import { copyOperations } from './copies.ts'
+import { downloadOperations } from './downloads.ts'
+
+/** Stores an object of three chunks. The bucket counts its views, and opens them when `gate` resolves. */
+async function setUp(lostChunk?: number) {
+  const [memory, clock, gone] = [new MemoryBucket(), new ManualClock(), new AbortController()]
+  const scene = { views: 0, gate: Promise.resolve(), clock, gone, sent: '' }
+  const open = async () => {
+    await scene.gate
+    scene.views++
+    return { read: memory.read, close: () => scene.views-- }
+  }
+  const bucket = { write: memory.write, open } as unknown as Bucket
+  const blobWriter = new BlobWriter(new SeededRandom(1))
+  const { version } = await blobWriter.write(bucket, [Buffer.alloc(3 * CHUNK_BYTES)], ({ data, ...blob }) =>
+    bucket.write('putObject', {
+      key: 'k',
+      content: { ...blob, etag: '' },
+      data,
+      headers: {},
+      via: 'Put',
+      cause: {},
+    }),
+  )
+  if (lostChunk !== undefined)
+    memory.set(chunkKey(version.content.id, lostChunk).toString('latin1'), undefined)
+  const call = {
+    host: { clock, turnBudget: new TurnBudget(clock) },
+    blobWriter,
+    buckets: { find: async () => bucket },
+    bucket: async () => bucket,
+    authorize: async () => {},
+    key: 'k',
+    query: new Map(),
+    headers: new Map([['x-amz-copy-source', 'other/k']]),
+    cause: {},
+    signal: gone.signal,
+  } as unknown as S3Call
+  const write: WritePart = async part => {
+    if (typeof part === 'string') scene.sent += part
+    else if (Symbol.asyncIterator in part) await Array.fromAsync(part)
+  }
+  const drain = ({ body }: { body?: unknown }) => (body as (write: WritePart) => Promise<void>)(write)
+  return Object.assign(scene, { call, drain })
+}
+
+test('a download closes its view if a chunk is lost or its client goes, and fails early if it can', async () => {
+  const [first, last, left] = [await setUp(0), await setUp(2), await setUp(2)]
+  const get = downloadOperations[0]!.handle
+  await expect(get(first.call)).rejects.toMatchObject({ code: 'InternalError' })
+  await expect(last.drain(await get(last.call))).rejects.toMatchObject({ code: 'InternalError' })
+  const response = await get(left.call)
+  expect(left.views).toBe(1)
+  left.gone.abort()
+  await left.drain(response)
+  expect([first.views, last.views, left.views]).toEqual([0, 0, 0])
+})
+
+test.each([
+  ['result', undefined, 'CopyObjectResult'],
+  ['error', 2, 'Error><Code>InternalError'],
+])('a long copy sends status 200, then spaces, and then its %s', async (_, lostChunk, element) => {
+  const scene = await setUp(lostChunk)
+  const gate = Promise.withResolvers<void>()
+  scene.gate = gate.promise
+  const answering = copyOperations[0]!.handle(scene.call)
+  await scene.clock.advance(20_000)
+  expect((await answering).status).toBe(200)
+  const draining = scene.drain(await answering)
+  await scene.clock.advance(40_000)
+  gate.resolve()
+  await draining
+  expect(scene.sent).toMatch(RegExp(`^<\\?xml [^>]*> {2}\n<${element}`))
+  expect([scene.views, scene.clock.timers]).toEqual([0, 0])
+})

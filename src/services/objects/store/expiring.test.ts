@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { MemoryBucket } from '../../../../test/support/memory-bucket.ts'
+import { TurnBudget } from '../../../base/clock.ts'
+import { DAY_MS } from '../state/lifecycle-rules.ts'
+import type { Bucket } from '../state/machine.ts'
+import { expiring } from './upkeep.ts'
+
+test('the lifecycle runs through all pages, and every hour only while a rule is enabled', async () => {
+  const bucket = new MemoryBucket()
+  const job = expiring(new TurnBudget(new ManualClock()))
+  const run = () => job.run(bucket as unknown as Bucket, new AbortController().signal)
+  const content = { id: '0'.repeat(32), size: 0, etag: '' }
+  for (let i = 0; i < 120; i++)
+    await bucket.write('putObject', { key: `${i}`, content, headers: {}, via: 'Put', cause: {} })
+  bucket.nowMs = DAY_MS
+  expect(await run()).toBeUndefined()
+  for (const [isEnabled, delayMs, records] of [
+    [false, undefined, 121],
+    [true, 3_600_000, 1],
+  ] as const) {
+    await bucket.write('configure', { kind: 'lifecycle', value: [{ id: '', isEnabled, tags: [], days: 1 }] })
+    expect([await run(), bucket.keys.length]).toEqual([delayMs, records])
+  }
+})
