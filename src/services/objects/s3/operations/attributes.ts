@@ -1,5 +1,5 @@
 /**
- * What the headers of a request say about an object, and the headers that a response has about one.
+ * Reads the attributes of an object from the headers of a request, and writes those of a response.
  *
  * Invariant: every stored value is valid in a response. Otherwise an object could be written but never read.
  */

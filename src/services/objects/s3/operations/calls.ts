@@ -1,4 +1,4 @@
-/** What the operations on objects and on parts share. */
+/** The steps that the operations on objects and on parts share. */
 
 import type { NewBlob } from '../../state/blobs.ts'
 import { s3Error } from '../../state/errors.ts'

@@ -25,7 +25,7 @@ import {
 import { addressOf, withReader } from './calls.ts'
 import { partNumberOf, partPageOf } from './multipart.ts'
 
-/** A download asks for the server's memory once for this many bytes. So slow clients take turns with others. */
+/** A download asks for memory once for this many bytes. So slow clients take turns with others. */
 const WINDOW_BYTES = 8 * CHUNK_BYTES
 const OBJECT_ATTRIBUTES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize']
 
