@@ -408,6 +408,7 @@ describe('the world outside is handed in:', () => {
         /^src\/security\/hashes\.ts$/,
         /^src\/security\/key-store\//,
         /^src\/kv\/backup\/sha256\.ts$/,
+        /^src\/services\/objects\/s3\/payload\/checksums\.ts$/,
       ],
     },
     { what: 'the console', pattern: /\bconsole\.\w+/g, in: [] },

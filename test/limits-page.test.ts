@@ -81,6 +81,14 @@ test('every limit with a metric is reached by a test', () => {
 test('fixed limits have the values of the source', () => {
   const places: Record<string, [path: string, text: string]> = {
     'length of a topic name': ['src/storage/log/segment-names.ts', 'TOPIC_LENGTH_MAX = 249'],
+    'fields of a form for S3, before its file': [
+      'src/services/objects/s3/payload/form.ts',
+      'FIELDS_BYTES_MAX = 20 << 10',
+    ],
+    'life of a presigned URL with signature version 4': [
+      'src/services/objects/s3/auth/authenticate.ts',
+      'EXPIRES_SECONDS_MAX = 7 * 86_400',
+    ],
     'searches of the console that read at a time': [
       'src/services/console/records/topic-reader.ts',
       'READERS_MAX = 2',

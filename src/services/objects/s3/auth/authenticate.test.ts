@@ -95,9 +95,9 @@ test.each<[string, string | undefined, ...Parameters<typeof check>]>([
   ['another scheme', 'InvalidArgument', 'GET /', { authorization: 'Bearer t' }],
   ['two signatures', 'InvalidArgument', URL_V4, GET],
   ['no valid date', 'AccessDenied', 'GET /test.txt', { ...GET, 'x-amz-date': '20139999T000000Z' }],
-  ['a clock 15 minutes behind', 'ann', 'GET /test.txt', GET, NOW_MS + 15 * MINUTE_MS],
-  ['a clock 16 minutes behind', 'RequestTimeTooSkewed', 'GET /test.txt', GET, NOW_MS + 16 * MINUTE_MS],
-  ['a clock 16 minutes ahead', 'RequestTimeTooSkewed', 'GET /test.txt', GET, NOW_MS - 16 * MINUTE_MS],
+  ['a clock 15 minutes slow', 'ann', 'GET /test.txt', GET, NOW_MS + 15 * MINUTE_MS],
+  ['a clock 16 minutes slow', 'RequestTimeTooSkewed', 'GET /test.txt', GET, NOW_MS + 16 * MINUTE_MS],
+  ['a clock 16 minutes fast', 'RequestTimeTooSkewed', 'GET /test.txt', GET, NOW_MS - 16 * MINUTE_MS],
   ['an expired URL', 'AccessDenied', URL_V4, { host }, NOW_MS + 86_400_001],
   ['a URL from the future', 'AccessDenied', URL_V4, { host }, NOW_MS - 16 * MINUTE_MS],
   ['a URL with a longer life', WRONG, URL_V4.replace('86400', '604800'), { host }],
@@ -124,7 +124,7 @@ test.each<[string, string | undefined, ...Parameters<typeof check>]>([
     OPEN,
   ],
   ['an expired URL on an open port', 'AccessDenied', URL_V2, {}, NOW_MS, OPEN],
-])('a request with %s gives %s', async (_, outcome, ...request) => {
+])('a request with %s yields %s', async (_, outcome, ...request) => {
   expect(await outcomeOf(() => check(...request)?.user)).toBe(outcome)
 })
 
@@ -135,7 +135,7 @@ test.each([
   ['x-amz-meta-a', 'b, c', 'b, c', 'ann'],
   ['x-amz-meta-a', 'b, c', 'b,c', 'ann'],
   ['x-amz-copy-source', 'b/k, l', 'b/k,l', WRONG],
-])('%s that arrives as %j and is signed as %j gives %s', async (name, sent, signed, outcome) => {
+])('%s that arrives as %j and is signed as %j yields %s', async (name, sent, signed, outcome) => {
   const headers = { ...EMPTY, 'x-amz-date': TIMESTAMP, [name]: signed }
   const names = Object.keys(headers).sort() as (keyof typeof headers)[]
   const lines = names.map(one => `${one}:${headers[one]}\n`).join('')
@@ -154,4 +154,9 @@ test('the headers in a presigned URL count, but for the CRC32 of an empty body',
   expect(Object.fromEntries(headers)).toEqual({ host, 'x-amz-meta-a': 'Ã©' })
   expect([...query.keys()]).toEqual(['x-id'])
   expect(check(url('AAAAAQ'), { host })!.headers.get('x-amz-checksum-crc32')).toBe('AAAAAQ==')
+})
+
+test('a header that is not signed cannot replace the hash in a presigned URL', () => {
+  const { headers } = check(presigned('x-amz-content-sha256=b'), { host, 'x-amz-content-sha256': 'd' })!
+  expect(headers.get('x-amz-content-sha256')).toBe('b')
 })

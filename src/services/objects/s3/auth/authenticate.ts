@@ -89,7 +89,7 @@ function checkQueryV4(request: SignedRequest, keys: KeyLookup, nowMs: number): S
   const signedHash = names.includes('x-amz-content-sha256') && request.headers.get('x-amz-content-sha256')
   const payloadHash = signedHash || part('Content-Sha256') || 'UNSIGNED-PAYLOAD'
   const claim = { credential: part('Credential'), names, signature: part('Signature'), timeMs, payloadHash }
-  return withoutEmptyChecksum(checkV4(request, withQueryAsHeaders(request), keys, claim, malformed))
+  return withoutEmptyChecksum(checkV4(request, withQueryAsHeaders(request, 'query'), keys, claim, malformed))
 }
 
 /** `sent` is what the client has signed, and `meant` what the operation will see. */
@@ -126,7 +126,13 @@ function checkQueryV2(request: SignedRequest, keys: KeyLookup, nowMs: number): S
   if (!signature || !/^\d+$/.test(expires))
     throw s3Error('AccessDenied', 'A URL with AWSAccessKeyId also needs Expires and Signature.')
   requireUnexpired(Number(expires) * 1000, nowMs)
-  return checkV2(withQueryAsHeaders(request), keys, query.get('AWSAccessKeyId')!, signature, expires)
+  return checkV2(
+    withQueryAsHeaders(request, 'header'),
+    keys,
+    query.get('AWSAccessKeyId')!,
+    signature,
+    expires,
+  )
 }
 
 function checkV2(
@@ -155,14 +161,17 @@ function requireSignedHeaders({ headers, query }: SignedRequest, names: readonly
   }
 }
 
-/** Moves the headers that a presigned URL has in its query to the others, and drops the signature. */
-function withQueryAsHeaders(request: SignedRequest): SignedRequest {
+/**
+ * Moves the headers that a presigned URL has in its query to the others, and drops the signature. For a name
+ * in both places, `winner` must be the one that the signature covers.
+ */
+function withQueryAsHeaders(request: SignedRequest, winner: 'query' | 'header'): SignedRequest {
   const headers = new Map(request.headers)
   const query = new Map<string, string>()
   for (const [name, value] of request.query) {
     if (SIGNATURE_PARAMETER.test(name)) continue
     if (!HEADER_PARAMETER.test(name)) query.set(name, value)
-    else if (!headers.has(name.toLowerCase())) headers.set(...headerOf(name, value))
+    else if (winner === 'query' || !headers.has(name.toLowerCase())) headers.set(...headerOf(name, value))
   }
   return { ...request, headers, query }
 }

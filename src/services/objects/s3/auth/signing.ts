@@ -11,7 +11,7 @@ import type { KeyLookup } from './access-keys.ts'
 export const V4 = 'AWS4-HMAC-SHA256'
 export const ANONYMOUS = 'ANONYMOUS'
 
-/** What a signature of version 4 says about its key. `scope` is `DAY/REGION/s3/aws4_request`. */
+/** The key of a signature of version 4. `scope` is `DAY/REGION/s3/aws4_request`. */
 export interface Credential {
   readonly accessKeyId: string
   readonly scope: string
@@ -20,7 +20,7 @@ export interface Credential {
 /** Throws unless a signature is the next one in the chain of a body. `sha256` is in hex. */
 export type VerifyChunk = (kind: 'PAYLOAD' | 'TRAILER', sha256: string, signature: string) => void
 
-const CREDENTIAL = /^(.+)\/((\d{8})\/[^/]{0,64}\/s3\/aws4_request)$/
+const CREDENTIAL = /^(.*)\/((\d{8})\/[^/]{0,64}\/s3\/aws4_request)$/
 const EMPTY_SHA256 = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855'
 
 /** Deriving a key takes four HMACs, and a client uses one key all day. */

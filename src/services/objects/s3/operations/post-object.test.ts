@@ -56,7 +56,7 @@ test.each([
     'MaxPostPreDataLengthExceededError',
     formOf({ a: 'a'.repeat(15_000), b: 'b'.repeat(6_000) }, ''),
   ],
-])('a form with %s gives %s', async (_, code, body) => expect(await parse(body)).toBe(code))
+])('a form with %s yields %s', async (_, code, body) => expect(await parse(body)).toBe(code))
 
 const BUCKET = { bucket: 'b' }
 test.each<[string, string | undefined, unknown[], Fields, string?]>([
@@ -76,7 +76,7 @@ test.each<[string, string | undefined, unknown[], Fields, string?]>([
   ['no valid time', 'InvalidPolicyDocument', [BUCKET], {}, '2999-99-01T00:00:00Z'],
   ['an unknown condition', 'InvalidPolicyDocument', [BUCKET, ['ends-with', '$key', 'a']], {}],
   ['half a range', 'InvalidPolicyDocument', [BUCKET, ['content-length-range', 0]], {}],
-])('a policy with %s gives %s', async (_, code, conditions, fields, expiration) => {
+])('a policy with %s yields %s', async (_, code, conditions, fields, expiration) => {
   const all = new Map(Object.entries({ ...BUCKET, ...fields, policy: policyOf(conditions, expiration) }))
   expect(await outcomeOf(() => void checkPolicy(all, NOW_MS))).toBe(code)
 })
