@@ -32,7 +32,7 @@ const OBJECT_ATTRIBUTES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'O
 const parameters = ['versionId', 'partNumber', ...STANDARD_HEADERS.map(name => `response-${name}`)]
 
 export const downloadOperations: readonly Operation[] = [
-  { name: 'GetObject', method: 'GET', target: 'object', parameters, right: 'READ', handle: getObject },
+  { name: 'GetObject', method: 'GET', target: 'object', parameters, right: 'READ', handle: download },
   {
     name: 'HeadObject',
     method: 'HEAD',
@@ -48,7 +48,7 @@ export const downloadOperations: readonly Operation[] = [
     subresources: ['attributes'],
     parameters: ['versionId'],
     right: 'READ',
-    handle: async call => withReader(await call.bucket(), reader => getAttributes(call, reader)),
+    handle: async call => withReader(await call.bucket(), reader => describeObject(call, reader)),
   },
 ]
 
@@ -60,7 +60,7 @@ interface Slice {
   readonly checksum?: Checksum | undefined
 }
 
-async function getObject(call: S3Call): Promise<HttpResponse> {
+async function download(call: S3Call): Promise<HttpResponse> {
   const reader = await (await call.bucket()).open()
   let isStreamed = false
   try {
@@ -151,7 +151,7 @@ async function partOf(reader: BucketReader, content: Content, number: number): P
   return { ...slice, checksum: part!.checksum && { ...part!.checksum, type: content.checksum.type } }
 }
 
-async function getAttributes(call: S3Call, reader: BucketReader): Promise<HttpResponse> {
+async function describeObject(call: S3Call, reader: BucketReader): Promise<HttpResponse> {
   const names = (call.headers.get('x-amz-object-attributes') ?? '').split(',').map(name => name.trim())
   if (!names.every(name => OBJECT_ATTRIBUTES.includes(name)))
     throw s3Error(
