@@ -4,7 +4,7 @@
  * dashboards for Grafana, and a test checks that they are up to date.
  */
 
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { handlers } from '../src/broker/handlers/index.ts'
 import type { Handler } from '../src/broker/requests/handler.ts'
@@ -18,6 +18,7 @@ import { schemaSettings } from '../src/broker/settings/topics/schema-settings.ts
 import { apis } from '../src/protocol/messages/index.ts'
 import { Operation } from '../src/security/acl.ts'
 import { allSettings } from '../src/services/catalogue.ts'
+import { OPERATIONS } from '../src/services/objects/s3/operations/index.ts'
 import { apiPages } from './api-reference/pages.ts'
 import { dashboards } from './dashboards.ts'
 
@@ -26,9 +27,25 @@ export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
     ['docs/reference/apis.md', apisPage(handlers)],
     ['docs/reference/configuration.md', configurationPage()],
+    ['docs/reference/s3.md', s3Page()],
     ...apiPages().map(([path, text]) => [path, generated + text] as const),
     ...dashboards(),
   ])
+}
+
+/** Returns the page about S3, which is written by hand but for its table of operations. */
+function s3Page(): string {
+  const paths = { service: '/', bucket: '/BUCKET', object: '/BUCKET/KEY' }
+  const rows = OPERATIONS.map(({ name, method, target, subresources = [], header, right = 'depends' }) => {
+    const query = subresources.length > 0 ? `?${subresources.join('&')}` : ''
+    return `| ${name} | \`${method} ${paths[target]}${query}\`${header ? ` with \`${header}\`` : ''} | ${right} |\n`
+  })
+  const head = '| Operation | Request | Right |\n'
+  const page = readFileSync(new URL('../docs/reference/s3.md', import.meta.url), 'utf8')
+  return page.replace(
+    /^\| Operation \| Request .*\n(?:\|.*\n)*/m,
+    `${head}| --- | --- | --- |\n${rows.join('')}`,
+  )
 }
 
 /**

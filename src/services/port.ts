@@ -26,7 +26,7 @@ export interface PortDescription {
   readonly advertisedSetting?: string
   /** The setting with the origins of the web pages that may use the port. Without it, none may. */
   readonly originsSetting?: string
-  /** Whether the service gets the requests of other web sites, and refuses them itself with `isOfOtherSite`. */
+  /** Whether the service gets the requests of other web sites, and checks them itself. */
   readonly checksOrigins?: boolean
   /** Whether `Host` may also be below a name of the broker, as `photos.s3.example.com` is. */
   readonly hasSubdomains?: boolean

@@ -30,7 +30,7 @@ export interface Operation {
   readonly parameters?: readonly string[]
   /** A header that selects this operation: `x-amz-copy-source`. */
   readonly header?: string
-  /** What the caller needs on the bucket. Without it, the handler checks. */
+  /** The right that the caller needs on the bucket. Without it, the handler checks. */
   readonly right?: Right
   /** Throws a `Refusal` of `s3Error` for an error of S3. */
   handle(call: S3Call): Promise<HttpResponse>
@@ -55,7 +55,7 @@ export interface S3Call extends S3Context {
   bucket(): Promise<Bucket>
   /** Throws AccessDenied unless the caller has a right on a bucket. With `key`, a public prefix counts. */
   authorize(right: Right, bucketName: string, key?: string): Promise<void>
-  /** Returns the body. It also gets a checksum with `algorithm`, if the client has sent none. Call it once. */
+  /** Returns the body. It gets a checksum with `algorithm`, if the client has sent none. Call it once. */
   payload(algorithm?: ChecksumAlgorithm): Payload
   /** Returns a whole body, which is checked like a `Payload`. Call this instead of `payload`. */
   readBody(bytesMax: number): Promise<Buffer>

@@ -1,6 +1,6 @@
 /**
- * Decides what the pages of web sites may do. A signature is no cookie: a page that has one may use it. But an
- * open port trusts every request from this machine, also one that a foreign page sends through a browser.
+ * Decides what the pages of web sites may do. A page that has a signature may use it. But an open port trusts
+ * every request from this machine, also one that a foreign page sends through a browser.
  *
  * Invariants:
  * - On an open port, such a page can use only a bucket whose CORS rules allow it, and public objects.
@@ -26,8 +26,8 @@ export function mayUseOpenPort(
   if (!isForeign(request)) return true
   if (bucketName !== request.bucketName) return false
   if (hasCorsRule) return right !== 'ALTER_CONFIGS'
-  // Anybody can presign for an open port. A link shows its object only to the user, and a page on another port
-  // of this machine is the user's own.
+  // Anybody can presign for an open port. A link shows its object only to the user, and a page on another
+  // port of this machine is the user's own.
   const isPresigned = query.has('X-Amz-Signature') || query.has('Signature')
   const isHarmless =
     headers.get('sec-fetch-dest') === 'document' || headers.get('sec-fetch-site') === 'same-site'

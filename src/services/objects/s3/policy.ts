@@ -1,8 +1,8 @@
 /**
- * Reads the policy of a bucket. The only statement that we know lets everybody read the objects with a prefix.
+ * Reads the policy of a bucket. The only statement that we know lets everybody read a prefix.
  *
- * Invariant: a policy with anything else is refused whole. An ignored `Deny` or `Condition` would publish more
- * than its author wants.
+ * Invariant: a policy with anything else is refused whole. An ignored `Deny` or `Condition` would publish
+ * more than its author wants.
  */
 import type { Policy } from '../state/configuration.ts'
 import { s3Error } from '../state/errors.ts'

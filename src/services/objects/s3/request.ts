@@ -10,7 +10,7 @@ const KEY_BYTES_MAX = 1_024
 
 export interface S3Request {
   readonly method: string
-  /** As the client has sent and signed them. */
+  /** Path and query as the client has sent and signed them. */
   readonly rawPath: string
   readonly rawQuery: string
   readonly query: ReadonlyMap<string, string>
@@ -74,7 +74,7 @@ function parseQuery(rawQuery: string): Map<string, string> {
 
 export function decode(text: string): string {
   try {
-    // HTTP gives each byte that is not escaped as a character of Latin-1.
+    // Each byte that is not escaped arrives as a character of Latin-1.
     return decodeURIComponent(text.replace(/[\x80-\xff]/g, byte => `%${byte.charCodeAt(0).toString(16)}`))
   } catch {
     throw s3Error('InvalidURI')

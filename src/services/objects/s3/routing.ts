@@ -8,7 +8,7 @@ import { s3Error } from '../state/errors.ts'
 import type { Operation } from './operation.ts'
 import type { S3Request } from './request.ts'
 
-/** The parameters that Amazon leaves to clients, such as `x-id`. `authenticate` removes those of signatures. */
+/** The parameters that Amazon leaves to clients, such as `x-id`. Those of a signature are gone by now. */
 const COMMON_PARAMETER = /^x-(?!amz-)/i
 const UNSUPPORTED_HEADER =
   /^x-amz-(?:(?:copy-source-)?server-side-encryption|(?:bucket-)?object-(?:lock|ownership)|storage-class|website-redirect|mfa|write-offset|if-match-|(?:source-)?expected-bucket-owner|bucket-namespace)/

@@ -26,7 +26,7 @@ import { isPublic } from './policy.ts'
 import { parseRequest, type S3Request } from './request.ts'
 import { routerOf } from './routing.ts'
 
-/** What a request has found so far. An error needs it too. */
+/** The state of one request. The response to an error needs it too. */
 interface Exchange {
   readonly http: HttpRequest
   readonly requestId: string

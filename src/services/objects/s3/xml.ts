@@ -44,13 +44,14 @@ function elementOf(name: string, value: XmlValue | readonly XmlValue[]): string 
   if (Array.isArray(value)) return value.map(one => elementOf(name, one)).join('')
   let content = ''
   if (value instanceof Date) content = value.toISOString()
-  else if (typeof value !== 'object') content = String(value).replace(ESCAPED, referenceTo)
+  else if (typeof value === 'string') content = value.replace(ESCAPED, referenceTo)
+  else if (typeof value !== 'object') content = `${value}`
   else for (const child in value) content += elementOf(child, (value as XmlFields)[child])
   const space = name.indexOf(' ')
   return name === '' ? content : `<${name}>${content}</${space < 0 ? name : name.slice(0, space)}>`
 }
 
-/** XML 1.0 forbids most control characters even so. Amazon sends them too, and has `encoding-type` for them. */
+/** XML 1.0 forbids most control characters even so. Amazon sends them too, unless names are encoded. */
 function referenceTo(character: string): string {
   return ENTITIES[character] ?? `&#x${character.charCodeAt(0).toString(16)};`
 }
@@ -112,9 +113,10 @@ export async function readXml(call: S3Call, root: string, bytesMax = 64 << 10): 
 
 const DEPTH_MAX = 16
 const MARKUPS_MAX = 200_000
+/** A piece ends with the first child of the root that ends after this length. */
 const PIECE_LENGTH = 8 << 10
-/** Maximum length of one child of the root. */
-const CHILD_LENGTH_MAX = 64 << 10
+const PIECE_LENGTH_MAX = 72 << 10
+const PIECE_MARKUPS_MAX = 4_000
 /** A comment, a CDATA section, an instruction, a tag, or a stray `<`. No alternative reads a text twice. */
 const MARKUP =
   /<!--.*?(?:-->|$)|<!\[CDATA\[.*?(?:\]\]>|$)|<\?.*?(?:\?>|$)|(<(?!!)(?:[^<>"']|"[^<"]*"|'[^<']*'){1,1000}>)|</gs
@@ -128,20 +130,22 @@ export async function parseDocument(body: Buffer, root: string, budget: TurnBudg
   let from = 0
   let depth = 0
   let count = 0
+  let countMax = PIECE_MARKUPS_MAX
   for (const { 0: markup, 1: tag, index } of text.matchAll(MARKUP)) {
     const end = index + markup.length
     if (markup === '<') throw malformed() // such as a DOCTYPE
     if (tag && !tag.endsWith('/>')) depth += tag[1] === '/' ? -1 : 1
-    if (depth > DEPTH_MAX || ++count > MARKUPS_MAX || end - from > PIECE_LENGTH + CHILD_LENGTH_MAX)
+    if (depth > DEPTH_MAX || ++count > countMax || end - from > PIECE_LENGTH_MAX)
       throw malformed('The XML is too deep or too large.')
     if (depth === 0 && head) break
     if (depth !== 1 || (head && end - from < PIECE_LENGTH)) continue
     if (head) earlier.push(...parse(`<_>${text.slice(from, end)}</_>`).children)
     else head = text.slice(0, end)
     from = end
+    countMax = Math.min(MARKUPS_MAX, count + PIECE_MARKUPS_MAX)
     await budget.pause()
   }
-  if (text.length - from > PIECE_LENGTH + CHILD_LENGTH_MAX) throw malformed('The XML is too large.')
+  if (text.length - from > PIECE_LENGTH_MAX) throw malformed('The XML is too large.')
   const node = parse(head + text.slice(from), earlier)
   if (node.name !== root) throw malformed(`The root of the XML must be ${root}.`)
   return node

@@ -29,7 +29,7 @@ export interface CorsRule {
 }
 
 export interface Policy {
-  /** As the client has sent it. */
+  /** The JSON as the client has sent it. */
   readonly text: string
   /** The keys that everybody may read. One with `*` at its end is a prefix. */
   readonly publicKeys: readonly string[]

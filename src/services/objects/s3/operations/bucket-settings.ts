@@ -1,6 +1,6 @@
 /**
  * Reads and changes the settings of a bucket: tags, versioning, CORS and policy. Tools also ask for settings
- * that we lack, and get the answer that Amazon gives for a bucket without them. Setting those is refused.
+ * that we lack, and get the answer that Amazon has for a bucket without them. Setting those is refused.
  */
 import type { HttpResponse } from '../../../../base/http.ts'
 import type { Configuration, ConfigurationChange } from '../../state/configuration.ts'
@@ -10,8 +10,10 @@ import { readLifecycle, ruleFields } from '../lifecycle.ts'
 import type { Operation, S3Call } from '../operation.ts'
 import { readPolicy } from '../policy.ts'
 import { malformed, parseDocument, readXml, type XmlFields, xmlResponse } from '../xml.ts'
+import { tagFields, tagsIn } from './attributes.ts'
 import { OWNER, requireOpenBucket } from './buckets.ts'
 
+const BUCKET_TAGS_MAX = 50
 const USER_GRANTEE = 'Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"'
 const ACL = {
   Owner: OWNER,
@@ -19,6 +21,14 @@ const ACL = {
 }
 
 export const bucketSettingOperations: readonly Operation[] = [
+  getter('GetBucketTagging', 'tagging', async call =>
+    xmlResponse('Tagging', { TagSet: tagFields(await requireSetting(call, 'tags', 'NoSuchTagSet')) }),
+  ),
+  setter('PutBucketTagging', 'tagging', 204, async call => ({
+    kind: 'tags',
+    value: tagsIn((await readXml(call, 'Tagging')).require('TagSet'), BUCKET_TAGS_MAX),
+  })),
+  deleter('DeleteBucketTagging', 'tagging', 'tags'),
   getter('GetBucketVersioning', 'versioning', async call =>
     xmlResponse('VersioningConfiguration', { Status: await settingOf(call, 'versioning') }),
   ),

@@ -1,4 +1,4 @@
-/** Creates, finds, lists and deletes buckets. A bucket has no region, so it takes the one that a client names. */
+/** Creates, finds, lists and deletes buckets. Buckets have no regions, so a client may name any. */
 import type { HttpResponse } from '../../../../base/http.ts'
 import { isS3Error, s3Error } from '../../state/errors.ts'
 import { createBucket, deleteBucket, requireBucketName } from '../../store/buckets.ts'
@@ -60,7 +60,8 @@ async function create(call: S3Call): Promise<HttpResponse> {
   const body = await call.readBody(4 << 10)
   if (body.length > 0)
     (await parseDocument(body, 'CreateBucketConfiguration', host.turnBudget)).only('LocationConstraint')
-  if (!(await createBucket(buckets, bucketName, principal.user)))
+  // Amazon lets a client repeat this only in us-east-1, which needs no body. Programs rely on both answers.
+  if (!(await createBucket(buckets, bucketName, principal.user)) && body.length > 0)
     throw s3Error('BucketAlreadyOwnedByYou', undefined, { BucketName: bucketName })
   return { status: 200, headers: { location: `/${bucketName}` } }
 }
