@@ -101,7 +101,8 @@ export class Http1Body implements BodySource {
     if (this.#hasEnded) return true
     this.#isDropped = true
     this.#wake?.()
-    if (!this.#needsInvitation) await this.#readInTime(() => {}, true).catch(() => {})
+    // Also without an invitation, for which the AWS SDK does not always wait. One that waits hangs up.
+    await this.#readInTime(() => {}, true).catch(() => {})
     return this.#hasEnded
   }
 

@@ -40,6 +40,16 @@ test('closes the connection after the response if the handler has not read the b
   expect(response.headers.get('connection')).toBe('close')
 })
 
+test('takes the body of a refused client that does not wait for the status 100 that it has asked for', async () => {
+  const { listener } = await serve(() => hello)
+  const socket = connect({ port: listener.address.port, host: '127.0.0.1', allowHalfOpen: true })
+  const body = Buffer.alloc(8 << 20)
+  socket.write(`PUT / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: ${body.length}\r\n\r\n`)
+  expect(String(await once(socket, 'data'))).toContain('200 OK')
+  socket.end(body)
+  expect(await once(socket.resume(), 'close')).toEqual([false])
+})
+
 test.each([
   ['bytes that are not HTTP', Buffer.from('0000000e0003000100000001ffff00000000', 'hex'), '400'],
   ['headers without end', Buffer.from(`GET / HTTP/1.1\r\nx: ${'y'.repeat(20_000)}`), '431'],
