@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import { PortClient } from '../../../../test/support/port-client.ts'
+import { playS3, S3_PORT } from '../../../../test/support/s3-scene.ts'
+import { signV2 } from './auth/signing.ts'
+
+test('a write to a deleted bucket finds none, and may be repeated if a new one has its name', () =>
+  playS3(async (s3, { cluster }) => {
+    const port = new PortClient(cluster.simulation.network.host('127.0.0.1'), {
+      host: 'broker-1',
+      port: S3_PORT,
+    })
+    const statusAfter = async (...lines: string[]) => {
+      await s3('PUT /bucket')
+      const exchange = await port.open('PUT /bucket/k', { 'content-length': '1' })
+      await cluster.pause(10)
+      for (const line of lines) await s3(line)
+      await exchange.write(Buffer.from('a'), true)
+      return (await exchange.whole()).status
+    }
+    expect(await statusAfter('DELETE /bucket')).toBe(404)
+    expect(await statusAfter('DELETE /bucket', 'PUT /bucket')).toBe(503)
+  }))
+
+test('a user sees only the buckets that it may describe, and cannot publish what it may not read', () =>
+  playS3(
+    async s3 => {
+      const asAnn = (line: string) => {
+        const [method, resource] = line.split(' ') as [string, string]
+        const signature = encodeURIComponent(
+          signV2('a long secret', Buffer.from(`${method}\n\n\n9999999999\n${resource}`)),
+        )
+        return s3(
+          `${line}${line.includes('?') ? '&' : '?'}AWSAccessKeyId=ann&Expires=9999999999&Signature=${signature}`,
+        )
+      }
+      for (const name of ['one', 'two']) expect((await asAnn(`PUT /${name}`)).status).toBe(200)
+      expect((await asAnn('GET /')).all('Name')).toEqual(['one'])
+      expect((await asAnn('GET /two')).text).toContain('ann needs the right DESCRIBE')
+      expect((await asAnn('PUT /one?policy')).text).toContain('ann needs the right READ')
+      expect((await s3('GET /')).code).toBe('AccessDenied')
+    },
+    {
+      users: { ann: ['CREATE CLUSTER', 'DESCRIBE TOPIC __bucket.one', 'ALTER_CONFIGS TOPIC __bucket.one'] },
+      settings: { 'loggerhead.s3.access.key': 'ann', 'loggerhead.s3.secret.key': 'a long secret' },
+    },
+  ))
