@@ -77,6 +77,7 @@ test('a page can use an open port only as CORS rules and policies allow', () =>
         ['PUT /site/a', { ...app, 'x-amz-copy-source': 'other/a' }, 403],
         ['PUT /site?cors', app, 403],
         ['PUT /other/a', app, 403],
+        ['POST /other', app, 403],
         ['POST /other?delete', app, 403],
         ['GET /site/a', app, 403],
         ['GET /', app, 403],

@@ -3,7 +3,6 @@
  *
  * Invariant: the parser, which recurses and does not pause, gets only small and shallow pieces of a document.
  */
-import { isUtf8 } from 'node:buffer'
 import { parseXml, XmlElement } from '@rgrove/parse-xml'
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpResponse } from '../../../base/http.ts'
@@ -43,9 +42,9 @@ function elementOf(name: string, value: XmlValue | readonly XmlValue[]): string 
   if (value === undefined) return ''
   if (Array.isArray(value)) return value.map(one => elementOf(name, one)).join('')
   let content = ''
-  if (value instanceof Date) content = value.toISOString()
-  else if (typeof value === 'string') content = value.replace(ESCAPED, referenceTo)
+  if (typeof value === 'string') content = value.replace(ESCAPED, referenceTo)
   else if (typeof value !== 'object') content = `${value}`
+  else if ('toISOString' in value) content = (value as Date).toISOString()
   else for (const child in value) content += elementOf(child, (value as XmlFields)[child])
   const space = name.indexOf(' ')
   return name === '' ? content : `<${name}>${content}</${space < 0 ? name : name.slice(0, space)}>`
@@ -122,8 +121,8 @@ const MARKUP =
   /<!--.*?(?:-->|$)|<!\[CDATA\[.*?(?:\]\]>|$)|<\?.*?(?:\?>|$)|(<(?!!)(?:[^<>"']|"[^<"]*"|'[^<']*'){1,1000}>)|</gs
 
 export async function parseDocument(body: Buffer, root: string, budget: TurnBudget): Promise<XmlNode> {
-  if (!isUtf8(body)) throw malformed('The XML is not UTF-8.')
   const text = body.toString()
+  if (text.includes('\ufffd') && !body.equals(Buffer.from(text))) throw malformed('The XML is not UTF-8.')
   const earlier: XmlNode[] = []
   /** The text up to the end of the root's first tag, and the start of what is not parsed yet. */
   let head = ''
