@@ -81,7 +81,10 @@ export class BlobClient implements BlobLog<BlobMachine> {
     // A broker that is alone serves no requests of brokers, not even its own.
     if (!cluster.hasOthers) {
       const topic = cluster.metadata.findTopicById(this.id)
-      return void (topic && (await cluster.admin.deleteTopic(topic)))
+      if (!topic) return
+      return cluster.admin.deleteTopic(topic).catch(error => {
+        if (cluster.metadata.findTopicById(this.id)) throw error // or another caller was faster
+      })
     }
     const request = { topics: [{ name: null, topicId: this.id }], topicNames: [], timeoutMs: LEADERLESS_MS }
     const answer = await askController(this.#context, DeleteTopics, 6, INTERNAL_PRINCIPAL, null, request)
