@@ -69,6 +69,7 @@ async function openScene(): Promise<Scene> {
       kvPort: 0,
       schemaRegistry: true,
       events: true,
+      buckets: ['uploads', 'doomed'],
       users: { admin: 'secret' },
       topics: ['orders', 'payments', 'doomed', 'guestbook'],
       config: {

@@ -25,6 +25,8 @@ export interface HttpRequest<Body = HttpBody> {
   readonly body: Body
   /** Aborted when nobody reads the response any more, for example because the client has gone. */
   readonly signal: AbortSignal
+  /** Closes the connection without a response. Only HTTP/1.1 over a socket has this. */
+  readonly disconnect?: () => void
 }
 
 /**

@@ -240,4 +240,16 @@ export interface ConsumerObserver {
 export interface Interceptor {
   /** Returns the response, or null if there is none. Throws or rejects if the connection must be closed. */
   serve(call: Call): PendingResponse
+  /** Implements `ServiceHost.faultsFor`. */
+  faultsFor?(operation: string, bucket: string): readonly AppliedFault[]
+}
+
+/** A fault that a service carries out itself. */
+export interface AppliedFault {
+  readonly when: 'before' | 'after'
+  readonly effect:
+    | { readonly kind: 'error'; readonly error: string }
+    | { readonly kind: 'delay' | 'disconnect' }
+  /** Resolves when the fault's delay has passed, or `signal` is aborted. */
+  wait(signal: AbortSignal): Promise<void>
 }

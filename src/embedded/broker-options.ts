@@ -9,6 +9,7 @@ import type { SecurityProtocol } from '../broker/settings/listeners.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { parseUsers } from '../broker/settings/security/user-list.ts'
 import { allSettings, closedPorts, type Services } from '../services/catalogue.ts'
+import { fixedKeyOf } from './buckets.ts'
 import { type BrokerSettings, settingTextsOf } from './settings.ts'
 import { type NewTopic, newTopicOf } from './topics.ts'
 
@@ -25,6 +26,7 @@ export interface BrokerOptions {
   /**
    * The password of each user, such as `{ app: 'secret' }`. Clients must then log in, with PLAIN,
    * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd, the schema registry and the event bus must log in, too.
+   * For S3, the name and the password of the first user are the key in `broker.s3`.
    */
   users?: Readonly<Record<string, string>>
   /**
@@ -52,6 +54,13 @@ export interface BrokerOptions {
    * means that port. The default is false.
    */
   events?: boolean | number
+  /**
+   * Whether S3's API is served, with the options for a client in `broker.s3`. `true` means any free port, and
+   * a number means that port. The default is true with `buckets`, and otherwise false.
+   */
+  s3?: boolean | number
+  /** Buckets to create before `createBroker` resolves, such as `['uploads']`. */
+  buckets?: readonly string[]
   /**
    * Whether the console is served, at the URL in `broker.consoleUrl`. `true` means any free port, and a
    * number means that port. Health and metrics share it. The default is false.
@@ -91,6 +100,8 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   kvPort: true,
   schemaRegistry: true,
   events: true,
+  s3: true,
+  buckets: true,
   console: true,
   topics: true,
   config: true,
@@ -146,9 +157,9 @@ export function securityOf(
 /** Returns the port that an option asks for, which is 0 for any free one. Undefined if it stays closed. */
 export function optionalPortOf(
   options: BrokerOptions,
-  name: 'schemaRegistry' | 'events' | 'console',
+  name: 'schemaRegistry' | 'events' | 's3' | 'console',
 ): number | undefined {
-  const { [name]: value = false } = options
+  const { [name]: value = name === 's3' && options.buckets !== undefined } = options
   if (typeof value === 'boolean') return value ? 0 : undefined
   if (!Number.isInteger(value)) refuse(name, value, 'true, false or a port')
   return value
@@ -161,6 +172,7 @@ const LISTENERS = {
   store: 'loggerhead.kv.listeners',
   registry: 'loggerhead.schemas.listeners',
   events: 'loggerhead.events.listeners',
+  s3: 'loggerhead.s3.listeners',
 }
 
 /** Returns the settings that open these ports. */
@@ -199,7 +211,9 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
       store: kvPort,
       registry: optionalPortOf(options, 'schemaRegistry'),
       events: optionalPortOf(options, 'events'),
+      s3: optionalPortOf(options, 's3'),
     }),
+    ...fixedKeyOf(options, optionalPortOf(options, 's3')),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
   }

@@ -11,6 +11,7 @@ import {
   securityOf,
   serviceListenersOf,
 } from './broker-options.ts'
+import { fixedKeyOf } from './buckets.ts'
 import { settingTextsOf } from './settings.ts'
 
 /** The options of `createCluster`. Those without a comment are the same as for `createBroker`. */
@@ -36,6 +37,8 @@ export interface ClusterOptions extends Omit<BrokerOptions, 'host' | 'httpPort'>
   schemaRegistry?: boolean | number
   /** Whether each broker serves the event bus. The ports are as for `schemaRegistry`. */
   events?: boolean | number
+  /** Whether each broker serves S3's API. The ports are as for `schemaRegistry`. `buckets` implies `true`. */
+  s3?: boolean | number
   /** Whether each broker serves the console, health and metrics. The ports are as for `schemaRegistry`. */
   console?: boolean | number
 }
@@ -65,6 +68,8 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   kvPort: true,
   schemaRegistry: true,
   events: true,
+  s3: true,
+  buckets: true,
   console: true,
   dev: true,
   topics: true,
@@ -87,9 +92,10 @@ export function nodeIdsOf(options: ClusterOptions): number[] {
     throw new RangeError(`nodes is ${nodes}, but must be a whole number from 2 to ${NODES_MAX}`)
   const schemaRegistry = optionalPortOf(options, 'schemaRegistry') ?? 0
   const events = optionalPortOf(options, 'events') ?? 0
+  const s3 = optionalPortOf(options, 's3') ?? 0
   const console = optionalPortOf(options, 'console') ?? 0
   const portMax = 65_536 - nodes
-  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry, events, console })) {
+  for (const [name, value] of Object.entries({ port, kvPort, schemaRegistry, events, s3, console })) {
     if (!Number.isInteger(value) || value < 0 || value > portMax)
       throw new RangeError(`${name} is ${value}, but must be a whole number from 0 to ${portMax}`)
   }
@@ -104,6 +110,7 @@ export function firstPortsOf(options: ClusterOptions, nodeId: number): NodePorts
     store: countUp(options.kvPort),
     registry: countUp(optionalPortOf(options, 'schemaRegistry')),
     events: countUp(optionalPortOf(options, 'events')),
+    s3: countUp(optionalPortOf(options, 's3')),
     http: countUp(optionalPortOf(options, 'console')),
   }
 }
@@ -140,6 +147,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     'transaction.state.log.num.partitions': 3,
     'share.coordinator.state.topic.num.partitions': 3,
     ...security,
+    ...fixedKeyOf(options, ports.s3),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
     'node.id': nodeId,

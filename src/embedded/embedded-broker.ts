@@ -14,6 +14,7 @@ import { type ServedBroker, startServedBroker } from '../server/served-broker.ts
 import type { Services } from '../services/catalogue.ts'
 import { consoleUrlOf, httpScheme, parseEndpoint } from '../services/endpoints.ts'
 import { type BrokerOptions, configOf, newTopicsOf } from './broker-options.ts'
+import { bucketsOf, createBuckets, type S3Options, s3OptionsOf } from './buckets.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
@@ -55,6 +56,17 @@ export interface EmbeddedBroker extends Contents {
    */
   readonly eventsUrl: string
   /**
+   * The options for a client of S3. Throws without the option `buckets` or `s3`.
+   *
+   * @example
+   * ```ts
+   * import { PutObjectCommand, S3Client } from '@aws-sdk/client-s3'
+   *
+   * await new S3Client(broker.s3).send(new PutObjectCommand({ Bucket: 'uploads', Key: 'a', Body: 'tea' }))
+   * ```
+   */
+  readonly s3: S3Options
+  /**
    * The URL of the console, such as `http://127.0.0.1:9644`. Throws without the option `console`.
    *
    * @example
@@ -66,7 +78,8 @@ export interface EmbeddedBroker extends Contents {
   /**
    * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
    * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY
-   * have its URL. With the option `events`, LOGGERHEAD_EVENTS_URL has that of the event bus. With the option
+   * have its URL. With the option `events`, LOGGERHEAD_EVENTS_URL has that of the event bus. With S3,
+   * AWS_ENDPOINT_URL_S3, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead Amazon's SDKs there. With the option
    * `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
    */
   readonly env: Readonly<Record<string, string>>
@@ -74,10 +87,10 @@ export interface EmbeddedBroker extends Contents {
   readonly faults: Faults
 
   /**
-   * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys, schemas
-   * and faults. Then the topics and users in the options of `createBroker` exist again. The port and all
-   * connections stay open. With `keepClients`, consumers and producers that run go on as if nothing had
-   * happened.
+   * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys, schemas,
+   * buckets and faults. Then the topics, buckets and users in the options of `createBroker` exist again. The
+   * port and all connections stay open. With `keepClients`, consumers and producers that run go on as if
+   * nothing had happened.
    *
    * @example
    * ```ts
@@ -101,6 +114,7 @@ export async function startEmbeddedBroker(
   issued?: IssuedCertificate,
 ): Promise<EmbeddedBroker> {
   const topics = newTopicsOf(options)
+  const buckets = bucketsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
   const nodes: Nodes = new Nodes(world, () => [
     { context, service, resetServices, whileRunning: work => work },
@@ -110,7 +124,7 @@ export async function startEmbeddedBroker(
   const { service, resetServices } = served
   const { context } = served.broker
   const gaps = new ResetGaps()
-  const resets: Resets = new Resets({ nodes, topics, gaps, repair: () => embedded.faults.clear() })
+  const resets: Resets = new Resets({ nodes, topics, buckets, gaps, repair: () => embedded.faults.clear() })
   const actions = {
     reset: (options?: ResetOptions) => resets.run(options),
     close: () => {
@@ -124,6 +138,7 @@ export async function startEmbeddedBroker(
       nodes,
       topics.filter(({ name }) => !embedded.topic(name)),
     )
+    await createBuckets({ nodes, buckets })
   } catch (error) {
     await served.close()
     throw error
@@ -136,6 +151,7 @@ export function envOf(brokers: readonly Embedded[]): Record<string, string> {
   const list = brokers.map(({ address }) => address).join(',')
   const registries = brokers.flatMap(({ registryAddress }) => registryAddress ?? [])
   const bus = brokers[0]?.eventsAddress
+  const s3 = brokers[0]?.s3Options
   return {
     KAFKA_BROKERS: list,
     KAFKA_BOOTSTRAP_SERVERS: list,
@@ -146,6 +162,11 @@ export function envOf(brokers: readonly Embedded[]): Record<string, string> {
       LOGGERHEAD_SCHEMA_REGISTRY: registries.join(','),
     }),
     ...(bus && { LOGGERHEAD_EVENTS_URL: bus }),
+    ...(s3 && {
+      AWS_ENDPOINT_URL_S3: s3.endpoint,
+      AWS_ACCESS_KEY_ID: s3.credentials.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: s3.credentials.secretAccessKey,
+    }),
   }
 }
 
@@ -174,6 +195,8 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly registryAddress: string | undefined
   /** The URL of the event bus. Undefined if it is not served. */
   readonly eventsAddress: string | undefined
+  /** Undefined if S3 is not served. */
+  readonly s3Options: S3Options | undefined
   readonly env: Readonly<Record<string, string>>
   readonly faults: Faults
   readonly #consoleUrl: string | undefined
@@ -197,6 +220,8 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.kvAddress = urlOf('loggerhead.kv.listeners', ports.kv)
     this.registryAddress = urlOf('loggerhead.schemas.listeners', ports.schemas)
     this.eventsAddress = urlOf('loggerhead.events.listeners', ports.events)
+    const endpoint = urlOf('loggerhead.s3.listeners', ports.s3)
+    this.s3Options = endpoint === undefined ? undefined : s3OptionsOf(endpoint, config)
     this.listeners = broker.listeners
     this.clusterId = broker.clusterId
     this.env = envOf([this])
@@ -219,6 +244,14 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     if (this.eventsAddress !== undefined) return this.eventsAddress
     throw new Error(
       'the event bus does not listen: start the broker with the option `events: true`, or with `loggerhead run --events`',
+    )
+  }
+
+  /** Returns a copy, because Amazon's SDK changes the credentials that it gets. */
+  get s3(): S3Options {
+    if (this.s3Options) return { ...this.s3Options, credentials: { ...this.s3Options.credentials } }
+    throw new Error(
+      'S3 is not served: start the broker with the option `buckets` or `s3: true`, or with `loggerhead run --s3`',
     )
   }
 

@@ -11,6 +11,7 @@ import { MemoryNetwork } from '../base/memory/memory-network.ts'
 import type { World } from '../base/world.ts'
 import { Outages } from '../services/outages.ts'
 import { newTopicsOf } from './broker-options.ts'
+import { bucketsOf, createBuckets, type S3Options } from './buckets.ts'
 import { ClusterNode } from './cluster-node.ts'
 import {
   type ClusterOptions,
@@ -43,6 +44,11 @@ export interface EmbeddedCluster extends Contents {
    * `cluster.node(2).eventsUrl`. Throws without the option `events`.
    */
   readonly eventsUrl: string
+  /**
+   * The options for a client of S3 that uses the first broker that runs. Each broker serves all buckets:
+   * `cluster.node(2).s3`. Throws without the option `buckets` or `s3`.
+   */
+  readonly s3: S3Options
   /**
    * The URL of the console on the first broker that runs. Each broker shows the whole cluster:
    * `cluster.node(2).consoleUrl`. Throws without the option `console`.
@@ -139,6 +145,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   readonly #peers: MemoryNetwork
   readonly #members: ReadonlyMap<number, ClusterNode>
   readonly #topics: readonly NewTopic[]
+  readonly #buckets: readonly string[]
   readonly #resets: Resets
   readonly #outages: Outages
   readonly #keepsData: boolean
@@ -155,8 +162,10 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     this.#peers = new MemoryNetwork({ clock })
     this.#members = members
     this.#topics = newTopicsOf(options)
+    this.#buckets = bucketsOf(options)
     const gaps = new ResetGaps()
-    this.#resets = new Resets({ nodes: this.nodes, topics: this.#topics, gaps, repair: () => this.#repair() })
+    const contents = { topics: this.#topics, buckets: this.#buckets }
+    this.#resets = new Resets({ nodes: this.nodes, ...contents, gaps, repair: () => this.#repair() })
     this.#outages = new Outages(clock, () => Array.from(members.values(), node => node.controlled))
     this.#keepsData = options.dataDir !== undefined
     for (const id of nodeIds) {
@@ -180,11 +189,12 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     }
   }
 
-  /** Starts all brokers, and creates the topics of the options that do not exist yet. */
+  /** Starts all brokers, and creates the topics and buckets of the options that do not exist yet. */
   async open(): Promise<void> {
     await this.start()
     const missing = this.#topics.filter(({ name }) => !this.topic(name))
     await createTopics(this.nodes, missing)
+    await createBuckets({ nodes: this.nodes, buckets: this.#buckets })
   }
 
   get brokers(): string[] {
@@ -197,6 +207,10 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
 
   get eventsUrl(): string {
     return (this.#serving[0] ?? this.node(1)).eventsUrl
+  }
+
+  get s3(): S3Options {
+    return (this.#serving[0] ?? this.node(1)).s3
   }
 
   get consoleUrl(): string {

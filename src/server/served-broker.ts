@@ -158,6 +158,10 @@ function siblingsOf(
       requireReach('events', principal)
       return (await find('events')!.require()).eventsFor!(principal, signal)
     },
+    async objects(caller) {
+      requireReach('s3', caller.principal)
+      return (await find('s3')!.require()).objectsFor!(caller)
+    },
   }
 }
 

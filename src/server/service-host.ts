@@ -19,7 +19,7 @@ import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
-export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events'> {
+export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events' | 'objects'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
   /** Returns the blob logs of all services, and loads their code. */
@@ -50,6 +50,7 @@ export function serviceHostOf(
     insight: broker.insight,
     turnBudget: context.turnBudget,
     allowsFaults: broker.allowsFaults,
+    faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: request => authenticateAsListener(request, authenticator, port?.name),
     canLogIn: caller => canLogIn(caller, authenticator),

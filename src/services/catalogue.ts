@@ -44,6 +44,11 @@ export function isSharedTopic(topic: string, services: Services = SERVICES): boo
   return services.some(({ sharedTopic }) => sharedTopic?.name === topic)
 }
 
+/** Returns whether a topic is a blob log of a service. */
+export function isBlobLogTopic(topic: string, service: string, services: Services = SERVICES): boolean {
+  return services.some(({ name, blobLog }) => name === service && blobLog && topic.startsWith(blobLog.prefix))
+}
+
 /** Returns whether a topic is an internal one of which every broker has a replica. */
 export function isOnEveryBroker(topic: string, services: Services = SERVICES): boolean {
   const topics = [...BROKER_TOPICS, ...services.flatMap(({ topics = [] }) => topics)]

@@ -17,6 +17,7 @@ import type { Address, Network } from '../base/network.ts'
 import type { Thread } from '../base/threads/thread.ts'
 import type { World } from '../base/world.ts'
 import type { BlobLogs, BlobMachine, Leadership } from '../blob-log/blob-log.ts'
+import type { AppliedFault } from '../broker/context.ts'
 import type { Insight } from '../broker/insight/insight.ts'
 import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import type { SharedLog, SharedTopic } from '../broker/internal-topics/shared-log.ts'
@@ -36,6 +37,7 @@ import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { BusAccess } from './bus-access.ts'
 import type { Endpoint } from './endpoints.ts'
+import type { BucketControl, ObjectAccess, ObjectCaller } from './object-access.ts'
 import type { OutageControl } from './outages.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
 import type { SchemaAccess } from './schema-access.ts'
@@ -119,6 +121,9 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   schemasFor?(principal: Principal, signal: AbortSignal): SchemaAccess
   /** Answers `ServiceHost.events`. */
   eventsFor?(principal: Principal, signal: AbortSignal): BusAccess
+  /** Answers `ServiceHost.objects`. */
+  objectsFor?(caller: ObjectCaller): ObjectAccess
+  readonly bucketControl?: BucketControl
   /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
@@ -163,6 +168,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly insight: Pick<Insight, 'ask' | 'askAll'>
   /** Whether the broker runs in development mode, or is embedded. */
   readonly allowsFaults: boolean
+  /** Returns the faults that apply to a request of S3, and counts it. Undefined while the broker has none. */
+  faultsFor(operation: string, bucket: string): readonly AppliedFault[] | undefined
   /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
   readonly outages: OutageControl | undefined
   readonly pastTopics: PastTopics
@@ -249,6 +256,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
   /** Returns the event bus with the rights of a principal. Rejects as `requireReach` throws. */
   events(principal: Principal, signal: AbortSignal): Promise<BusAccess>
+  /** Returns the object store with the rights of a caller. Rejects as `requireReach` throws. */
+  objects(caller: ObjectCaller): Promise<ObjectAccess>
 }
 
 /** The client of a request. */

@@ -1,4 +1,5 @@
 /** Creates each kind of state in a broker, as its clients would, and finds out later whether it is there. */
+import { S3 } from '@aws-sdk/client-s3'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { createAccessKey, listAccessKeys } from '../../src/client/admin/access-keys.ts'
 import { createAcls, findAcls } from '../../src/client/admin/acls.ts'
@@ -294,6 +295,36 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     async create(scene) {
       await askBus(scene, 'POST', 'consumers/readers', { name: 'one' })
       return async () => (await askBus(scene, 'GET', 'consumers/readers/instances/one/subscription')).ok
+    },
+  },
+  'buckets, with their configuration': {
+    sources: ['service objects'],
+    async create({ broker }) {
+      const s3 = new S3(broker.s3)
+      await s3.createBucket({ Bucket: 'created' })
+      await s3.putBucketVersioning({ Bucket: 'uploads', VersioningConfiguration: { Status: 'Enabled' } })
+      return alike(
+        async () => (await s3.listBuckets()).Buckets!.some(({ Name }) => Name === 'created'),
+        async () => (await s3.getBucketVersioning({ Bucket: 'uploads' })).Status === 'Enabled',
+      )
+    },
+  },
+  'objects, uploads and undelivered notifications': {
+    async create({ broker }) {
+      const [s3, Bucket] = [new S3(broker.s3), 'uploads']
+      for (const Body of ['old', 'new']) await s3.putObject({ Bucket, Key: 'a', Body })
+      await s3.createMultipartUpload({ Bucket, Key: 'b' })
+      return alike(
+        async () => 'Versions' in (await s3.listObjectVersions({ Bucket })),
+        async () => 'Uploads' in (await s3.listMultipartUploads({ Bucket })),
+      )
+    },
+  },
+  'deleted buckets of the options': {
+    async create({ broker }) {
+      const s3 = new S3(broker.s3)
+      await s3.deleteBucket({ Bucket: 'doomed' })
+      return async () => (await s3.listBuckets()).Buckets!.every(({ Name }) => Name !== 'doomed')
     },
   },
   'topics and memory of services': {

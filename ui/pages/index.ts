@@ -50,6 +50,11 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
   },
   subject: { under: 'schemas', identity: ['name'], load: () => import('./schemas/subject.tsx') },
   keys: { menu: { section: 'Data', title: 'Keys', icon: 'keys' }, load: () => import('./keys/keys.tsx') },
+  buckets: {
+    menu: { section: 'Data', title: 'Buckets', icon: 'buckets' },
+    load: () => import('./buckets/list.tsx'),
+  },
+  bucket: { under: 'buckets', identity: ['name'], load: () => import('./buckets/bucket.tsx') },
   rebalances: {
     menu: { section: 'Insight', title: 'Rebalances', icon: 'rebalances' },
     identity: ['group'],

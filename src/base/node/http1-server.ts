@@ -137,6 +137,7 @@ export class Http1Server {
         headerNames: () => Object.keys(request.headers),
         body: bodyOf(body),
         signal: gone.signal,
+        disconnect: () => void response.destroy(),
       })
     } catch (error) {
       answer = responseTo(error)

@@ -21,13 +21,28 @@ import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type { AnyBody, BrokerContext, Call, Interceptor, PendingResponse, Session } from '../context.ts'
+import type {
+  AnyBody,
+  AppliedFault,
+  BrokerContext,
+  Call,
+  Interceptor,
+  PendingResponse,
+  Session,
+} from '../context.ts'
 import { handlers } from '../handlers/index.ts'
 import { depthOf } from '../requests/error-depth.ts'
 import { isNamed, putIn, type Refusal, takeOut, writeOver } from '../requests/refusal.ts'
 import { type ResponseShape, responseShape } from '../requests/response-shape.ts'
 import type { ApiName } from './api-name.ts'
 import { type Effect, type Fault, type FaultOptions, type InternalFaultOptions, LiveFault } from './fault.ts'
+import {
+  S3_ERRORS,
+  S3_OPERATIONS,
+  type S3ErrorName,
+  type S3FaultOptions,
+  type S3OperationName,
+} from './s3-fault.ts'
 import { hasShareSession, shareResponseTo, withSessionPartitions } from './share-faults.ts'
 
 /** Sets faults for the APIs of a broker. */
@@ -44,6 +59,15 @@ export interface Faults {
    */
   error(api: ApiName, error: ErrorName, options?: FaultOptions): Fault
   /**
+   * Answers requests of S3 with an error.
+   *
+   * @example
+   * ```ts
+   * broker.faults.error('PutObject', 'SlowDown', { bucket: 'uploads', times: 2 })
+   * ```
+   */
+  error(operation: S3OperationName, error: S3ErrorName, options?: S3FaultOptions): Fault
+  /**
    * Delays requests before they are handled. With `when: 'after'`, delays their responses instead.
    *
    * @example
@@ -51,7 +75,7 @@ export interface Faults {
    * using slow = broker.faults.delay('Fetch', 200, { clientId: 'billing' }) // until the block ends
    * ```
    */
-  delay(api: ApiName, ms: number, options?: FaultOptions): Fault
+  delay(api: ApiName | S3OperationName, ms: number, options?: FaultOptions & S3FaultOptions): Fault
   /**
    * Drops the connection instead of answering.
    *
@@ -61,7 +85,7 @@ export interface Faults {
    * broker.faults.disconnect('Produce', { when: 'after', times: 1 })
    * ```
    */
-  disconnect(api: ApiName, options?: FaultOptions): Fault
+  disconnect(api: ApiName | S3OperationName, options?: FaultOptions & S3FaultOptions): Fault
   /** Removes all faults. */
   clear(): void
 }
@@ -100,28 +124,23 @@ class FaultInjector implements Faults, Interceptor {
     this.#broker = broker
   }
 
-  error(api: ApiName, error: ErrorName, options: FaultOptions = {}): Fault {
-    return this.add(api, { kind: 'error', error }, options)
+  error(api: string, error: ErrorName | S3ErrorName, options: FaultOptions = {}): Fault {
+    return this.add(api, { kind: 'error', error: error as ErrorName }, options)
   }
 
-  delay(api: ApiName, ms: number, options: FaultOptions = {}): Fault {
+  delay(api: string, ms: number, options: FaultOptions = {}): Fault {
     return this.add(api, { kind: 'delay', ms }, options)
   }
 
-  disconnect(api: ApiName, options: FaultOptions = {}): Fault {
+  disconnect(api: string, options: FaultOptions = {}): Fault {
     return this.add(api, { kind: 'disconnect' }, options)
   }
 
   /** Throws a `TypeError` if the broker cannot have this fault. */
-  add(name: ApiName, effect: Effect, options: InternalFaultOptions): LiveFault {
-    if (effect.kind === 'error') requireKnownError(effect.error)
-    const api = this.#apis.get(name)
-    if (!api) throw new TypeError(`Loggerhead does not support ${name}, so it cannot have faults`)
-    const shape = this.#shapeOf(api, api.versions[1])
-    for (const subject of ['topic', 'partition'] as const) {
-      if (options[subject] === undefined || depthOf(shape, subject) !== undefined) continue
-      throw new TypeError(`${name} has no errors for single ${subject}s: leave out \`${subject}\``)
-    }
+  add(name: string, effect: Effect, options: InternalFaultOptions): LiveFault {
+    const isOfS3 = S3_OPERATIONS.some(operation => operation === name)
+    const api = isOfS3 ? name : this.#requireApi(name, effect, options)
+    if (isOfS3) requireS3Fault(effect, options)
     const findTopicName = (topicId: string) => this.#broker.cluster.metadata.findTopicById(topicId)?.name
     const fault = new LiveFault(api, effect, options, findTopicName, ended => {
       expiry?.cancel()
@@ -136,6 +155,35 @@ class FaultInjector implements Faults, Interceptor {
     this.#faults = [...this.#faults, fault]
     this.#install()
     return fault
+  }
+
+  #requireApi(name: string, effect: Effect, options: InternalFaultOptions): AnyApi {
+    const api = this.#apis.get(name)
+    if (!api) throw new TypeError(`Loggerhead does not support ${name}, so it cannot have faults`)
+    if (effect.kind === 'error') requireKnownError(effect.error)
+    if (options.bucket !== undefined)
+      throw new TypeError(`${name} is no operation of S3: leave out \`bucket\``)
+    const shape = this.#shapeOf(api, api.versions[1])
+    for (const subject of ['topic', 'partition'] as const) {
+      if (options[subject] === undefined || depthOf(shape, subject) !== undefined) continue
+      throw new TypeError(`${name} has no errors for single ${subject}s: leave out \`${subject}\``)
+    }
+    return api
+  }
+
+  faultsFor(operation: string, bucket: string): AppliedFault[] {
+    const applied = this.#faults.filter(fault => fault.appliesToS3(operation, bucket))
+    return applied.map(fault => ({
+      when: fault.when,
+      effect: fault.effect,
+      wait: async signal => {
+        const onClose = (end: () => void) => {
+          signal.addEventListener('abort', end)
+          return () => signal.removeEventListener('abort', end)
+        }
+        if (!signal.aborted) await this.#applyDelays([fault], { onClose })
+      },
+    }))
   }
 
   /** Returns whether a fault still applies to new requests. */
@@ -236,7 +284,7 @@ class FaultInjector implements Faults, Interceptor {
     }
   }
 
-  async #applyDelays(faults: readonly LiveFault[], session: Session): Promise<void> {
+  async #applyDelays(faults: readonly LiveFault[], session: Pick<Session, 'onClose'>): Promise<void> {
     for (const fault of faults) {
       if (fault.effect.kind !== 'delay') continue
       this.#delaying.add(fault)
@@ -252,6 +300,13 @@ function requireKnownError(error: string): void {
     const meant = `${error}`.replace('NOT_LEADER_FOR_PARTITION', 'NOT_LEADER_OR_FOLLOWER')
     throw new TypeError(`Kafka has no error ${error}${suggestion(meant, Object.keys(ErrorCode))}`)
   }
+}
+
+function requireS3Fault(effect: Effect, options: InternalFaultOptions): void {
+  if (effect.kind === 'error' && !(S3_ERRORS as string[]).includes(effect.error))
+    throw new TypeError(`a fault of S3 cannot have the error ${effect.error}, only ${S3_ERRORS.join(', ')}`)
+  for (const name of ['topic', 'partition', 'clientId'] as const)
+    if (options[name] !== undefined) throw new TypeError(`a request of S3 has no ${name}: leave it out`)
 }
 
 function drops({ effect }: LiveFault): boolean {

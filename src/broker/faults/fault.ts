@@ -36,6 +36,8 @@ export interface InternalFaultOptions extends FaultOptions {
   lifetimeMs?: number
   /** Whether the console's own requests pass, so that it can show what the fault does to others. */
   sparesConsole?: boolean
+  /** The only bucket to which a fault of S3 applies. */
+  bucket?: string
 }
 
 /** A fault that a program has added to its broker. */
@@ -54,7 +56,8 @@ export type Effect =
 
 /** A fault with its counters and the requests that it delays. */
 export class LiveFault implements Fault {
-  readonly api: AnyApi
+  /** One of Kafka's APIs, or the name of an operation of S3. */
+  readonly api: AnyApi | string
   readonly effect: Effect
   readonly when: 'before' | 'after'
   /** Whether the fault is restricted to a topic or a partition. */
@@ -67,7 +70,7 @@ export class LiveFault implements Fault {
   #seen = 0
 
   constructor(
-    api: AnyApi,
+    api: AnyApi | string,
     effect: Effect,
     options: InternalFaultOptions,
     findTopicName: (topicId: string) => string | undefined,
@@ -92,13 +95,22 @@ export class LiveFault implements Fault {
    * been applied to `times` requests, it is removed.
    */
   appliesTo(request: AnyBody, { clientId, session }: RequestContext, shape: ResponseShape): boolean {
-    const { clientId: wanted, skip = 0, times = Number.POSITIVE_INFINITY } = this.#options
+    const { clientId: wanted } = this.#options
     if (this.#options.sparesConsole && clientId === 'console' && session.listenerName === SERVICE_LISTENER)
       return false
     if (wanted !== undefined && wanted !== clientId) return false
     if (this.effect.kind === 'error' && errorDepth(shape, this.effect.error, this.#part) === undefined)
       return false
-    if (!isAbout(shape, request, this.#part)) return false
+    return isAbout(shape, request, this.#part) && this.#count()
+  }
+
+  /** Like `appliesTo`, for a request of S3. */
+  appliesToS3(operation: string, bucket: string): boolean {
+    return this.api === operation && (this.#options.bucket ?? bucket) === bucket && this.#count()
+  }
+
+  #count(): boolean {
+    const { skip = 0, times = Number.POSITIVE_INFINITY } = this.#options
     if (this.#seen++ < skip) return false
     this.hits++
     if (this.hits >= times) this.#onEnd(this)
@@ -112,7 +124,7 @@ export class LiveFault implements Fault {
   }
 
   /** Waits for `ms` milliseconds. The wait ends early if the fault is removed or the connection closes. */
-  hold(ms: number, session: Session, clock: Clock): Promise<void> {
+  hold(ms: number, session: Pick<Session, 'onClose'>, clock: Clock): Promise<void> {
     return new Promise(resolve => {
       const end = () => {
         timer.cancel()

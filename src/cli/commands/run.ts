@@ -23,6 +23,8 @@ interface RunOptions {
   kvPort?: string
   schemaRegistry?: string | true
   events?: string | true
+  s3?: string | true
+  bucket: string[]
   data?: string
   logLevel?: BrokerOptions['logLevel']
 }
@@ -32,6 +34,7 @@ The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGE
 LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
 With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY have the URL of the registry.
 With --events, LOGGERHEAD_EVENTS_URL has the URL of the event bus.
+With --s3 or --bucket, AWS_ENDPOINT_URL_S3, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead to S3.
 
 Examples:
   loggerhead run -- npm test
@@ -59,6 +62,8 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--kv-port <port>', 'serve clients of etcd on this port')
     .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
     .option('--events [port]', 'serve the event bus, on this port or on any free one')
+    .option('--s3 [port]', "serve S3's API, on this port or on any free one")
+    .option('--bucket <name>', 'create a bucket, also after each reset; may be repeated', collect, [])
     .option('-d, --data <folder>', 'keep the data in this folder (default: in memory)')
     .addOption(
       new Option('--log-level <level>', 'let the broker log').choices(['debug', 'info', 'warn', 'error']),
@@ -85,7 +90,8 @@ async function run(command: readonly string[], options: RunOptions, terminal: Te
 }
 
 function brokerOptionsOf(options: RunOptions): ClusterOptions {
-  const { topic, set, user, nodes, port, kvPort, schemaRegistry, events, data, logLevel } = options
+  const { topic, set, user, nodes, port, kvPort, schemaRegistry, events, s3, bucket, data, logLevel } =
+    options
   return {
     control: true,
     topics: topic.map(parseTopic),
@@ -96,6 +102,8 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     ...(kvPort !== undefined && { kvPort: parseWhole(kvPort, '--kv-port') }),
     schemaRegistry: parseOptionalPort(schemaRegistry, '--schema-registry'),
     events: parseOptionalPort(events, '--events'),
+    s3: s3 === undefined ? bucket.length > 0 : parseOptionalPort(s3, '--s3'),
+    buckets: bucket,
     ...(data !== undefined && { dataDir: data }),
     ...(logLevel !== undefined && { logLevel }),
   }

@@ -64,7 +64,7 @@ async function printPid(disk: NodeDisk, folder: string, terminal: Terminal): Pro
 }
 
 function* linesOf(
-  { state, data, program, pid, host, since, brokers, http, schemas, events, log, nodes }: StatusReport,
+  { state, data, program, pid, host, since, brokers, http, schemas, events, s3, log, nodes }: StatusReport,
   firstId: number,
 ): Generator<string> {
   if (state === 'stopped') return yield `no broker runs on ${data}`
@@ -75,6 +75,7 @@ function* linesOf(
     brokers: brokers.join(','),
     schemas: schemas.join(','),
     events: events.join(','),
+    s3: s3.join(','),
     health: http.join(','),
     log: log ?? '',
   })

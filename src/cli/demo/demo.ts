@@ -41,6 +41,7 @@ export async function runDemo(options: DemoOptions, terminal: Terminal): Promise
     'loggerhead.kv.listeners': `http://localhost:${await freePortsFrom(2379, network)}`,
     'loggerhead.schemas.listeners': `http://localhost:${await freePortsFrom(8081, network, 100)}`,
     'loggerhead.events.listeners': `http://localhost:${await freePortsFrom(8082, network, 100)}`,
+    'loggerhead.s3.listeners': `http://localhost:${await freePortsFrom(9000, network, 100)}`,
   }
   const { set } = withSettings({ config: [], set: [] }, settings, 'loggerhead demo')
   const cluster = {

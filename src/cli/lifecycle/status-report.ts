@@ -21,6 +21,8 @@ export interface StatusReport {
   readonly schemas: readonly string[]
   /** The addresses of the event bus. */
   readonly events: readonly string[]
+  /** The addresses of S3's API. */
+  readonly s3: readonly string[]
   readonly log: string | null
   /** The nodes of `loggerhead start --nodes` or `--workers`, in the order of their ids. */
   readonly nodes: readonly StatusReport[]
@@ -37,7 +39,7 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
   const state = user ? (record?.state ?? 'in use') : 'stopped'
   // A node that was started again may have other ports.
   const addresses = (
-    kind: 'brokers' | 'http' | 'schemas' | 'events',
+    kind: 'brokers' | 'http' | 'schemas' | 'events' | 's3',
     own: ProcessRecord['listeners'] = [],
   ) => {
     const ofNodes = nodes.flatMap(node => node[kind][0] ?? [])
@@ -54,6 +56,7 @@ export async function reportOf(disk: Disk, folder: string): Promise<StatusReport
     http: addresses('http', record?.http),
     schemas: addresses('schemas', record?.ports?.schemas),
     events: addresses('events', record?.ports?.events),
+    s3: addresses('s3', record?.ports?.s3),
     log: record?.log ?? null,
     nodes,
   }

@@ -5,6 +5,7 @@
  * remember. Steps run in the order of the table, and each one once. A test compares the table with the
  * reference, with the broker's own lists of its state, and with what a reset really does.
  */
+import { createBuckets, emptyBuckets } from '../buckets.ts'
 import { removeAccessRules, restoreUsers } from './access-steps.ts'
 import { finishQueues } from './queue-steps.ts'
 import type { ResetTarget } from './reset-target.ts'
@@ -40,6 +41,8 @@ export const STATE_KINDS = [
   kind('push subscriptions, with their retries, and mirrors', replaceTopics, KEPT),
   kind('topics, with their partitions, settings and reassignments', replaceTopics, KEPT),
   kind('deleted topics of the options', replaceTopics, createMissingTopics),
+  kind('buckets, with their configuration', replaceTopics, KEPT),
+  kind('objects, uploads and undelivered notifications', replaceTopics, emptyBuckets),
   kind('locks and retries of share groups', replaceTopics, finishQueues),
   kind('records', replaceTopics, emptyTopics),
   kind('end offsets', replaceTopics, KEPT),
@@ -55,6 +58,7 @@ export const STATE_KINDS = [
   kind('roles of the store, and `auth enable`', removeAccessRules, KEPT),
   kind('topics and memory of services', resetServices, KEPT),
   kind('consumer instances of the REST Proxy', resetServices, KEPT),
+  kind('deleted buckets of the options', createBuckets, createBuckets),
   kind('connections and fetch sessions', KEPT, KEPT),
   kind('counters of metrics, producer ids and revisions', KEPT, KEPT),
   kind('members, id and feature level of the cluster', KEPT, KEPT),

@@ -8,6 +8,8 @@ export interface ResetTarget {
   readonly nodes: Nodes
   /** The topics of the options, which exist after each reset. */
   readonly topics: readonly NewTopic[]
+  /** The same for buckets. */
+  readonly buckets: readonly string[]
   readonly gaps: ResetGaps
   /** Removes all faults. In a cluster, also repairs cuts, and starts the brokers that do not run. */
   repair(): Promise<void> | void

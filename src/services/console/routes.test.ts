@@ -18,6 +18,7 @@ const SECRET = 'hidden'
 
 /** The routes that answer a user without any right. They show only what Kafka would show that user. */
 const FOR_ALL_USERS: readonly string[] = [
+  'GET /buckets',
   'GET /decision',
   'GET /faults',
   'GET /groups',
@@ -81,6 +82,7 @@ function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
     'loggerhead.dev': true,
     'loggerhead.schemas.listeners': 'http://broker-1:8081',
     'loggerhead.events.listeners': 'http://broker-1:8082',
+    'loggerhead.s3.listeners': 'http://broker-1:9000',
   }
   return ConsoleScene.play(story, {
     users: { nobody: [], newcomer: [], [SECRET]: ['READ TOPIC hidden'] },

@@ -4,6 +4,7 @@ import { groupRoutes } from './admin/groups.ts'
 import { overviewRoutes } from './admin/overview.ts'
 import { resetRoutes } from './admin/resets.ts'
 import { topicRoutes } from './admin/topics.ts'
+import { bucketRoutes } from './buckets.ts'
 import { faultRoutes } from './faults/faults.ts'
 import { keyRoutes } from './keys/keys.ts'
 import { storeRoutes } from './keys/store-state.ts'
@@ -29,6 +30,7 @@ export const ROUTES = {
   ...groupRoutes,
   ...resetRoutes,
   ...configRoutes,
+  ...bucketRoutes,
   ...keyRoutes,
   ...accessRoutes,
   ...clientRoutes,

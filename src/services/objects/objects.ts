@@ -1,5 +1,7 @@
 /** Connects the parts of the object store. */
 import type { Service, ServiceHost } from '../service.ts'
+import { accessFor, controlOf } from './access.ts'
+import { warnOfOwnEndpoint } from './own-endpoint.ts'
 import { needsKeys } from './s3/auth/access-keys.ts'
 import { S3Server } from './s3/server.ts'
 import type { settings } from './settings.ts'
@@ -12,12 +14,16 @@ export const blobMachine = bucketMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
   const buckets = await host.blobLogs<BucketMachine>()
-  const server = new S3Server({ host, buckets, blobWriter: new BlobWriter(host.random) })
+  const context = { host, buckets, blobWriter: new BlobWriter(host.random) }
+  const server = new S3Server(context)
+  void warnOfOwnEndpoint(host)
   const jobs = [sweeping, discarding, expiring(host.turnBudget), finishingDeletion]
   const relayFor = openRelays(host)
   return {
     http: request => server.respond(request),
     needsLogin: () => needsKeys(host),
+    objectsFor: caller => accessFor(context, caller),
+    bucketControl: controlOf(context),
     leadBlobLog(leadership) {
       for (const job of [...jobs, relayFor(leadership)]) keepRunning(job, leadership, host.clock)
     },

@@ -18,6 +18,8 @@ import { allows } from './auth/rights.ts'
 import { ANONYMOUS } from './auth/signing.ts'
 import { corsHeadersOf, preflightOf } from './cors.ts'
 import { errorResponse, refusalFor } from './error-response.ts'
+import { withFaults } from './faults.ts'
+import { S3Metrics } from './metrics.ts'
 import type { S3Call, S3Context } from './operation.ts'
 import { OPERATIONS } from './operations/index.ts'
 import { confined, isForeign, mayUseOpenPort } from './other-sites.ts'
@@ -30,6 +32,7 @@ import { routerOf } from './routing.ts'
 interface Exchange {
   readonly http: HttpRequest
   readonly requestId: string
+  operation?: string
   bucket?: Bucket
   /** The headers of the CORS rule that allows the request. */
   cors?: Record<string, string> | undefined
@@ -39,6 +42,7 @@ const FOREIGN = 'Requests of other web sites are refused, unless the CORS rules 
 
 export class S3Server {
   readonly #context: S3Context
+  readonly #metrics: S3Metrics
   readonly #route = routerOf(OPERATIONS)
   readonly #domains: readonly string[]
   readonly #idPrefix: string
@@ -49,6 +53,7 @@ export class S3Server {
     const hosts = settings.value('loggerhead.s3.listeners').map(text => parseEndpoint(text).host)
     const names = ['localhost', ...hosts, ...settings.value('loggerhead.http.names')]
     this.#context = context
+    this.#metrics = new S3Metrics(context)
     this.#domains = names.map(name => name.toLowerCase()).sort((a, b) => b.length - a.length)
     this.#idPrefix = random.bytes(4).toString('hex')
   }
@@ -56,12 +61,15 @@ export class S3Server {
   async respond(http: HttpRequest): Promise<HttpResponse> {
     const requestId = (this.#idPrefix + (this.#requests++).toString(16).padStart(8, '0')).toUpperCase()
     const exchange: Exchange = { http, requestId }
+    const { clock } = this.#context.host
+    const startedAt = clock.mono()
     let response: HttpResponse
     try {
       response = await this.#serve(parseRequest(http, this.#domains), exchange)
     } catch (error) {
       response = errorResponse(await this.#refusalFor(error, exchange), requestId)
     }
+    this.#metrics.note(exchange.operation ?? 'Unknown', http, response, clock.mono() - startedAt)
     const headers = { vary: 'origin', ...response.headers, ...exchange.cors, 'x-amz-request-id': requestId }
     return { ...response, headers }
   }
@@ -80,12 +88,15 @@ export class S3Server {
     const signed = authenticate(request, keys, host.clock.wall())
     const meant = signed ? { ...request, query: signed.query, headers: signed.headers } : request
     const operation = this.#route(meant)
+    exchange.operation = operation.name
     const call = this.#callOf(request, exchange, keys, signed)
     const isDownload = operation.name === 'GetObject' || operation.name === 'HeadObject'
     const publicKey = isDownload && !call.query.has('versionId') ? key : undefined
     if (operation.right) await call.authorize(operation.right, bucketName, publicKey)
     else if (keys.isOpen && isForeign(request) && !exchange.cors) throw s3Error('AccessDenied', FOREIGN)
-    const response = await operation.handle(call)
+    const faults = host.faultsFor(operation.name, bucketName)
+    const handle = () => operation.handle(call)
+    const response = await (faults?.length ? withFaults(faults, exchange.http, handle) : handle())
     return isDownload ? confined(response, !keys.isOpen || isForeign(request)) : response
   }
 

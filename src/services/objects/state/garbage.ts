@@ -5,7 +5,17 @@
 import type { Transaction } from '../../../blob-log/blob-log.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { type BlobGarbage, deleteBlob } from './blobs.ts'
-import { chunkKey, getValue, idKey, idOf, parseValue, partKey, putValue, rangeOf } from './keys.ts'
+import {
+  chunkKey,
+  getValue,
+  idKey,
+  idOf,
+  type Letter,
+  parseValue,
+  partKey,
+  putValue,
+  rangeOf,
+} from './keys.ts'
 import { partNumbersOf } from './manifest.ts'
 import type { Content, Part } from './model.ts'
 
@@ -76,4 +86,19 @@ async function sweepParts(transaction: Transaction, id: string, { fromPart }: Up
     cost += deleteBlob(transaction, part)
   }
   return { cost, rest: false }
+}
+
+/**
+ * Deletes a batch of records other than the configuration, for the reset of an embedded broker. Names go
+ * before chunks, so no object ever lacks one.
+ */
+export async function clear(transaction: Transaction, _: object): Promise<{ isEmpty: boolean }> {
+  let room = 1_000
+  for (const letter of 'cvnupmfwrged') {
+    const entries = await transaction.scan(rangeOf(letter as Letter), room)
+    for (const { key } of entries) transaction.delete(key)
+    room -= entries.length
+    if (room === 0) break
+  }
+  return { isEmpty: room > 0 }
 }

@@ -3,7 +3,7 @@ import type { BlobLog, BlobMachine, BlobReader, View } from '../../../blob-log/b
 import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts'
 import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
 import { forgetEvents, listEvents } from './events.ts'
-import { sweep } from './garbage.ts'
+import { clear, sweep } from './garbage.ts'
 import { hasLetter } from './keys.ts'
 import { expire } from './lifecycle.ts'
 import { listObjects, listUploads, listVersions } from './listing.ts'
@@ -30,6 +30,7 @@ export const bucketMachine = {
     discardBlob,
     discardAbandoned,
     sweep,
+    clear,
     putObject,
     copyObject,
     deleteObject,
@@ -41,7 +42,7 @@ export const bucketMachine = {
     expire,
     forgetEvents,
   }),
-  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload', 'forgetEvents']),
+  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload', 'forgetEvents', 'clear']),
   queries: {
     ...whileOpen({
       configuration,

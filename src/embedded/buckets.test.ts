@@ -1,0 +1,107 @@
+/**
+ * Tests the object store of embedded brokers and clusters with Amazon's SDK.
+ *
+ * @module-tag system
+ */
+import * as sdk from '@aws-sdk/client-s3'
+import { expect, test } from 'vitest'
+import { readPrometheusText } from '../../test/support/prometheus-text.ts'
+import { S3_ERRORS, S3_OPERATIONS } from '../broker/faults/s3-fault.ts'
+import { createBroker, createCluster, type S3Options } from '../index.ts'
+import { OPERATIONS } from '../services/objects/s3/operations/index.ts'
+import { ERRORS } from '../services/objects/state/errors.ts'
+
+const Bucket = 'uploads'
+const buckets = [Bucket]
+const clientOf = ({ s3 }: { s3: S3Options }) => new sdk.S3({ ...s3, maxAttempts: 1 })
+const keysIn = async (s3: sdk.S3) =>
+  (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key) ?? []
+const bucketsIn = async (s3: sdk.S3) => (await s3.listBuckets()).Buckets!.map(({ Name }) => Name)
+
+test.each([
+  ['a broker', () => createBroker({ buckets })],
+  [
+    'a broker with users, in a thread',
+    () => createBroker({ buckets, users: { app: 'secret' }, thread: true }),
+  ],
+  ['a cluster', () => createCluster({ buckets })],
+])('%s has the buckets of its options, and a reset empties them', async (_, start) => {
+  await using started = await start()
+  const s3 = clientOf(started)
+  expect(started.env.AWS_ENDPOINT_URL_S3).toBe(started.s3.endpoint)
+  await s3.createBucket({ Bucket: 'other' })
+  for (const keepClients of [true, false]) {
+    await s3.putObject({ Bucket, Key: 'a', Body: Buffer.alloc(600_000) })
+    expect(await keysIn(s3)).toEqual(['a'])
+    await started.reset({ keepClients })
+    expect(await keysIn(s3)).toEqual([])
+    expect(await bucketsIn(s3)).toEqual(keepClients ? ['other', Bucket] : buckets)
+  }
+})
+
+test('a broker of a cluster starts again on its port for S3', async () => {
+  await using cluster = await createCluster({ buckets })
+  const s3 = clientOf(cluster.node(2))
+  await cluster.kill(2)
+  await cluster.start(2)
+  expect(await bucketsIn(s3)).toEqual(buckets)
+})
+
+test('S3 is served only on request, and wrong buckets are refused', async () => {
+  await using broker = await createBroker()
+  expect(() => broker.s3).toThrow('start the broker with the option `buckets` or `s3: true`')
+  expect(broker.env).not.toHaveProperty('AWS_ACCESS_KEY_ID')
+  await broker.reset({ keepClients: true })
+  expect(await broker.metrics()).not.toContain('loggerhead_s3_')
+  await using bare = await createBroker({ s3: true })
+  expect(await bucketsIn(clientOf(bare))).toEqual([])
+  await expect(createBroker({ buckets: ['Uploads'] })).rejects.toThrow("the bucket 'Uploads'")
+  await expect(createBroker({ buckets: 'uploads' as never })).rejects.toThrow('an array of names')
+})
+
+test('faults fail, drop and delay the requests that they name', async () => {
+  await using broker = await createBroker({ buckets })
+  const [s3, { faults }] = [clientOf(broker), broker]
+  const put = (Key: string) => s3.putObject({ Bucket, Key, Body: 'tea' })
+  const spared = faults.error('PutObject', 'AccessDenied', { bucket: 'other' })
+  faults.error('PutObject', 'SlowDown', { skip: 1, times: 1 })
+  await put('first')
+  await expect(put('refused')).rejects.toMatchObject({ name: 'SlowDown', $metadata: { httpStatusCode: 503 } })
+  for (const when of ['before', 'after'] as const) {
+    faults.disconnect('PutObject', { when, times: 1 })
+    await expect(put(when)).rejects.toMatchObject({ code: 'ECONNRESET' })
+  }
+  const slow = faults.delay('PutObject', 60_000)
+  const late = put('late')
+  await expect.poll(() => slow.hits).toBe(1)
+  expect([await keysIn(s3), spared.hits]).toEqual([['after', 'first'], 0])
+  faults.clear()
+  await late
+  expect(() => faults.error('PutObject', 'NOT_CONTROLLER' as never)).toThrow('only InternalError')
+  expect(() => faults.delay('PutObject', 1, { topic: 't' })).toThrow('has no topic')
+  expect(() => faults.delay('Produce', 1, { bucket: Bucket })).toThrow('no operation of S3')
+})
+
+test('faults name only operations and errors that the object store has', () => {
+  expect(OPERATIONS.map(({ name }) => name)).toEqual(expect.arrayContaining(S3_OPERATIONS))
+  expect(Object.keys(ERRORS)).toEqual(expect.arrayContaining(S3_ERRORS))
+})
+
+test('metrics count requests, bytes and the size of each bucket', async () => {
+  await using broker = await createBroker({ buckets })
+  const s3 = clientOf(broker)
+  for (const _ of [1, 2]) await s3.putObject({ Bucket, Key: 'a', Body: Buffer.alloc(100_000) })
+  await (await s3.getObject({ Bucket, Key: 'a' })).Body!.transformToByteArray()
+  await s3.headObject({ Bucket, Key: 'b' }).catch(() => {})
+  const text = await broker.metrics()
+  expect(text.match(/(?<=^loggerhead_s3_requests_total).*/gm)).toEqual([
+    '{operation="PutObject",status="200"} 2',
+    '{operation="GetObject",status="200"} 1',
+    '{operation="HeadObject",status="404"} 1',
+  ])
+  expect(text).toContain('loggerhead_s3_request_seconds_count{operation="PutObject"} 2')
+  const metrics = readPrometheusText(text)
+  const names = ['received_bytes_total', 'sent_bytes_total', 'bucket_log_bytes', 'bucket_live_bytes']
+  const values = names.map(name => metrics.get(`loggerhead_s3_${name}`)!.samples[0]!.value)
+  expect(values.map(value => Math.round(value / 10_000))).toEqual([20, 10, 20, 10])
+})

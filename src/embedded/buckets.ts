@@ -1,0 +1,58 @@
+/** The object store of the brokers in this process: how clients reach it, and the buckets of the options. */
+import { refuse } from '../base/arguments.ts'
+import type { Config } from '../broker/settings/load.ts'
+import { isBlobLogTopic } from '../services/catalogue.ts'
+import type { BucketControl } from '../services/object-access.ts'
+import type { Nodes } from './nodes.ts'
+
+const ACCESS_KEY = 'loggerhead.s3.access.key'
+const SECRET_KEY = 'loggerhead.s3.secret.key'
+
+/** The options for `new S3Client()` of Amazon's SDK. */
+export interface S3Options {
+  /** The URL of the S3 API, such as `http://127.0.0.1:9000`. */
+  readonly endpoint: string
+  readonly region: string
+  readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string }
+  readonly forcePathStyle: true
+}
+
+/** Returns the buckets of the options. Throws a `TypeError` if they have another shape. */
+export function bucketsOf({ buckets = [] }: { buckets?: readonly string[] }): readonly string[] {
+  if (!Array.isArray(buckets) || buckets.some(name => typeof name !== 'string'))
+    refuse('buckets', buckets, "an array of names, such as ['uploads']")
+  return buckets
+}
+
+/** Creates the buckets that do not exist. */
+export async function createBuckets({ nodes, buckets }: { nodes: Nodes; buckets: readonly string[] }) {
+  if (buckets.length > 0) await control(nodes, store => store.create(buckets))
+}
+
+export async function emptyBuckets({ nodes }: { nodes: Nodes }): Promise<void> {
+  const topics = [...nodes.newest.cluster.metadata.topics]
+  if (topics.some(({ name }) => isBlobLogTopic(name, 'objects'))) await control(nodes, store => store.empty())
+}
+
+function control(nodes: Nodes, run: (store: BucketControl) => Promise<void>): Promise<void> {
+  return nodes.retrying(() => {
+    const { service, whileRunning } = nodes.controllerNode ?? nodes.newestNode
+    return whileRunning(service('objects').then(({ bucketControl }) => run(bucketControl!)))
+  })
+}
+
+/** Returns the options for a client. Without a fixed key, the port takes any key from this machine. */
+export function s3OptionsOf(endpoint: string, config: Config): S3Options {
+  const textOf = (name: string) => (config.anyValue(name) as string | null) || 'loggerhead'
+  const credentials = { accessKeyId: textOf(ACCESS_KEY), secretAccessKey: textOf(SECRET_KEY) }
+  return { endpoint, region: 'us-east-1', credentials, forcePathStyle: true }
+}
+
+/** Returns the settings that make the name and the password of the first user a key for S3. */
+export function fixedKeyOf(
+  { users }: { users?: Readonly<Record<string, string>> },
+  port: number | undefined,
+) {
+  const [first] = Object.entries(users ?? {})
+  return first && port !== undefined && { [ACCESS_KEY]: first[0], [SECRET_KEY]: first[1] }
+}

@@ -1,0 +1,54 @@
+/**
+ * Defines how the console and the helpers for tests use the object store; see `ServiceHost.objects`. They
+ * must not import it.
+ *
+ * Invariant: `ObjectAccess` shows a caller no more than the S3 port would. It rejects with an `HttpError`.
+ */
+import type { HttpRequest } from '../base/http.ts'
+import type { Principal } from '../security/authorizer.ts'
+
+/** A caller as `ServiceHost.authenticate` has returned it, and its request. */
+export interface ObjectCaller {
+  readonly principal: Principal & { readonly proof: string }
+  readonly request: Pick<HttpRequest, 'header' | 'clientHost'>
+}
+
+export interface ObjectAccess {
+  /** Returns the names of the buckets that the caller may see, in their order. */
+  bucketNames(): Promise<string[]>
+  describeBucket(bucket: string): Promise<BucketSummary>
+  /** Lists what is directly below a prefix, with `/` as the delimiter. `last` is set if more follows. */
+  list(
+    bucket: string,
+    page: { prefix: string; after: string; max: number },
+  ): Promise<{ prefixes: string[]; objects: ListedObject[]; last?: string | undefined }>
+  describe(bucket: string, key: string): Promise<DescribedObject>
+  /** Yields the bytes of an object. */
+  read(bucket: string, key: string): AsyncIterable<Buffer>
+}
+
+export interface BucketSummary extends Record<'logBytes' | 'liveBytes', number> {
+  /** Missing for a caller who may not read the bucket's configuration. */
+  readonly configuration?: { readonly versioning: string; readonly notifiedTopics: string[] }
+}
+
+export interface ListedObject extends Record<'size' | 'modifiedMs', number> {
+  readonly key: string
+}
+
+export interface DescribedObject extends ListedObject {
+  readonly etag: string
+  readonly versionId: string | undefined
+  readonly partCount: number | undefined
+  readonly checksum: string | undefined
+  readonly headers: Readonly<Record<string, string>>
+  readonly tags: readonly (readonly [key: string, value: string])[]
+}
+
+/** What the program that embeds a broker does with its buckets. It needs no rights. */
+export interface BucketControl {
+  /** Creates those that do not exist. Throws a `TypeError` for an invalid name. */
+  create(names: readonly string[]): Promise<void>
+  /** Removes all objects, uploads and undelivered events, and keeps the buckets with their configuration. */
+  empty(): Promise<void>
+}

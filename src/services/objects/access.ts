@@ -1,0 +1,100 @@
+/** Implements `ObjectAccess` and `BucketControl`: the object store for the console and for tests. */
+import { Refusal } from '../../blob-log/blob-log.ts'
+import { refusal } from '../api/failure.ts'
+import type { BucketControl, ObjectAccess, ObjectCaller } from '../object-access.ts'
+import { keyLookupFor } from './s3/auth/access-keys.ts'
+import { allows } from './s3/auth/rights.ts'
+import type { Right, S3Context } from './s3/operation.ts'
+import { ERRORS, type ErrorCode, isS3Error } from './state/errors.ts'
+import type { Bucket } from './state/machine.ts'
+import { readContent } from './store/blob-reader.ts'
+import { createBucket, requireBucket, requireBucketName } from './store/buckets.ts'
+
+export function accessFor({ host, buckets }: S3Context, { principal, request }: ObjectCaller): ObjectAccess {
+  if (principal.proof === 'none' && !keyLookupFor(host, request).isOpen)
+    throw refusal(403, 'PORT_NOT_REACHABLE', 'the object store demands a key, and you have not logged in')
+  const require = (right: Right, name: string) => {
+    if (!allows(host, principal, right, name))
+      throw refusal(
+        403,
+        'AccessDenied',
+        `the user ${principal.user} needs the right ${right} on the bucket ${name}`,
+      )
+  }
+  const using = async <Result>(right: Right, name: string, run: (bucket: Bucket) => Promise<Result>) => {
+    require(right, name)
+    return requireBucket(buckets, name).then(run).catch(asHttpError)
+  }
+  return {
+    bucketNames: async () =>
+      (await buckets.list())
+        .map(({ name }) => name)
+        .filter(name => allows(host, principal, 'DESCRIBE', name, true)),
+    describeBucket: name =>
+      using('DESCRIBE', name, async bucket => ({
+        ...(await bucket.usage()),
+        ...(allows(host, principal, 'DESCRIBE_CONFIGS', name, true) && {
+          configuration: await summaryOf(bucket),
+        }),
+      })),
+    list: (name, page) =>
+      using('DESCRIBE', name, async bucket => {
+        const { items, ...rest } = await bucket.read('listObjects', { ...page, delimiter: '/' })
+        const objects = items.map(({ key, content, modifiedMs }) => ({ key, size: content.size, modifiedMs }))
+        return { objects, ...rest }
+      }),
+    describe: (name, key) =>
+      using('READ', name, async bucket => {
+        const { version, versionId } = await bucket.read('headObject', { key })
+        const { modifiedMs, headers, tags = [] } = version
+        const { size, etag, partCount, checksum: sum } = version.content
+        const checksum = sum && `${sum.algorithm} ${sum.value}`
+        return { key, size, modifiedMs, etag, versionId, partCount, checksum, headers, tags }
+      }),
+    async *read(name, key) {
+      const reader = await using('READ', name, bucket => bucket.open())
+      try {
+        yield* readContent(reader, (await reader.read('headObject', { key })).version.content)
+      } catch (error) {
+        asHttpError(error)
+      } finally {
+        reader.close()
+      }
+    },
+  }
+}
+
+async function summaryOf(bucket: Bucket) {
+  const found = await bucket.read('configuration', { kinds: ['versioning', 'notifications'] })
+  const topics = (found.notifications?.rules ?? []).map(({ topic }) => topic)
+  return { versioning: found.versioning ?? 'Off', notifiedTopics: [...new Set(topics)] }
+}
+
+function asHttpError(error: unknown): never {
+  if (!(error instanceof Refusal)) throw error
+  throw refusal(ERRORS[error.code as ErrorCode][0], error.code, error.message)
+}
+
+export function controlOf({ buckets }: S3Context): BucketControl {
+  return {
+    async create(names) {
+      for (const name of names)
+        try {
+          requireBucketName(name)
+          await createBucket(buckets, name, 'ANONYMOUS')
+        } catch (error) {
+          throw isS3Error(error, 'InvalidBucketName')
+            ? new TypeError(`the bucket '${name}': ${error.message}`)
+            : error
+        }
+    },
+    async empty() {
+      for (const bucket of await buckets.list())
+        try {
+          while (!(await bucket.write('clear', {})).isEmpty);
+        } catch (error) {
+          if (!(error instanceof Refusal) && (await buckets.find(bucket.name, true))) throw error // or it is deleted
+        }
+    },
+  }
+}

@@ -1,0 +1,25 @@
+/**
+ * Warns if tiered storage uploads to this broker's own S3 port. The first upload loads the object store, so
+ * the check costs a start nothing.
+ */
+import { canonicalIp } from '../../base/ip-address.ts'
+import type { ServiceHost } from '../service.ts'
+
+export async function warnOfOwnEndpoint({
+  settings,
+  network,
+  membership,
+  logger,
+}: Pick<ServiceHost, 'settings' | 'network' | 'membership' | 'logger'>): Promise<void> {
+  const url = URL.parse(settings.value('loggerhead.remote.endpoint') ?? '')
+  if (!url) return
+  const plain = (host: string) => canonicalIp(host) ?? host
+  const name = url.hostname.replace(/^\[|\]$/g, '')
+  const ips = (await network.lookUp(name).catch(() => [])).map(plain)
+  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80))
+  if (membership.addresses().some(own => own.port === port && ips.includes(plain(own.host))))
+    logger.warn(
+      { event: 'remote-is-local', endpoint: url.origin },
+      "loggerhead.remote.endpoint is this cluster's own S3 port: tiered records then free no space, and are lost together with the cluster; use a store elsewhere",
+    )
+}
